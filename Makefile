@@ -36,10 +36,10 @@ test-long: ## Run the slow tests: soaks, real clusters with databases, simulatio
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
 
 lint: ## Check the formatting
-	swift format lint --strict --recursive --parallel Package.swift Sources Tests Examples Benchmarks/Sources
+	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 format: ## Format all sources
-	swift format --in-place --recursive --parallel Package.swift Sources Tests Examples Benchmarks/Sources
+	swift format --in-place --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 mutants: ## Check that the tests catch protocol bugs, one at a time (takes half an hour)
 	@python3 Scripts/mutants/mutants.py $(BUGS)

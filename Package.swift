@@ -11,9 +11,31 @@ let settings: [SwiftSetting] =
     .enableUpcomingFeature("MemberImportVisibility"),
   ] + warnings
 
-let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
-let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+/// The modules that come from other packages, or depend on a trait.
+let outside: [String: Target.Dependency] = [
+  "ArgumentParser": .product(name: "ArgumentParser", package: "swift-argument-parser"),
+  "CRocksDB": .target(name: "CRocksDB", condition: .when(traits: ["RocksDB"])),
+  "DequeModule": .product(name: "DequeModule", package: "swift-collections"),
+  "Logging": .product(name: "Logging", package: "swift-log"),
+]
+
+func dependencies(_ imports: String) -> [Target.Dependency] {
+  imports.split(separator: " ").map { outside[String($0)] ?? .target(name: String($0)) }
+}
+
+func name(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }
+
+func library(_ path: String, _ imports: String) -> Target {
+  .target(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+}
+
+func program(_ path: String, _ imports: String) -> Target {
+  .executableTarget(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+}
+
+func tests(_ name: String, _ imports: String, exclude: [String] = []) -> Target {
+  .testTarget(name: name, dependencies: dependencies(imports), exclude: exclude, swiftSettings: settings)
+}
 
 /// For `make docs` alone: every other build would compile the plugin first.
 let documentation: [Package.Dependency] =
@@ -32,7 +54,6 @@ let package = Package(
     .library(name: "RaftSimulation", targets: ["RaftSimulation"]),
     .executable(name: "raftnode", targets: ["raftnode"]),
     .executable(name: "raftsim", targets: ["raftsim"]),
-    .library(name: "RaftBench", targets: ["RaftBench"]),
   ],
   traits: [
     // The Swift Package Index has no librocksdb.
@@ -45,153 +66,56 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
   ] + documentation,
   targets: [
-    // One direction, bottom up: a module imports only what stands above it here. Everything that a target imports is
-    // named, also what it would get through another one: a build compiles a target again when one that is named has
-    // changed. If `raftnode` named RaftKV alone, it would go on using the layout that a type of RaftServer had before.
+    // Each target names all modules that it may import, which `ModuleTests` checks. It also names those whose
+    // types it gets through others, because SwiftPM only rebuilds a target when a named module changes.
+
+    // The system, from the bottom up.
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
-    .systemLibrary(name: "CRocksDB", pkgConfig: "rocksdb", providers: [.apt(["librocksdb-dev"])]),
-    .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-    // What Swift cannot say by itself: an instruction of the processor, and headers that its module of the C library leaves
-    // out.
-    .systemLibrary(name: "CChecksum"),
-    .systemLibrary(name: "CLinux"),
-    // The C library, and everything that differs between systems.
-    .target(name: "RaftSystem", dependencies: ["CLinux"], swiftSettings: settings),
-    .target(name: "RaftChecksum", dependencies: ["RaftCore", "CChecksum"], swiftSettings: settings),
-    .target(
-      name: "RaftStore",
-      dependencies: [
-        "RaftCore", "RaftSystem", "RaftChecksum",
-        .target(name: "CRocksDB", condition: .when(traits: ["RocksDB"])),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "RaftStoreConformance", dependencies: ["RaftCore", "RaftStore"], swiftSettings: settings),
-    .target(
-      name: "RaftTransport", dependencies: ["RaftCore", "RaftSystem", "RaftChecksum", "COpenSSL"],
-      swiftSettings: settings),
-    .target(
-      name: "RaftServer", dependencies: ["RaftCore", "RaftSystem", "RaftStore", "RaftTransport", deque],
-      swiftSettings: settings),
-    .target(
-      name: "RaftBackup", dependencies: ["RaftCore", "RaftSystem", "RaftStore", "COpenSSL"],
-      swiftSettings: settings),
-    .target(name: "RaftScript", dependencies: ["RaftCore", "RaftSystem"], swiftSettings: settings),
-    .target(
-      name: "RaftKV",
-      dependencies: [
-        "RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftBackup", "RaftScript", "COpenSSL", deque,
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "RaftSimulation", dependencies: ["RaftCore", "RaftStore", "RaftTransport", "RaftServer"],
-      swiftSettings: settings),
-    .target(
-      name: "RaftProcess",
-      dependencies: ["RaftCore", "RaftSystem", "RaftTransport", "RaftServer", "RaftKV", logging],
-      swiftSettings: settings),
-    .target(
-      name: "RaftOperator",
-      dependencies: [
-        "RaftCore", "RaftSystem", "RaftStore", "RaftTransport", "RaftServer", "RaftBackup", "RaftKV",
-        "RaftBench",
-        "RaftProcess", argumentParser,
-      ],
-      swiftSettings: settings),
-    .executableTarget(
-      name: "raftnode",
-      dependencies: [
-        "RaftCore", "RaftSystem", "RaftStore", "RaftTransport", "RaftServer", "RaftKV", "RaftProcess",
-        "RaftOperator", argumentParser, logging,
-      ],
-      swiftSettings: settings),
+    library("Sources/RaftStore", "RaftCore RaftSystem CRocksDB"),
+    library("Sources/RaftTransport", "RaftCore RaftSystem COpenSSL"),
+    library("Sources/RaftServer", "RaftCore RaftStore RaftTransport RaftSystem DequeModule"),
+    library("Sources/RaftKV", "RaftCore RaftStore RaftTransport RaftServer RaftBackup RaftScript COpenSSL DequeModule"),
+    program("Sources/raftnode", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftProcess RaftOperator ArgumentParser Logging"),
 
-    // Mutated inputs for the parsers; built for the tests, and by `make fuzz`.
-    .executableTarget(
-      name: "raftfuzz",
-      dependencies: ["RaftCore", "RaftSystem", "RaftTransport", "RaftServer", "RaftKV", argumentParser],
-      swiftSettings: settings),
+    // The modules that support it.
+    .systemLibrary(name: "CSystem", path: "Sources/Support/CSystem"),
+    .systemLibrary(name: "CRocksDB", path: "Sources/Support/CRocksDB", pkgConfig: "rocksdb", providers: [.apt(["librocksdb-dev"])]),
+    .systemLibrary(name: "COpenSSL", path: "Sources/Support/COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+    library("Sources/Support/RaftSystem", "RaftCore CSystem"),
+    library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
+    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftSystem COpenSSL"),
+    library("Sources/Support/RaftProcess", "RaftCore RaftTransport RaftServer RaftKV RaftSystem Logging"),
+    library("Sources/Support/RaftOperator", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftBackup RaftBench RaftProcess ArgumentParser"),
 
-    .target(
-      name: "RaftBench", dependencies: ["RaftCore", "RaftSystem", "RaftTransport"], swiftSettings: settings),
-    .executableTarget(
-      name: "bench-sketches", dependencies: ["RaftCore", "RaftKV", argumentParser],
-      path: "Benchmarks/Sketches", swiftSettings: settings),
-    .executableTarget(
-      name: "bench-store", dependencies: ["RaftCore", "RaftStore", "RaftBench", argumentParser],
-      path: "Benchmarks/Store", swiftSettings: settings),
+    library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer"),
+    library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
+    library("Testing/RaftExplorer", "RaftCore"),
+    program("Testing/raftsim", "RaftCore RaftServer RaftSystem RaftSimulation RaftExplorer ArgumentParser"),
+    program("Testing/raftfuzz", "RaftCore RaftTransport RaftServer RaftKV RaftSystem ArgumentParser"),
 
-    .executableTarget(
-      name: "raftsim",
-      dependencies: ["RaftCore", "RaftSystem", "RaftServer", "RaftSimulation", argumentParser],
-      swiftSettings: settings),
+    library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
+    program("Benchmarks/bench-sketches", "RaftCore RaftKV ArgumentParser"),
+    program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 
-    .executableTarget(
-      name: "BringYourOwnTransport", dependencies: ["RaftCore"], path: "Examples/BringYourOwnTransport",
-      swiftSettings: settings),
-    .executableTarget(
-      name: "BringYourOwnStore",
-      dependencies: ["RaftCore", "RaftStore", "RaftStoreConformance", "RaftServer"],
-      path: "Examples/BringYourOwnStore", swiftSettings: settings),
-    .executableTarget(
-      name: "CustomStateMachine", dependencies: ["RaftCore", "RaftServer"],
-      path: "Examples/CustomStateMachine",
-      swiftSettings: settings),
-    .executableTarget(
-      name: "SimulateYourMachine", dependencies: ["RaftCore", "RaftServer", "RaftSimulation"],
-      path: "Examples/SimulateYourMachine", swiftSettings: settings),
-    .executableTarget(
-      name: "ReadmeExample", dependencies: ["RaftCore", "RaftServer"], path: "Examples/ReadmeExample",
-      swiftSettings: settings),
+    program("Examples/BringYourOwnTransport", "RaftCore"),
+    program("Examples/BringYourOwnStore", "RaftCore RaftStore RaftServer RaftStoreConformance"),
+    program("Examples/CustomStateMachine", "RaftCore RaftServer"),
+    program("Examples/SimulateYourMachine", "RaftCore RaftServer RaftSimulation"),
+    program("Examples/ReadmeExample", "RaftCore RaftServer"),
 
-    .testTarget(
-      name: "RaftCoreTests", dependencies: ["RaftCore"], exclude: ["Scripts"], swiftSettings: settings),
-    .testTarget(
-      name: "RaftBenchTests", dependencies: ["RaftCore", "RaftTransport", "RaftBench"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftStoreTests",
-      dependencies: ["RaftCore", "RaftChecksum", "RaftStore", "RaftStoreConformance"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftTransportTests", dependencies: ["RaftCore", "RaftSystem", "RaftTransport"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftServerTests", dependencies: ["RaftCore", "RaftStore", "RaftTransport", "RaftServer"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftScriptTests", dependencies: ["RaftCore", "RaftScript"], swiftSettings: settings),
-    .testTarget(name: "RaftBackupTests", dependencies: ["RaftCore", "RaftBackup"], swiftSettings: settings),
-    .testTarget(
-      name: "RaftKVTests",
-      dependencies: ["RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftBackup", "RaftKV"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftSimulationTests", dependencies: ["RaftCore", "RaftServer", "RaftSimulation"],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftOperatorTests",
-      dependencies: [
-        "RaftCore", "RaftTransport", "RaftServer", "RaftKV", "RaftBench", "RaftProcess", "RaftOperator",
-        argumentParser,
-      ],
-      swiftSettings: settings),
-    .testTarget(
-      name: "RaftNodeTests",
-      dependencies: [
-        "RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftKV", "RaftProcess", "RaftOperator",
-        "raftnode",
-        argumentParser,
-        logging,
-      ],
-      swiftSettings: settings),
-    .testTarget(
-      // It runs the programs of the package, and does not name them: a build of the tests builds them anyway, and need not
-      // finish them first.
-      name: "EndToEndTests",
-      dependencies: ["RaftCore", "RaftTransport", "RaftSimulation"],
-      exclude: ["Programs", "Redis/cases", "Redis/differences.txt"],
-      swiftSettings: settings),
-    .testTarget(name: "StyleTests", swiftSettings: settings),
+    tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
+    tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
+    tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
+    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer"),
+    tests("RaftKVTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftBackup"),
+    tests("RaftNodeTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV raftnode RaftProcess RaftOperator ArgumentParser Logging"),
+    tests("RaftScriptTests", "RaftCore RaftScript"),
+    tests("RaftBackupTests", "RaftCore RaftBackup"),
+    tests("RaftOperatorTests", "RaftCore RaftTransport RaftServer RaftKV RaftBench RaftProcess RaftOperator ArgumentParser"),
+    tests("RaftSimulationTests", "RaftCore RaftServer RaftSimulation RaftExplorer"),
+    tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
+    // These tests run the package's programs. If they named them, they would have to wait for them to compile.
+    tests("EndToEndTests", "RaftCore RaftTransport RaftSimulation", exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"]),
+    tests("StyleTests", ""),
   ]
 )

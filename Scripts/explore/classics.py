@@ -24,8 +24,8 @@ let package = Package(
   name: "classics",
   targets: [
     .target(name: "RaftCore", exclude: %s, swiftSettings: settings),
-    .target(name: "RaftSimulation", dependencies: ["RaftCore"], swiftSettings: settings),
-    .executableTarget(name: "classics", dependencies: ["RaftSimulation"], swiftSettings: settings),
+    .target(name: "RaftExplorer", dependencies: ["RaftCore"], swiftSettings: settings),
+    .executableTarget(name: "classics", dependencies: ["RaftExplorer"], swiftSettings: settings),
   ])
 """
 
@@ -43,7 +43,7 @@ def make_copy():
     """Copies the necessary files. The build directory of an earlier run stays."""
     shutil.rmtree(COPY / "Sources", ignore_errors=True)
     shutil.copytree(ROOT / "Sources/RaftCore", COPY / "Sources/RaftCore")
-    shutil.copytree(ROOT / "Sources/RaftSimulation/Exploring", COPY / "Sources/RaftSimulation")
+    shutil.copytree(ROOT / "Testing/RaftExplorer/Exploring", COPY / "Sources/RaftExplorer")
     (COPY / "Sources/classics").mkdir(parents=True)
     shutil.copy(ROOT / "Scripts/explore/main.swift", COPY / "Sources/classics/main.swift")
     catalogue = '["RaftCore.docc"]' if (COPY / "Sources/RaftCore/RaftCore.docc").exists() else "[]"

@@ -1,4 +1,4 @@
-import RaftSimulation
+import RaftExplorer
 
 // Searches for a broken rule under the plan named by the argument, and prints the result.
 if let name = CommandLine.arguments.dropFirst().first, var plan = ExplorationPlan(named: name) {

@@ -1,7 +1,7 @@
 import RaftCore
 import Testing
 
-@testable import RaftSimulation
+@testable import RaftExplorer
 
 @Suite("Shortcuts of the explorer")
 struct ExplorerShortcutLongTests {

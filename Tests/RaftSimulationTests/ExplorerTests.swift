@@ -1,4 +1,4 @@
-import RaftSimulation
+import RaftExplorer
 import Testing
 
 @Suite("Every state of a small cluster")

@@ -1,5 +1,5 @@
 import Foundation
-import RaftSimulation
+import RaftExplorer
 import Testing
 
 /// One line of a trace, as a reader of the format would decode it.

@@ -1,4 +1,4 @@
-import RaftSimulation
+import RaftExplorer
 import Testing
 
 /// Checks what a specification assumes about the order of lines. The checks use only the trace, line by line,

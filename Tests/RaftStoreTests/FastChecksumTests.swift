@@ -1,4 +1,4 @@
-import RaftChecksum
+import RaftSystem
 import RaftCore
 import Testing
 

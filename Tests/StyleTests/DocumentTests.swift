@@ -60,7 +60,7 @@ struct DocumentTests {
   @Test("every exit status is in the operating manual")
   func exitStatuses() throws {
     let manual = try SourceTree.text("Docs/operating.md")
-    let declared = try SourceTree.text("Sources/RaftProcess/ExitStatus.swift")
+    let declared = try SourceTree.text("Sources/Support/RaftProcess/ExitStatus.swift")
     for match in declared.matches(of: /case \w+ = (\d+)/) {
       #expect(
         manual.contains("| \(match.output.1) |"), "Docs/operating.md does not name status \(match.output.1)")

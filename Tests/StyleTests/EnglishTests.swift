@@ -8,7 +8,7 @@ struct EnglishTests {
     // These two quote the names of tests and bugs.
     + SourceTree.paths(below: "Docs", suffix: ".md").filter {
       !["Docs/scenarios.md", "Docs/mutants.md"].contains($0)
-    } + SourceTree.paths(below: "Sources", suffix: ".md")
+    } + ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
 
   /// The comments of a source file, line by line. Lines without a comment are empty.
   private static func comments(of file: SourceTree.File) -> [Substring] {

@@ -2,61 +2,21 @@ import Testing
 
 @Suite("Modules depend on each other in one direction")
 struct ModuleTests {
-  /// The modules that each module may import. `RaftSystem` stands for the C library, which has sockets and
-  /// clocks.
-  static let allowed: [(module: String, imports: [String])] = [
-    ("RaftCore", []),
-    ("RaftSystem", ["CLinux", "Darwin", "Dispatch", "Glibc", "Musl", "Synchronization"]),
-    ("RaftChecksum", ["RaftCore", "CChecksum"]),
-    ("RaftStore", ["RaftCore", "RaftChecksum", "CRocksDB", "RaftSystem", "Synchronization"]),
-    ("RaftStoreConformance", ["RaftCore", "RaftStore"]),
-    (
-      "RaftTransport",
-      ["RaftCore", "RaftChecksum", "COpenSSL", "Dispatch", "RaftSystem", "Synchronization"]
-    ),
-    (
-      "RaftServer",
-      ["RaftCore", "RaftStore", "RaftTransport", "DequeModule", "Dispatch", "RaftSystem", "Synchronization"]
-    ),
-    ("RaftBackup", ["RaftCore", "RaftStore", "COpenSSL", "RaftSystem"]),
-    ("RaftScript", ["RaftCore", "RaftSystem"]),
-    (
-      "RaftKV",
-      [
-        "RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftBackup", "RaftScript", "COpenSSL",
-        "DequeModule", "Dispatch",
-        "Synchronization",
-      ]
-    ),
-    ("RaftSimulation", ["RaftCore", "RaftStore", "RaftTransport", "RaftServer"]),
-    ("RaftBench", ["RaftTransport", "RaftSystem"]),
-    (
-      "raftfuzz",
-      ["RaftCore", "RaftTransport", "RaftServer", "RaftKV", "ArgumentParser", "Dispatch", "RaftSystem"]
-    ),
-    ("raftsim", ["RaftSimulation", "ArgumentParser", "RaftSystem"]),
-    (
-      "RaftProcess",
-      [
-        "RaftCore", "RaftTransport", "RaftServer", "RaftKV", "Logging", "Dispatch", "RaftSystem",
-        "Synchronization",
-      ]
-    ),
-    (
-      "RaftOperator",
-      [
-        "RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftBackup", "RaftKV", "RaftBench",
-        "RaftProcess", "ArgumentParser", "Dispatch", "RaftSystem", "Synchronization",
-      ]
-    ),
-    (
-      "raftnode",
-      [
-        "RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftKV", "RaftProcess", "RaftOperator",
-        "ArgumentParser", "Logging", "Dispatch", "RaftSystem",
-      ]
-    ),
+  /// The modules of the toolchain, and the modules that may import them. None may import Foundation.
+  private static let toolchain = [
+    ("Darwin Glibc Musl", "RaftSystem"),
+    ("Dispatch", "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz"),
+    ("Synchronization", "RaftSystem RaftStore RaftTransport RaftServer RaftKV RaftProcess RaftOperator"),
   ]
+
+  /// The modules that each module may import, as named in Package.swift and above.
+  static let allowed: [(module: String, imports: [String])] =
+    [("RaftCore", [])]
+    + ((try? SourceTree.text("Package.swift")) ?? "")
+    .matches(of: /(?:library|program)\(\s*"[\w\/]+\/([Rr]aft\w+)",\s*"([\w ]+)"/).map { target in
+      let own = toolchain.filter { $0.1.split(separator: " ").contains(target.1) }.map(\.0)
+      return (String(target.1), (own + [String(target.2)]).flatMap { $0.split(separator: " ").map(String.init) })
+    }
 
   @Test("every module imports only what stands below it", arguments: SourceTree.sources)
   func imports(_ file: SourceTree.File) {
@@ -93,8 +53,8 @@ struct ModuleTests {
   /// Code whose observable behavior depends only on its inputs: the protocol, the driver around it, state
   /// machines, and the simulation.
   static let deterministic = SourceTree.sources.filter { file in
-    ["RaftCore", "RaftSimulation"].contains(file.module)
-      || ["/Machine/", "/Driving/", "/Founding/"].contains { file.path.contains($0) }
+    ["RaftCore", "RaftSimulation", "RaftExplorer"].contains(file.module)
+      || ["/Machine/", "/Driving/", "/Batches/", "/Cluster/Cluster+", "RaftKV/Store/"].contains { file.path.contains($0) }
   }
 
   @Test(

@@ -27,7 +27,7 @@ enum SourceTree {
 
     var testDescription: String { path }
     /// The file's target, such as `RaftCore`.
-    var module: String { String(path.split(separator: "/").dropFirst().first ?? "") }
+    var module: String { String(path.split(separator: "/").dropFirst().first { $0 != "Support" } ?? "") }
   }
 
   static func text(_ path: String) throws -> String {
@@ -45,7 +45,7 @@ enum SourceTree {
       .map { "\(folder)/\($0)" }.sorted()
   }
 
-  static let all: [File] = ["Sources", "Tests", "Examples"].flatMap { folder in
+  static let all: [File] = ["Sources", "Testing", "Benchmarks/RaftBench", "Tests", "Examples"].flatMap { folder in
     paths(below: folder, suffix: ".swift").compactMap { path in
       guard let text = try? text(path) else { return nil }
       return File(path: path, text: text)
@@ -54,7 +54,7 @@ enum SourceTree {
 
   /// All files except the tests.
   static let shipped = all.filter { !$0.path.hasPrefix("Tests/") }
-  static let sources = all.filter { $0.path.hasPrefix("Sources/") }
+  static let sources = shipped.filter { !$0.path.hasPrefix("Examples/") }
 }
 
 /// A scanner for Swift source that can distinguish code from comments and literals, and no more.

@@ -1,4 +1,4 @@
-import RaftChecksum
+import RaftSystem
 import RaftCore
 
 /// The keys of a replica's records. A key consists of the Raft group (4 bytes, big-endian, always 0 so far),

@@ -1,4 +1,3 @@
-import RaftChecksum
 import RaftCore
 import RaftSystem
 

@@ -1,4 +1,4 @@
-import RaftChecksum
+import RaftSystem
 import RaftCore
 
 /// Encodes a ``SnapshotFile``. It takes the content and returns the bytes of the file, independent of their

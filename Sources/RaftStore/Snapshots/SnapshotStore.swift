@@ -1,4 +1,4 @@
-import RaftChecksum
+import RaftSystem
 import RaftCore
 
 /// Storage for snapshots of a node's state machine, both those the node takes and the one it receives.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftExplorer
 import RaftSimulation
 
 /// The `raftsim run` command, which runs many seeds. It's the default command.

@@ -1,5 +1,5 @@
 import ArgumentParser
-import RaftSimulation
+import RaftExplorer
 
 /// The `raftsim explore` command, which visits every state of a small cluster.
 struct Explore: ParsableCommand {

@@ -3,7 +3,7 @@
 
 #if os(Linux)
 // Types that its headers declare first, such as `tm`, belong to this module.
-@_exported import CLinux
+@_exported import CSystem
 #endif
 
 #if canImport(Darwin)

@@ -1,4 +1,4 @@
-import CLinux
+import CSystem
 
 /// The process's handling of free memory.
 package enum SystemMemory {

@@ -1,4 +1,4 @@
-import CChecksum
+import CSystem
 import RaftCore
 
 /// A version of ``/RaftCore/Checksum`` that uses the processor's CRC instruction if it has one. That is four
@@ -6,12 +6,12 @@ import RaftCore
 ///
 /// The core does not need it, and depends on nothing but Swift.
 package enum FastChecksum {
-  private static let isSupported = cchecksum_is_supported()
+  private static let isSupported = csystem_has_crc32c()
 
   /// Returns the CRC-32C of `bytes[range]`, continuing from `seed` (the checksum of everything before it).
   package static func crc32c(_ bytes: Bytes, in range: Range<Int>, seed: UInt32 = 0) -> UInt32 {
     guard isSupported else { return Checksum.crc32c(bytes, in: range, seed: seed) }
-    return bytes[range].withUnsafeBytes { ~cchecksum_crc32c(~seed, $0.baseAddress, $0.count) }
+    return bytes[range].withUnsafeBytes { ~csystem_crc32c(~seed, $0.baseAddress, $0.count) }
   }
 
   /// Returns the CRC-32C of all of `bytes`.

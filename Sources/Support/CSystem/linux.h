@@ -8,12 +8,12 @@
 #include <sys/timerfd.h>
 
 // Names the calling thread for debuggers, by the first 15 bytes of the name.
-static inline void clinux_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
+static inline void csystem_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
 // <fcntl.h> declares it only for those that ask for GNU's extensions, which the C library's own module does not.
 extern int sync_file_range(int descriptor, long long offset, long long bytes, unsigned int flags);
 
 /// Begin to write what is dirty in the range, and do not wait.
-static const unsigned int clinux_sync_file_range_write = 2;
+static const unsigned int csystem_sync_file_range_write = 2;
 
 #endif

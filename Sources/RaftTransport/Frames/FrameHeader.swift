@@ -1,4 +1,4 @@
-import RaftChecksum
+import RaftSystem
 import RaftCore
 
 /// The type of a frame's body. This module uses 1 to 15. The layers above define 16 to 255.

@@ -1,4 +1,4 @@
-import CLinux
+import CSystem
 
 /// Threads that come directly from the system.
 package enum SystemThread {
@@ -56,7 +56,7 @@ package enum SystemThread {
     #if canImport(Darwin)
     pthread_setname_np(label)
     #else
-    clinux_name_thread(label)
+    csystem_name_thread(label)
     #endif
   }
 

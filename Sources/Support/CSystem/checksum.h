@@ -6,10 +6,10 @@
 #if defined(__x86_64__)
 
 /// Whether this processor has an instruction for CRC-32C.
-static inline bool cchecksum_is_supported(void) { return __builtin_cpu_supports("sse4.2"); }
+static inline bool csystem_has_crc32c(void) { return __builtin_cpu_supports("sse4.2"); }
 
 /// Continues a CRC-32C, which is not inverted here, over `count` bytes. Only if that is supported.
-__attribute__((target("sse4.2"))) static inline uint32_t cchecksum_crc32c(
+__attribute__((target("sse4.2"))) static inline uint32_t csystem_crc32c(
     uint32_t crc, const void *_Nullable bytes, size_t count) {
   const unsigned char *next = (const unsigned char *)bytes;
   uint64_t running = crc;
@@ -24,8 +24,8 @@ __attribute__((target("sse4.2"))) static inline uint32_t cchecksum_crc32c(
 
 #else
 
-static inline bool cchecksum_is_supported(void) { return false; }
+static inline bool csystem_has_crc32c(void) { return false; }
 
-static inline uint32_t cchecksum_crc32c(uint32_t crc, const void *_Nullable bytes, size_t count) { return crc; }
+static inline uint32_t csystem_crc32c(uint32_t crc, const void *_Nullable bytes, size_t count) { return crc; }
 
 #endif

@@ -1,4 +1,4 @@
-import CLinux
+import CSystem
 
 /// File operations that differ between systems.
 package enum SystemDisk {
@@ -17,7 +17,7 @@ package enum SystemDisk {
   /// fail.
   package static func beginSync(_ descriptor: Int32, from offset: UInt64, bytes: UInt64) {
     #if os(Linux)
-    _ = sync_file_range(descriptor, Int64(offset), Int64(bytes), clinux_sync_file_range_write)
+    _ = sync_file_range(descriptor, Int64(offset), Int64(bytes), csystem_sync_file_range_write)
     #endif
   }
 

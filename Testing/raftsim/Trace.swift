@@ -1,5 +1,5 @@
 import ArgumentParser
-import RaftSimulation
+import RaftExplorer
 import RaftSystem
 
 extension SpecificationTrace.Scenario: ExpressibleByArgument {}
