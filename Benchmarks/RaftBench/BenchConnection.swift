@@ -38,6 +38,8 @@ final class BenchConnection {
   var attempts = 0
   /// The time at which the current connection attempt began.
   var connectingSince: UInt64 = 0
+  /// The number of requests so far.
+  var issued = 0
   /// Whether any answer to the current batch was an error.
   var isRefused = false
 

@@ -1,9 +1,9 @@
 import RaftTransport
 
 /// The parameters of a load test.
-public struct BenchPlan: Sendable {
+package struct BenchPlan: Sendable {
   /// The protocol between clients and nodes.
-  public enum WireProtocol: String, Sendable, CaseIterable {
+  package enum WireProtocol: String, Sendable, CaseIterable {
     /// One JSON object per line.
     case json
     /// Version 2 of the Redis protocol.
@@ -11,7 +11,7 @@ public struct BenchPlan: Sendable {
   }
 
   /// The distribution of requests over the keys.
-  public enum Distribution: String, Sendable, CaseIterable {
+  package enum Distribution: String, Sendable, CaseIterable {
     /// All keys are equally frequent.
     case uniform
     /// A few keys receive most requests. The key of rank r is about 1/r as frequent as the first one, as in
@@ -22,7 +22,7 @@ public struct BenchPlan: Sendable {
   }
 
   /// The order of reads and writes.
-  public enum Order: String, Sendable, CaseIterable {
+  package enum Order: String, Sendable, CaseIterable {
     /// Each request is randomly a read or a write.
     case random
     /// Reads are spread evenly. With a share of one half, every other request is a read.
@@ -33,51 +33,54 @@ public struct BenchPlan: Sendable {
 
   /// The nodes. Clients are spread evenly over them, and a client that loses its node switches to the next
   /// one.
-  public var nodes: [(host: String, port: UInt16)] = []
+  package var nodes: [(host: String, port: UInt16)] = []
   /// The protocol.
-  public var wireProtocol = WireProtocol.json
+  package var wireProtocol = WireProtocol.json
+  /// The commands in the Redis protocol. Each `{n}` stands for the number of a key, and `{value}` for a value.
+  package var writeCommand = "SET key:{n} {value}"
+  package var readCommand = "GET key:{n}"
   /// The number of connections.
-  public var clients = 64
+  package var clients = 64
   /// The number of requests that each connection sends at once. The next ones follow after all of these are
   /// answered.
-  public var pipeline = 1
+  package var pipeline = 1
   /// The total number of requests per second; nil to send each request as soon as the previous one is
   /// answered. At a fixed rate, latency counts from the time a request was due, not from the time it could be
   /// sent. So a server that pauses can't hide the requests it has held up.
-  public var rate: Double?
+  package var rate: Double?
   /// The duration of the measurement, in seconds.
-  public var seconds = 10.0
+  package var seconds = 10.0
   /// The duration of the warm-up before the measurement, in seconds.
-  public var warmUpSeconds = 1.0
+  package var warmUpSeconds = 1.0
   /// The size of a value, in bytes.
-  public var valueBytes = 100
+  package var valueBytes = 100
   /// The number of different keys.
-  public var keys = 100_000
+  package var keys = 100_000
   /// The distribution of requests over the keys.
-  public var distribution = Distribution.uniform
+  package var distribution = Distribution.uniform
   /// The share of requests that are reads, from 0 to 1.
-  public var readShare = 0.0
+  package var readShare = 0.0
   /// The order of reads and writes.
-  public var order = Order.random
+  package var order = Order.random
   /// The total number of requests, after which the test ends; nil to end it after ``seconds``. With
   /// ``Distribution/sequential``, each key is then written once, in order.
-  public var requests: Int?
+  package var requests: Int?
   /// The time after which an unanswered request counts as failed and the client switches to the next node, in
   /// seconds.
-  public var patienceSeconds = 10.0
+  package var patienceSeconds = 10.0
   /// The seed for the choice of keys.
-  public var seed: UInt64 = 1
+  package var seed: UInt64 = 1
 
   /// The encryption of the connections; nil for plain text.
-  public var security: TLSContext?
+  package var security: TLSContext?
   /// The user and password with which each connection logs in; nil for no login.
-  public var login: (user: String, password: String)?
+  package var login: (user: String, password: String)?
 
   /// Creates a plan with default values.
-  public init() {}
+  package init() {}
 
   /// A description of the first invalid value and its allowed range; nil if the plan is valid.
-  public var fault: String? {
+  package var fault: String? {
     if nodes.isEmpty { return "no node is named" }
     if !(1...50_000).contains(clients) { return "\(clients) clients; allowed are 1 to 50000" }
     if !(1...10_000).contains(pipeline) {
@@ -105,15 +108,21 @@ public struct BenchPlan: Sendable {
     if order == .grouped, pipeline < 2 {
       return "grouped requests in a pipeline of \(pipeline); allowed are pipelines of 2 and more"
     }
+    if [writeCommand, readCommand].contains(where: { $0.allSatisfy(\.isWhitespace) }) {
+      return "an empty command; it needs a name at least"
+    }
+    if wireProtocol == .json, (writeCommand, readCommand) != (Self().writeCommand, Self().readCommand) {
+      return "other commands with the protocol json; they need the protocol resp"
+    }
     if let requests, requests < 1 { return "\(requests) requests; it must be 1 at least" }
     return nil
   }
 }
 
 /// An error that prevented the load test.
-public struct BenchError: Error, Sendable, CustomStringConvertible {
+package struct BenchError: Error, Sendable, CustomStringConvertible {
   /// A description of the cause.
-  public let description: String
+  package let description: String
 
   init(_ description: String) { self.description = description }
 }

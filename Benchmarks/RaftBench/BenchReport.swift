@@ -1,41 +1,41 @@
 /// The results of a load test.
-public struct BenchReport: Sendable {
+package struct BenchReport: Sendable {
   /// A group of requests that failed with the same error.
-  public struct Failure: Sendable {
+  package struct Failure: Sendable {
     /// The error code. It's the first word of an error in the Redis protocol, and `code` in JSON. The load
     /// generator itself adds `connection_lost` and `timeout`.
-    public var code: String
+    package var code: String
     /// The number of requests that failed this way.
-    public var count: UInt64
+    package var count: UInt64
     /// The first error of this kind.
-    public var example: String
+    package var example: String
   }
 
   /// The latencies of successful reads, in nanoseconds.
-  public internal(set) var reads = LatencyHistogram()
+  package internal(set) var reads = LatencyHistogram()
   /// The latencies of successful writes, in nanoseconds.
-  public internal(set) var writes = LatencyHistogram()
+  package internal(set) var writes = LatencyHistogram()
   /// The failures, in order of decreasing frequency.
-  public internal(set) var failures: [Failure] = []
+  package internal(set) var failures: [Failure] = []
   /// The duration of the measurement, in seconds.
-  public internal(set) var seconds = 0.0
+  package internal(set) var seconds = 0.0
   /// The longest period without a successful request, in nanoseconds.
-  public internal(set) var longestGap: UInt64 = 0
+  package internal(set) var longestGap: UInt64 = 0
   /// The longest time that any client was still waiting for an answer at the end, in nanoseconds.
-  public internal(set) var longestUnanswered: UInt64 = 0
+  package internal(set) var longestUnanswered: UInt64 = 0
   /// The number of reconnections, including the warm-up.
-  public internal(set) var reconnections = 0
+  package internal(set) var reconnections = 0
   /// The processor time of the load generator during the measurement, in seconds.
-  public internal(set) var generatorSeconds = 0.0
+  package internal(set) var generatorSeconds = 0.0
 
   /// The number of successful requests.
-  public var succeeded: UInt64 { reads.count + writes.count }
+  package var succeeded: UInt64 { reads.count + writes.count }
   /// The number of requests that ended with an error or without an answer.
-  public var failed: UInt64 { failures.reduce(0) { $0 + $1.count } }
+  package var failed: UInt64 { failures.reduce(0) { $0 + $1.count } }
   /// The number of successful requests per second.
-  public var throughput: Double { Double(succeeded) / max(seconds, 1e-9) }
+  package var throughput: Double { Double(succeeded) / max(seconds, 1e-9) }
   /// The latencies of all successful requests, in nanoseconds.
-  public var latencies: LatencyHistogram {
+  package var latencies: LatencyHistogram {
     var all = reads
     all.add(writes)
     return all
@@ -58,7 +58,7 @@ extension BenchReport {
   ]
 
   /// A human-readable report.
-  public var text: String {
+  package var text: String {
     var lines = [
       "throughput   \(Int(throughput.rounded())) requests/s: \(succeeded) in \(Self.decimal(seconds, 2)) s",
       "",
@@ -110,7 +110,7 @@ extension BenchReport {
 
 extension BenchReport {
   /// Returns the report and its plan as one JSON object. Latencies are in microseconds.
-  public func json(of plan: BenchPlan) -> String {
+  package func json(of plan: BenchPlan) -> String {
     let codes = failures.map { "\(Self.quoted($0.code)):\($0.count)" }.joined(separator: ",")
     let examples = failures.map { "\(Self.quoted($0.code)):\(Self.quoted($0.example))" }.joined(
       separator: ",")

@@ -53,11 +53,7 @@ extension LoadGenerator {
     let address = addresses[node]
     let connection = BenchConnection(node: node, depth: 1)
     try open(connection, patience)
-    let request = UnsafeMutableRawBufferPointer.allocate(byteCount: encoder.bytesMax, alignment: 16)
-    defer { request.deallocate() }
-    guard let base = request.baseAddress else { return }
-    let size = encoder.encode(0, isRead: true, to: base)
-    let error = connection.send(UnsafeRawBufferPointer(start: base, count: size))
+    let error = encoder.probe.withUnsafeBytes { connection.send($0) }
     guard error == 0 else { throw BenchError("\(address.name) takes no request: \(Self.words(error))") }
     var answer: [UInt8] = []
     while true {

@@ -4,7 +4,7 @@ import RaftSystem
 ///
 /// The generator shares the machine with the nodes it measures, so it's designed to use few resources. It
 /// runs on one thread, copies requests from a template, and only searches answers for their end.
-public final class LoadGenerator {
+package final class LoadGenerator {
   /// The pause of a client after an error. Without it, fast rejections would take processor time away from
   /// nodes that are about to become available.
   static let pauseNanoseconds: UInt64 = 5_000_000
@@ -36,10 +36,10 @@ public final class LoadGenerator {
   let incoming: UnsafeMutableRawBufferPointer
 
   /// Creates a load generator for a plan.
-  public init(_ plan: BenchPlan) {
+  package init(_ plan: BenchPlan) {
     self.plan = plan
     scanner = AnswerScanner(wireProtocol: plan.wireProtocol)
-    encoder = RequestEncoder(plan.wireProtocol, valueBytes: max(0, plan.valueBytes))
+    encoder = RequestEncoder(plan)
     picker = KeyPicker(
       plan.distribution, keys: min(max(1, plan.keys), KeyPicker.keysMax), seed: plan.seed)
     outgoing = .allocate(byteCount: max(64 << 10, encoder.bytesMax), alignment: 16)
@@ -57,7 +57,7 @@ public final class LoadGenerator {
   /// - Parameter progress: Called about once a second with the results so far.
   /// - Throws: ``BenchError`` if the plan is invalid. Also if a node can't be reached at the start, rejects
   ///   the first request, or speaks another protocol.
-  public func run(_ progress: (BenchReport) -> Void = { _ in }) throws(BenchError) -> BenchReport {
+  package func run(_ progress: (BenchReport) -> Void = { _ in }) throws(BenchError) -> BenchReport {
     if let fault = plan.fault { throw BenchError(fault) }
     try connectAll()
     start = Self.now
@@ -247,12 +247,12 @@ public final class LoadGenerator {
     guard count > 0, let base = outgoing.baseAddress else { return }
     let connection = connections[number]
     var used = 0
-    for position in 0..<count {
+    for _ in 0..<count {
       if used + encoder.bytesMax > outgoing.count {
         guard send(number, used, at: time) else { return }
         used = 0
       }
-      used += write(on: connection, position, due: time, at: time, to: base + used)
+      used += write(on: connection, connection.issued, due: time, at: time, to: base + used)
     }
     _ = send(number, used, at: time)
   }
@@ -289,8 +289,8 @@ public final class LoadGenerator {
     return nil
   }
 
-  /// Whether the request at a position is a read. The position counts within a pipeline, or over all
-  /// requests.
+  /// Whether the request at a position is a read. The position counts a client's requests, or at a fixed
+  /// rate all requests.
   private func isRead(_ position: Int) -> Bool {
     guard plan.readShare > 0 else { return false }
     switch plan.order {
@@ -309,6 +309,7 @@ public final class LoadGenerator {
     let isRead = isRead(position)
     connection.push(.init(sentAt: due, isRead: isRead), at: time)
     issued += 1
+    connection.issued += 1
     return encoder.encode(picker.key(), isRead: isRead, to: place)
   }
 

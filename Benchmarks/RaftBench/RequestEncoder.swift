@@ -4,26 +4,59 @@ import RaftSystem
 /// inserts the digits of the key.
 struct RequestEncoder {
   private struct Template {
-    var bytes: [UInt8]
-    /// The offset of the key's first digit.
-    var digitsAt: Int
+    var bytes: [UInt8] = []
+    /// The offset of the first digit of each number.
+    var numbersAt: [Int] = []
+
+    /// Adds a text in which `{n}` stands for a number, and `{value}` for the value.
+    mutating func append(_ text: String, valueBytes: Int) {
+      var rest = Array(text.utf8)[...]
+      while let first = rest.first {
+        if rest.starts(with: "{n}".utf8) {
+          numbersAt.append(bytes.count)
+          bytes += repeatElement(UInt8(ascii: "0"), count: digits)
+          rest.removeFirst(3)
+        } else if rest.starts(with: "{value}".utf8) {
+          bytes += [UInt8](repeating: UInt8(ascii: "x"), count: valueBytes)
+          rest.removeFirst(7)
+        } else {
+          bytes.append(first)
+          rest.removeFirst()
+        }
+      }
+    }
+
+    init(text: String, valueBytes: Int) { append(text, valueBytes: valueBytes) }
+
+    init(command: String, valueBytes: Int) {
+      let words = command.split(separator: " ").map(String.init)
+      bytes += "*\(words.count)\r\n".utf8
+      for word in words {
+        let length = Template(text: word, valueBytes: valueBytes).bytes.count
+        append("$\(length)\r\n\(word)\r\n", valueBytes: valueBytes)
+      }
+    }
   }
 
   private static let digits = 12
   private let read: Template
   private let write: Template
+  /// A harmless request for testing a node.
+  let probe: [UInt8]
   /// The decimal digits of 0 to 9,999, with four bytes each.
   private let fours: [UInt8]
 
-  init(_ wireProtocol: BenchPlan.WireProtocol, valueBytes: Int) {
-    let value = String(repeating: "x", count: valueBytes)
-    switch wireProtocol {
+  init(_ plan: BenchPlan) {
+    let valueBytes = max(0, plan.valueBytes)
+    switch plan.wireProtocol {
     case .json:
-      read = Self.template(#"{"type":"get","key":"key:"#, "\"}\n")
-      write = Self.template(#"{"type":"put","key":"key:"#, "\",\"value\":\"\(value)\"}\n")
+      read = Template(text: #"{"type":"get","key":"key:{n}"}\#n"#, valueBytes: 0)
+      write = Template(text: #"{"type":"put","key":"key:{n}","value":"{value}"}\#n"#, valueBytes: valueBytes)
+      probe = read.bytes
     case .resp:
-      read = Self.template("*2\r\n$3\r\nGET\r\n$16\r\nkey:", "\r\n")
-      write = Self.template("*3\r\n$3\r\nSET\r\n$16\r\nkey:", "\r\n$\(valueBytes)\r\n\(value)\r\n")
+      read = Template(command: plan.readCommand, valueBytes: valueBytes)
+      write = Template(command: plan.writeCommand, valueBytes: valueBytes)
+      probe = Template(command: BenchPlan().readCommand, valueBytes: 0).bytes
     }
     fours = (0..<10_000).flatMap { number in
       [1_000, 100, 10, 1].map { UInt8(48 + number / $0 % 10) }
@@ -34,17 +67,17 @@ struct RequestEncoder {
   var bytesMax: Int { max(read.bytes.count, write.bytes.count) }
 
   /// Writes a request and returns its size. There must be room for the longest request.
-  func encode(_ key: UInt64, isRead: Bool, to place: UnsafeMutableRawPointer) -> Int {
+  func encode(_ nextKey: @autoclosure () -> UInt64, isRead: Bool, to place: UnsafeMutableRawPointer) -> Int {
     let template = isRead ? read : write
-    template.bytes.withUnsafeBytes { bytes in
-      if let base = bytes.baseAddress { memcpy(place, base, bytes.count) }
-    }
+    memcpy(place, template.bytes, template.bytes.count)
     fours.withUnsafeBytes { fours in
       guard let base = fours.baseAddress else { return }
-      let digits = place + template.digitsAt
-      memcpy(digits, base + Int(4 * (key / 100_000_000 % 10_000)), 4)
-      memcpy(digits + 4, base + Int(4 * (key / 10_000 % 10_000)), 4)
-      memcpy(digits + 8, base + Int(4 * (key % 10_000)), 4)
+      for offset in template.numbersAt {
+        let (key, digits) = (nextKey(), place + offset)
+        memcpy(digits, base + Int(4 * (key / 100_000_000 % 10_000)), 4)
+        memcpy(digits + 4, base + Int(4 * (key / 10_000 % 10_000)), 4)
+        memcpy(digits + 8, base + Int(4 * (key % 10_000)), 4)
+      }
     }
     return template.bytes.count
   }
@@ -59,11 +92,5 @@ struct RequestEncoder {
       let words = ["AUTH", user, password].map { "$\($0.utf8.count)\r\n\($0)\r\n" }
       return Array("*3\r\n\(words.joined())".utf8)
     }
-  }
-
-  private static func template(_ before: String, _ after: String) -> Template {
-    Template(
-      bytes: Array((before + String(repeating: "0", count: digits) + after).utf8),
-      digitsAt: before.utf8.count)
   }
 }

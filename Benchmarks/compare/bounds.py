@@ -1,6 +1,8 @@
 """The bounds that results must meet. Except for failover, they are ratios within one run, never absolute figures."""
 from dataclasses import dataclass
 
+from rows import COMMANDS
+
 # The default minimum election timeout, in milliseconds.
 ELECTION_TIMEOUT = 300
 
@@ -52,6 +54,10 @@ def judge(results):
     for row, peer, limit in THROUGHPUT:
         if row in rows:
             add(f"{rows[row]['title']}: throughput, to {peer}", ratio(row, peer, "throughput"), limit, True)
+    for row in COMMANDS[1:]:
+        if row.id in rows and "set" in rows:
+            add(f"{row.title}: throughput, to redis-durable; the target is the ratio of SET",
+                ratio(row.id, "redis-durable", "throughput"), ratio("set", "redis-durable", "throughput"), True)
     for row in ("write-64", "write-512"):
         if row in rows:
             add(f"{rows[row]['title']}: p99, to etcd", ratio(row, "etcd", "p99_ms"), 1, False)

@@ -95,7 +95,7 @@ class Run:
         self.results["meta"]["minutes"] = round((time.monotonic() - self.began) / 60, 1)
 
     def rows(self):
-        judged = {row for row, *_ in bounds.THROUGHPUT}
+        judged = {row for row, *_ in bounds.THROUGHPUT} | {row.id for row in rows.COMMANDS}
         for row in rows.ROWS:
             # Even a quick run repeats the rows that have a target.
             repeats = 1 if self.options.quick and row.id not in judged else self.options.repeats

@@ -1,5 +1,6 @@
 """Measures throughput and latency. Each row is one workload, which runs in turn on the servers it compares."""
 import contextlib
+import hashlib
 from dataclasses import dataclass, field
 
 import servers
@@ -24,6 +25,21 @@ class Row:
 DURABLE = ("raftnode", "etcd")
 PIPELINED = {"clients": 50, "pipeline": 32}
 
+SYNCED = ("raftnode", "redis-durable")
+SCRIPT = "return(redis.call('SET',KEYS[1],ARGV[1]))"
+# Each of these rows is judged against the first one. The collections have 10,000 members.
+COMMANDS = [
+    Row(name.lower().split()[0], f"durable {name}, 50 clients", SYNCED, {"clients": 50, **options}, "leader")
+    for name, options in [
+        ("SET", {}),
+        ("HSET", {"write-command": "HSET hash field:{n} {value}"}),
+        ("ZADD", {"write-command": "ZADD scores {n} member:{n}"}),
+        ("LPUSH with BRPOP", {"write-command": "LPUSH queue {value}", "read-command": "BRPOP queue 1", "reads": 0.5,
+                              "order": "alternating"}),
+        ("EVALSHA", {"write-command": f"EVALSHA {hashlib.sha1(SCRIPT.encode()).hexdigest()} 1 key:{{n}} {{value}}"}),
+    ]
+]
+
 ROWS = [
     Row("write-1", "durable writes, 1 client", DURABLE, {"clients": 1}),
     Row("write-64", "durable writes, 64 clients", DURABLE, {"clients": 64}),
@@ -36,8 +52,8 @@ ROWS = [
     Row("mix-64", "90 % reads, 10 % durable writes, 64 clients", DURABLE, {"clients": 64, "reads": 0.9}),
     Row("write-64-1k", "durable writes of 1 KiB, 64 clients", DURABLE, {"clients": 64, "value-bytes": 1024}),
     Row("write-64-16k", "durable writes of 16 KiB, 64 clients", DURABLE, {"clients": 64, "value-bytes": 16384}),
-    Row("pipelined", "durable writes, 50 connections, 32 deep", ("raftnode", "redis-durable"), PIPELINED, "leader"),
-    Row("pipelined-read", "reads, 50 connections, 32 deep", ("raftnode", "redis-durable"),
+    Row("pipelined", "durable writes, 50 connections, 32 deep", SYNCED, PIPELINED, "leader"),
+    Row("pipelined-read", "reads, 50 connections, 32 deep", SYNCED,
         {**PIPELINED, "reads": 1}, "leader"),
     Row("memory-write", "memory: writes, 50 clients", ("raftnode-memory", "redis"), {"clients": 50}, "leader"),
     Row("memory-read", "memory: reads, 50 clients, at the leader", ("raftnode-memory", "redis"),
@@ -45,6 +61,7 @@ ROWS = [
     Row("memory-write-any", "memory: writes, 50 clients, any node", ("raftnode-memory", "redis"), {"clients": 50}),
     Row("memory-pipelined", "memory: writes, 50 connections, 32 deep", ("raftnode-memory", "redis"),
         PIPELINED, "leader"),
+    *COMMANDS,
 ]
 
 
@@ -82,6 +99,8 @@ def measure(row, loads, repeats, raftnode, say):
             server.await_all()
             if row.options.get("reads"):
                 fill(loads, server, KEYS)
+            if row.id == "evalsha":
+                loads.run(server, {"requests": 1, "clients": 1, "write-command": f"SCRIPT LOAD {SCRIPT}"})
         for repeat in range(repeats):
             # Alternate the order of the systems.
             order = row.systems if repeat % 2 == 0 else tuple(reversed(row.systems))

@@ -232,8 +232,15 @@ struct RequestTests {
 
   @Test("follow the protocol, with the digits of the key in place")
   func bytes() {
-    let resp = RequestEncoder(.resp, valueBytes: 3)
-    let json = RequestEncoder(.json, valueBytes: 3)
+    var plan = BenchPlan()
+    plan.valueBytes = 3
+    let json = RequestEncoder(plan)
+    plan.wireProtocol = .resp
+    let resp = RequestEncoder(plan)
+    plan.writeCommand = "ZADD  é {n} {value}{n}"
+    #expect(
+      request(RequestEncoder(plan), 7, isRead: false)
+        == "*4\r\n$4\r\nZADD\r\n$2\r\né\r\n$12\r\n000000000007\r\n$15\r\nxxx000000000007\r\n")
     #expect(
       request(resp, 123_456_789, isRead: false)
         == "*3\r\n$3\r\nSET\r\n$16\r\nkey:000123456789\r\n$3\r\nxxx\r\n")

@@ -25,6 +25,15 @@ struct BenchCommand: OperatorCommand {
   @Option(name: .customLong("protocol"), help: "The protocol: resp, which is that of Redis, or json.")
   var wireProtocol = BenchPlan.WireProtocol.resp
 
+  @Option(
+    help: ArgumentHelp(
+      "The command for writes. Each {n} becomes the number of a key, and {value} a value.", valueName: "words"
+    ))
+  var writeCommand = BenchPlan().writeCommand
+
+  @Option(help: ArgumentHelp("The command for reads, in the same form.", valueName: "words"))
+  var readCommand = BenchPlan().readCommand
+
   @Option(help: "The number of connections.")
   var clients = 64
 
@@ -86,7 +95,7 @@ struct BenchCommand: OperatorCommand {
   func plan() throws -> BenchPlan {
     var plan = BenchPlan()
     plan.nodes = try NodeAddresses.endpoints(givenIP).map { ($0.host, $0.port) }
-    plan.wireProtocol = wireProtocol
+    (plan.wireProtocol, plan.writeCommand, plan.readCommand) = (wireProtocol, writeCommand, readCommand)
     (plan.clients, plan.pipeline, plan.rate) = (clients, pipeline, rate)
     (plan.seconds, plan.warmUpSeconds, plan.requests) = (duration, warmup, requests)
     (plan.valueBytes, plan.keys, plan.distribution) = (valueBytes, keys, distribution)
