@@ -65,8 +65,6 @@ public struct Endpoint: Hashable, Sendable, CustomStringConvertible {
 
   /// The maximum length of a host name, in bytes (RFC 1035).
   static let hostBytesMax = 253
-  /// The maximum length of a description, in bytes. It has room for the host, a colon and five digits.
-  static let descriptionBytesMax = hostBytesMax + 6
 }
 
 /// An error from parsing an endpoint.

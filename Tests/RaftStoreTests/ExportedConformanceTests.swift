@@ -10,12 +10,12 @@ struct ExportedConformanceTests {
   func sound(seed: UInt64) throws {
     #expect(OrderedStoreConformance(seed: seed).faults(of: MemoryBackend()) == [])
     let device = FaultyDevice()
-    #expect(RaftStoreConformance.LogStoreConformance(seed: seed).faults { device.store() } == [])
+    #expect(LogStoreConformance(seed: seed).faults { device.store() } == [])
     let folder = try TestFolder()
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     #expect(
-      RaftStoreConformance.LogStoreConformance(seed: seed).faults {
+      LogStoreConformance(seed: seed).faults {
         try Volume.open(VolumeOptions(path: path))
       } == [])
   }
@@ -89,7 +89,7 @@ struct ExportedConformanceTests {
   @Test("accept a custom store", arguments: 1...8)
   func soundOwnStore(seed: UInt64) {
     let saved = Saved()
-    #expect(RaftStoreConformance.LogStoreConformance(seed: seed).faults { OwnStore(saved) } == [])
+    #expect(LogStoreConformance(seed: seed).faults { OwnStore(saved) } == [])
   }
 
   @Test("detect a store that forgets a vote")
@@ -97,7 +97,7 @@ struct ExportedConformanceTests {
     let saved = Saved()
     let faults = (1...8).flatMap { seed in
       saved.store = MemoryLogStore()
-      return RaftStoreConformance.LogStoreConformance(seed: UInt64(seed)).faults {
+      return LogStoreConformance(seed: UInt64(seed)).faults {
         OwnStore(saved, isForgetful: true)
       }
     }

@@ -37,6 +37,21 @@ struct OrderedTreeTests {
     (0..<Int.random(in: 0...3, using: &random)).map { _ in UInt8.random(in: 0...12, using: &random) &* 21 }
   }
 
+  @Test("it tells apart keys that differ only in length, or only after a long prefix")
+  func similarKeys() {
+    var random = RandomSource(seed: 1)
+    let all = (0..<80).flatMap { length in
+      ([[], [1], [1, 0], [255]] as [Bytes]).map { Bytes(repeating: 0, count: length) + $0 }
+    }
+    var tree = OrderedTree<Bytes>()
+    for key in all.shuffled(using: &random) { #expect(tree.insert(key, for: key) == nil) }
+    #expect(keys(of: tree) == all.sorted { $0.lexicographicallyPrecedes($1) })
+    for key in all.shuffled(using: &random) {
+      #expect(tree.remove(key) == key)
+      #expect(tree[key] == nil)
+    }
+  }
+
   @Test("it matches a sorted array over thousands of random changes", arguments: 1...6)
   func agreesWithModel(seed: UInt64) {
     var random = RandomSource(seed: seed)

@@ -13,7 +13,7 @@ struct StepSequence: Sendable, CustomTestStringConvertible {
   }
 
   /// The state that a store must have before the first step and after each one. It comes from the in-memory
-  /// store, whose behavior ``LogStoreConformance`` and ``SnapshotStoreConformance`` define.
+  /// store, whose behavior ``LogStoreTests`` and ``SnapshotStoreTests`` define.
   func expected() throws -> [StoredState?] {
     var node = try WritingNode(MemoryLogStore())
     var states: [StoredState?] = [nil]

@@ -81,6 +81,16 @@ extension Consensus {
 
   // MARK: - Stepping down
 
+  /// Returns whether a majority was heard from within the minimum election timeout (check-quorum,
+  /// thesis §6.2). A leader checks this whenever time advances, and steps down if it is false.
+  mutating func hasActiveQuorum() -> Bool {
+    let (now, id, progress) = (now, id, progress)
+    let heard = Quorum.agreed(configuration, scratch: &scratch) { voter in
+      voter == id ? now.rawValue : progress[voter]?.lastHeard.rawValue ?? 0
+    }
+    return Ticks(heard) + options.electionTimeoutTicksMin > now
+  }
+
   /// Steps down at the driver's request, after transferring leadership if a voter can take over.
   mutating func stepDown(into outputs: inout Outputs) {
     guard isLeader else { return }

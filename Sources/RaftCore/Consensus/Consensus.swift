@@ -303,14 +303,4 @@ struct Consensus: Sendable {
     guard isLeader else { return campaignDeadline ?? Ticks(.max) }
     return transfer.map { min($0.deadline, heartbeatDeadline) } ?? heartbeatDeadline
   }
-
-  /// Returns whether a majority was heard from within the minimum election timeout (check-quorum,
-  /// thesis §6.2).
-  private mutating func hasActiveQuorum() -> Bool {
-    let (now, id, progress) = (now, id, progress)
-    let heard = Quorum.agreed(configuration, scratch: &scratch) { voter in
-      voter == id ? now.rawValue : progress[voter]?.lastHeard.rawValue ?? 0
-    }
-    return Ticks(heard) + options.electionTimeoutTicksMin > now
-  }
 }

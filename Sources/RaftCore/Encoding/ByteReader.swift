@@ -129,9 +129,12 @@ public struct ByteReader: Sendable {
     guard size <= remaining else {
       throw MalformedBytes("\(size) bytes expected, \(remaining) left", offset: offset)
     }
-    var value: Value = 0
-    for byte in 0..<size { value |= Value(truncatingIfNeeded: bytes[offset + byte]) << Value(8 * byte) }
+    var (value, place): (UInt64, Int) = (0, size)
+    while place > 0 {
+      place -= 1
+      value = value &<< 8 | UInt64(bytes[offset + place])
+    }
     offset += size
-    return value
+    return Value(truncatingIfNeeded: value)
   }
 }

@@ -14,8 +14,8 @@ struct TicketTable<Element> {
   ///
   /// - Complexity: O(log n).
   mutating func remove(_ ticket: UInt64) -> Element? {
-    var low = 0
-    var high = slots.count
+    // Most requests end in the order of their arrival.
+    var (low, high) = (0, slots.first?.ticket == ticket ? 0 : slots.count)
     while low < high {
       let middle = (low + high) / 2
       if slots[middle].ticket < ticket { low = middle + 1 } else { high = middle }

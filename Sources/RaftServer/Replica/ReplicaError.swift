@@ -4,7 +4,17 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The request was rejected before it was proposed, was withdrawn before it was sent, or lost its place in
   /// the log to an entry of another term.
   case notExecuted(Reason)
-  /// The request was sent, but its outcome never arrived.
+  /// The request was sent, but this node has not seen it applied.
+  ///
+  /// A change of leader alone never causes this, because the node sends the write again if it was lost. The
+  /// node only gives up, in `DriverCore+Writes.swift`, for these reasons:
+  /// - ``Reason/deadline``: time ran out, although the node knew a leader.
+  /// - ``Reason/noLeader``: time ran out after the leader that had the write was gone.
+  /// - ``Reason/snapshot``: a snapshot replaced the entries that would have shown the outcome.
+  /// - ``Reason/stopping``: the node stopped first.
+  ///
+  /// A write in a session can also end with ``Reason/sessionExpired``, ``Reason/dataFull`` or
+  /// ``Reason/unreadable``, because an earlier copy of it may have run.
   case unknown(Reason)
 
   /// The reason for the failure.

@@ -2,10 +2,10 @@ import RaftCore
 
 /// The accepting half of a link, as a value. It waits for a hello, checks and answers it, and then yields
 /// frames. Sans-I/O and deterministic.
-public struct InboundLink: Sendable {
+package struct InboundLink: Sendable {
   /// An action for the shell to perform. Actions must be performed in order. After ``Effect/closeAfterFlush``
   /// or ``Effect/close``, the link is over.
-  public enum Effect: Hashable, Sendable {
+  package enum Effect: Hashable, Sendable {
     /// Send these bytes.
     case send(Bytes)
     /// The handshake is complete.
@@ -32,9 +32,9 @@ public struct InboundLink: Sendable {
   }
 
   /// The node at the other end, once it is known.
-  public private(set) var peer: RemotePeer?
+  package private(set) var peer: RemotePeer?
   /// The traffic class of the link, once it is known.
-  public private(set) var trafficClass: TrafficClass?
+  package private(set) var trafficClass: TrafficClass?
   private let identity: LocalIdentity
   private let isStopping: Bool
   private let proof: Proof
@@ -44,7 +44,7 @@ public struct InboundLink: Sendable {
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// The other side's proof of identity.
-  public enum Proof: Sendable {
+  package enum Proof: Sendable {
     /// No proof was given, and none is required.
     case notNeeded
     /// The other side has a node's certificate.
@@ -62,7 +62,7 @@ public struct InboundLink: Sendable {
   ///   - frameMillisecondsMax: The maximum time for a complete frame to arrive.
   ///   - isStopping: Whether to reject every hello, because the node is about to stop.
   ///   - proof: The dialer's proof of identity.
-  public init(
+  package init(
     identity: LocalIdentity, frameBytesMax: Int, deadline: UInt64, frameMillisecondsMax: UInt64 = 30_000,
     isStopping: Bool = false, proof: Proof = .notNeeded
   ) {
@@ -75,7 +75,7 @@ public struct InboundLink: Sendable {
   }
 
   /// The time of the next deadline, at which to call ``advance(to:into:)``.
-  public var nextDeadline: UInt64? {
+  package var nextDeadline: UInt64? {
     switch phase {
     case .awaitingHello(let deadline): deadline
     case .established(let deadline): deadline
@@ -84,7 +84,7 @@ public struct InboundLink: Sendable {
   }
 
   /// Advances the time to `now`.
-  public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
+  package mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
     if case .established = phase {
       return violated("a frame did not arrive whole within \(frameMillisecondsMax) ms", into: &effects)
@@ -93,7 +93,7 @@ public struct InboundLink: Sendable {
   }
 
   /// Processes bytes from the dialer.
-  public mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
+  package mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
     decoder.append(bytes)
     while true {
       do {

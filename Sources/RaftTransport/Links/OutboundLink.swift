@@ -1,19 +1,19 @@
 import RaftCore
 
 /// The timeouts and delays of a dialer, in milliseconds.
-public struct LinkTiming: Hashable, Sendable {
+package struct LinkTiming: Hashable, Sendable {
   /// The first delay before a new attempt.
-  public var reconnectMin: UInt64
+  package var reconnectMin: UInt64
   /// The maximum delay before a new attempt.
-  public var reconnectMax: UInt64
+  package var reconnectMax: UInt64
   /// The timeout for connecting, once the address is known.
-  public var connectMax: UInt64
+  package var connectMax: UInt64
   /// The timeout for the handshake, which applies to both the dialer and the acceptor. Resolving a host name
   /// has the same timeout.
-  public var handshakeMax: UInt64
+  package var handshakeMax: UInt64
 
   /// Creates timings with all four values.
-  public init(reconnectMin: UInt64, reconnectMax: UInt64, connectMax: UInt64, handshakeMax: UInt64) {
+  package init(reconnectMin: UInt64, reconnectMax: UInt64, connectMax: UInt64, handshakeMax: UInt64) {
     self.reconnectMin = reconnectMin
     self.reconnectMax = reconnectMax
     self.connectMax = connectMax
@@ -27,9 +27,9 @@ public struct LinkTiming: Hashable, Sendable {
 /// It cycles through the phases backing off, resolving, connecting, handshaking and established. After
 /// ``Effect/close`` and ``Effect/failed(reason:)``, the shell must report no more events from the old
 /// connection.
-public struct OutboundLink: Sendable {
+package struct OutboundLink: Sendable {
   /// An action for the shell to perform. Actions must be performed in order.
-  public enum Effect: Hashable, Sendable {
+  package enum Effect: Hashable, Sendable {
     /// Dial the address.
     case connect
     /// Send these bytes.
@@ -55,16 +55,16 @@ public struct OutboundLink: Sendable {
   }
 
   /// The hello sent to the acceptor.
-  public let hello: Hello
+  package let hello: Hello
   /// The acceptor's answer, while the link is established.
-  public private(set) var welcome: Welcome?
+  package private(set) var welcome: Welcome?
   private let timing: LinkTiming
   private var phase: Phase
   private var backoff: Backoff
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// Creates a link that dials as soon as it is advanced to `now`, in milliseconds.
-  public init(hello: Hello, timing: LinkTiming, seed: UInt64, now: UInt64) {
+  package init(hello: Hello, timing: LinkTiming, seed: UInt64, now: UInt64) {
     self.hello = hello
     self.timing = timing
     phase = .backingOff(until: now)
@@ -74,7 +74,7 @@ public struct OutboundLink: Sendable {
 
   /// The time of the next deadline, at which to call ``advance(to:into:)``, or nil while only the other side
   /// can cause a change.
-  public var nextDeadline: UInt64? {
+  package var nextDeadline: UInt64? {
     switch phase {
     case .backingOff(let deadline), .resolving(let deadline), .connecting(let deadline),
       .handshaking(let deadline):
@@ -84,7 +84,7 @@ public struct OutboundLink: Sendable {
   }
 
   /// Whether a connection is being made. Only then may the shell report a new one.
-  public var isConnecting: Bool {
+  package var isConnecting: Bool {
     switch phase {
     case .resolving, .connecting: true
     case .backingOff, .handshaking, .established: false
@@ -92,10 +92,10 @@ public struct OutboundLink: Sendable {
   }
 
   /// Whether frames may be sent.
-  public var isEstablished: Bool { welcome != nil }
+  package var isEstablished: Bool { welcome != nil }
 
   /// Advances the time to `now`.
-  public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
+  package mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
     switch phase {
     case .backingOff:
@@ -121,19 +121,19 @@ public struct OutboundLink: Sendable {
   ///
   /// It is not dialed at once. Otherwise, two nodes whose links break as soon as they are established would
   /// keep dialing each other endlessly.
-  public mutating func heardFrom(at now: UInt64) {
+  package mutating func heardFrom(at now: UInt64) {
     guard case .backingOff(let deadline) = phase else { return }
     phase = .backingOff(until: min(deadline, now + timing.reconnectMin))
   }
 
   /// Records that the address is resolved and the connection is being made.
-  public mutating func dialed(at now: UInt64) {
+  package mutating func dialed(at now: UInt64) {
     guard case .resolving = phase else { return }
     phase = .connecting(deadline: now + timing.connectMax)
   }
 
   /// Records that the connection is established.
-  public mutating func connected(at now: UInt64, into effects: inout [Effect]) {
+  package mutating func connected(at now: UInt64, into effects: inout [Effect]) {
     guard isConnecting else { return }
     phase = .handshaking(deadline: now + timing.handshakeMax)
     decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
@@ -143,13 +143,13 @@ public struct OutboundLink: Sendable {
   }
 
   /// Records that the connection failed or has closed.
-  public mutating func closed(_ reason: String, at now: UInt64, into effects: inout [Effect]) {
+  package mutating func closed(_ reason: String, at now: UInt64, into effects: inout [Effect]) {
     if case .backingOff = phase { return }
     end(reason, mustClose: false, at: now, into: &effects)
   }
 
   /// Processes bytes from the acceptor.
-  public mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
+  package mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
     decoder.append(bytes)
     do {
       while let frame = try decoder.next() {

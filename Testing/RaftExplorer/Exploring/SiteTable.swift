@@ -94,8 +94,6 @@ struct SiteTable {
 
   // MARK: - Sites
 
-  var siteCount: Int { sites.count }
-
   func node(at site: UInt32) -> UInt32 { sites[Int(site)].node }
 
   /// Returns the observable state at a site.

@@ -7,7 +7,7 @@
 /// that where possible. Equal histories get equal verdicts.
 ///
 /// ```swift
-/// let checker = LinearizabilityChecker(KeyValueModel())
+/// let checker = LinearizabilityChecker(MyModel())
 /// guard case .linearizable = checker.check(history) else { ... }
 /// ```
 public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {

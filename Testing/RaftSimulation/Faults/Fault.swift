@@ -1,6 +1,9 @@
 import RaftCore
 
 /// A fault in a simulated cluster, or an operator's command.
+///
+/// To add one, add a case here, its rate to ``SimulationProfile`` below, and its effect to
+/// `SimulatedWorld+Faults.swift`. The behavior of a faulty disk is in `SimulatedDevice.swift`.
 public enum FaultKind: String, CaseIterable, Hashable, Sendable {
   // Processes.
   /// A process crashes, and restarts after a while.

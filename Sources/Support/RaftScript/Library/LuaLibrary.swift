@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The functions available to scripts by name. Many runs share them, because no script can change them.
-public final class LuaLibrary: @unchecked Sendable {
+package final class LuaLibrary: @unchecked Sendable {
   typealias Functions = [(name: String, body: LuaNative.Body)]
 
   let globals = LuaTable()
@@ -11,7 +11,7 @@ public final class LuaLibrary: @unchecked Sendable {
   /// Creates a library with Lua's own functions and those of `cjson`, `cmsgpack`, `struct` and `bit`.
   ///
   /// - Parameter additions: Tables with the host's functions, by name.
-  public init(adding additions: [(name: String, table: LuaTable)] = []) {
+  package init(adding additions: [(name: String, table: LuaTable)] = []) {
     let strings = Self.table(LuaStrings.functions)
     self.strings = .table(strings)
     Self.fill(globals, LuaBase.functions)
@@ -35,7 +35,7 @@ public final class LuaLibrary: @unchecked Sendable {
   }
 
   /// Returns a table of functions.
-  public static func table(_ functions: [(name: String, body: LuaNative.Body)]) -> LuaTable {
+  package static func table(_ functions: [(name: String, body: LuaNative.Body)]) -> LuaTable {
     let table = LuaTable()
     fill(table, functions)
     return table
@@ -58,7 +58,7 @@ extension LuaRun {
   }
 
   /// Returns the argument at `place` as a string.
-  public func string(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> Bytes {
+  package func string(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> Bytes {
     guard place < arguments.count, let bytes = arguments[place].bytes else {
       throw badType(arguments, place, "string")
     }
@@ -66,7 +66,7 @@ extension LuaRun {
   }
 
   /// Returns the argument at `place` as a number.
-  public func number(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> Double {
+  package func number(_ arguments: [LuaValue], _ place: Int) throws(LuaError) -> Double {
     guard place < arguments.count, let number = try number(arguments[place]) else {
       throw badType(arguments, place, "number")
     }

@@ -21,13 +21,13 @@ enum Work {
 /// All work is charged before it is done, and the total depends only on the script and its input. If a run
 /// uses up its budget, it therefore ends at the same point on all machines. It also ends soon, and the budget
 /// bounds its memory.
-public final class LuaRun {
+package final class LuaRun {
   /// The remaining budget.
-  public var unitsLeft: Int
+  package var unitsLeft: Int
   /// The object that the host's own functions need.
-  public let host: AnyObject?
+  package let host: AnyObject?
   /// The current line, for messages.
-  public var line = 1
+  package var line = 1
   /// The library function that is running, for messages.
   private(set) var functionName = "?"
   /// The script's settings for ``LuaJSON``.
@@ -57,7 +57,7 @@ public final class LuaRun {
   ///   - units: The budget.
   ///   - seed: The seed for random numbers.
   ///   - host: The object that the host's functions in the library need.
-  public init(
+  package init(
     _ library: LuaLibrary, units: Int, seed: UInt64, host: AnyObject? = nil
   ) {
     self.library = library
@@ -74,15 +74,15 @@ public final class LuaRun {
   }
 
   /// Makes a value available to the script by name.
-  public func define(_ name: String, _ value: LuaValue) { globals.append((Bytes(name.utf8), value)) }
+  package func define(_ name: String, _ value: LuaValue) { globals.append((Bytes(name.utf8), value)) }
 
   /// Runs a script, and returns the first of its results.
-  public func execute(_ script: LuaScript) throws(LuaError) -> LuaValue {
+  package func execute(_ script: LuaScript) throws(LuaError) -> LuaValue {
     try run(LuaClosure(script.code, [], number: 0), []).first ?? .nil
   }
 
   /// Charges work that is about to be done.
-  public func charge(_ units: Int) throws(LuaError) {
+  package func charge(_ units: Int) throws(LuaError) {
     guard units <= unitsLeft else {
       unitsLeft = 0
       throw .exhausted
@@ -93,7 +93,7 @@ public final class LuaRun {
   // MARK: - Objects of the script
 
   /// Creates a table that holds values at 1, 2, 3 and so on.
-  public func makeTable(_ values: [LuaValue] = []) throws(LuaError) -> LuaTable {
+  package func makeTable(_ values: [LuaValue] = []) throws(LuaError) -> LuaTable {
     try charge(Work.object + Work.item * values.count)
     let table = LuaTable(values)
     objectCount += 1
@@ -117,7 +117,7 @@ public final class LuaRun {
   // MARK: - Errors
 
   /// Creates an error with a text that includes the line.
-  public func failure(_ text: String, at line: Int? = nil) -> LuaError {
+  package func failure(_ text: String, at line: Int? = nil) -> LuaError {
     if let line { self.line = line }
     unitsLeft -= min(unitsLeft, Work.failure)
     return .thrown(.text("\(Lexer.chunkName):\(self.line): \(text)"))
@@ -180,7 +180,7 @@ public final class LuaRun {
   }
 
   /// Sets a value in a table directly, ignoring its metatable.
-  public func set(_ table: LuaTable, _ key: LuaValue, _ value: LuaValue) throws(LuaError) {
+  package func set(_ table: LuaTable, _ key: LuaValue, _ value: LuaValue) throws(LuaError) {
     try charge(Work.entry + 8 * key.length)
     guard !table.isReadOnly else { throw failure("Attempt to modify a readonly table") }
     if key.isNil { throw failure("table index is nil") }
@@ -191,7 +191,7 @@ public final class LuaRun {
   // MARK: - Calls
 
   /// Calls a function.
-  public func call(_ function: LuaValue, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+  package func call(_ function: LuaValue, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     try call(function, arguments, title: nil)
   }
 

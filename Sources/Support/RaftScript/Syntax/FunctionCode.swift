@@ -80,14 +80,14 @@ final class Frame {
 }
 
 /// A compiled script. It never changes, so any number of runs can use it.
-public final class LuaScript: @unchecked Sendable {
+package final class LuaScript: @unchecked Sendable {
   let code: FunctionCode
 
   /// Returns the cost of compiling a text, whether or not it was compiled before.
-  public static func units(of text: Bytes) -> Int { 4_096 + 400 * text.count }
+  package static func units(of text: Bytes) -> Int { 4_096 + 400 * text.count }
 
   /// Compiles a text.
-  public init(_ text: Bytes) throws(LuaSyntaxError) {
+  package init(_ text: Bytes) throws(LuaSyntaxError) {
     var parser = try Parser(text)
     code = try parser.parseChunk()
   }

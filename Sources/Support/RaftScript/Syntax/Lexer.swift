@@ -10,9 +10,9 @@ enum Token: Equatable {
 }
 
 /// An error in the syntax of a script.
-public struct LuaSyntaxError: Error, Hashable, Sendable {
+package struct LuaSyntaxError: Error, Hashable, Sendable {
   /// The location and the reason, in Lua's wording.
-  public let text: String
+  package let text: String
 }
 
 /// Splits the text of a script into tokens.

@@ -2,13 +2,13 @@ import RaftCore
 import RaftSystem
 
 /// Conversions between numbers and text that are the same on every machine.
-public enum LuaNumber {
+package enum LuaNumber {
   /// Returns the number in the form that `tostring` writes, with at most 14 digits.
-  public static func text(_ number: Double) -> Bytes { text(number, digits: 14) }
+  package static func text(_ number: Double) -> Bytes { text(number, digits: 14) }
 
   /// Returns the number with at most this many significant digits. Infinity and NaN have the form that C
   /// writes.
-  public static func text(_ number: Double, digits: Int) -> Bytes {
+  package static func text(_ number: Double, digits: Int) -> Bytes {
     // Nearly all numbers are integers small enough to be written without an exponent.
     if number == number.rounded(.towardZero), abs(number) < 1e14, number != 0 || number.sign == .plus {
       return Bytes(String(Int64(number)).utf8)
@@ -32,7 +32,7 @@ public enum LuaNumber {
   }
 
   /// Parses a number, which may be surrounded by white space. Returns nil if the text is not a number.
-  public static func parse(_ text: Bytes) -> Double? {
+  package static func parse(_ text: Bytes) -> Double? {
     let isSpace = { (byte: UInt8) in byte == 0x20 || (0x09...0x0D).contains(byte) }
     guard let start = text.firstIndex(where: { !isSpace($0) }),
       let end = text.lastIndex(where: { !isSpace($0) })
@@ -67,7 +67,7 @@ public enum LuaNumber {
   }
 
   /// Rounds a number toward zero. If the result is out of range, returns the nearest integer in range.
-  public static func integer(_ number: Double) -> Int64 {
+  package static func integer(_ number: Double) -> Int64 {
     if number.isNaN { return 0 }
     if number >= 0x1p63 { return .max }
     return number < -0x1p63 ? .min : Int64(number)

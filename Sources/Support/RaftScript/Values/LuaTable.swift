@@ -4,7 +4,7 @@ import RaftCore
 ///
 /// Pairs are visited in the order in which they were added, on every machine. Counter-example to the order of
 /// a hash table: two replicas store the first key that `pairs` gives them, and differ forever.
-public final class LuaTable: @unchecked Sendable {
+package final class LuaTable: @unchecked Sendable {
   /// The values at 1, 2, 3 and so on. The last one is never nil.
   private(set) var array: [LuaValue] = []
   /// All other pairs. Because a loop may be at a removed pair, that pair stays with nil as its value until
@@ -16,9 +16,9 @@ public final class LuaTable: @unchecked Sendable {
   private static let searchedCount = 8
 
   /// The metatable, which defines the table's behavior.
-  public var metatable: LuaTable?
+  package var metatable: LuaTable?
   /// Whether the table is read-only for scripts.
-  public private(set) var isReadOnly = false
+  package private(set) var isReadOnly = false
   /// The table's number within its run, in order of creation.
   var number = 0
 
@@ -31,28 +31,28 @@ public final class LuaTable: @unchecked Sendable {
   }
 
   /// Creates an empty table.
-  public init() {}
+  package init() {}
 
   /// Creates a table that holds values at 1, 2, 3 and so on.
-  public init(_ values: [LuaValue]) {
+  package init(_ values: [LuaValue]) {
     array = values
     dropTrailingNils()
   }
 
   /// The number of values at 1, 2, 3 and so on.
-  public var count: Int { array.count }
+  package var count: Int { array.count }
 
   /// Whether the table holds any other pairs.
-  public var hasNames: Bool { removedCount < entries.count }
+  package var hasNames: Bool { removedCount < entries.count }
 
   /// The value at a name.
-  public subscript(name: String) -> LuaValue {
+  package subscript(name: String) -> LuaValue {
     get { self[.text(name)] }
     set { self[.text(name)] = newValue }
   }
 
   /// The value at a key, or nil if there is none.
-  public subscript(key: LuaValue) -> LuaValue {
+  package subscript(key: LuaValue) -> LuaValue {
     get {
       if case .number(let number) = key, let place = arrayPlace(number) { return array[place] }
       return place(of: key).map { entries[$0].value } ?? .nil
@@ -191,7 +191,7 @@ public final class LuaTable: @unchecked Sendable {
   }
 
   /// All pairs, in order.
-  public var pairs: [(key: LuaValue, value: LuaValue)] {
+  package var pairs: [(key: LuaValue, value: LuaValue)] {
     var pairs: [(key: LuaValue, value: LuaValue)] = []
     for (place, value) in array.enumerated() where !value.isNil {
       pairs.append((.number(Double(place + 1)), value))
@@ -209,7 +209,7 @@ public final class LuaTable: @unchecked Sendable {
   }
 
   /// Makes the table and all tables in it read-only for scripts.
-  public func protect() {
+  package func protect() {
     guard !isReadOnly else { return }
     isReadOnly = true
     for (_, value) in pairs { if case .table(let table) = value { table.protect() } }

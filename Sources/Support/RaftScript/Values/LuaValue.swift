@@ -4,7 +4,7 @@ import RaftCore
 ///
 /// `@unchecked Sendable` because everything that a run creates stays on its thread, and libraries never
 /// change once they are created.
-public enum LuaValue: @unchecked Sendable {
+package enum LuaValue: @unchecked Sendable {
   case `nil`
   case boolean(Bool)
   case number(Double)
@@ -17,10 +17,10 @@ public enum LuaValue: @unchecked Sendable {
   case cell(LuaCell)
 
   /// Creates a string value.
-  public static func text(_ text: String) -> LuaValue { .string(Bytes(text.utf8)) }
+  package static func text(_ text: String) -> LuaValue { .string(Bytes(text.utf8)) }
 
   /// Whether the value counts as true in a condition.
-  public var isTrue: Bool {
+  package var isTrue: Bool {
     switch self {
     case .nil, .boolean(false): false
     default: true
@@ -28,10 +28,10 @@ public enum LuaValue: @unchecked Sendable {
   }
 
   /// Whether the value is nil.
-  public var isNil: Bool { if case .nil = self { true } else { false } }
+  package var isNil: Bool { if case .nil = self { true } else { false } }
 
   /// The name of the value's type, as returned by `type`.
-  public var typeName: String {
+  package var typeName: String {
     switch self {
     case .nil: "nil"
     case .boolean: "boolean"
@@ -56,7 +56,7 @@ public enum LuaValue: @unchecked Sendable {
   }
 
   /// The string, or the number as text. Nil for other types.
-  public var bytes: Bytes? {
+  package var bytes: Bytes? {
     switch self {
     case .string(let bytes): bytes
     case .number(let number): LuaNumber.text(number)
@@ -65,7 +65,7 @@ public enum LuaValue: @unchecked Sendable {
   }
 
   /// The number, or the string as a number. Nil for other types.
-  public var double: Double? {
+  package var double: Double? {
     switch self {
     case .number(let number): number
     case .string(let bytes): LuaNumber.parse(bytes)
@@ -88,27 +88,27 @@ public enum LuaValue: @unchecked Sendable {
 }
 
 /// A variable that several functions share.
-public final class LuaCell {
+package final class LuaCell {
   var value: LuaValue
   init(_ value: LuaValue) { self.value = value }
 }
 
 /// A function that scripts can call.
-public class LuaFunction {
+package class LuaFunction {
   /// The function's number within its run, in order of creation.
   var number = 0
 }
 
 /// A function provided by a library.
-public final class LuaNative: LuaFunction {
+package final class LuaNative: LuaFunction {
   /// The implementation of the function.
-  public typealias Body = (LuaRun, [LuaValue]) throws(LuaError) -> [LuaValue]
+  package typealias Body = (LuaRun, [LuaValue]) throws(LuaError) -> [LuaValue]
 
   let name: String
   let body: Body
 
   /// Creates a function with a name.
-  public init(_ name: String, _ body: @escaping Body) {
+  package init(_ name: String, _ body: @escaping Body) {
     self.name = name
     self.body = body
   }
@@ -128,7 +128,7 @@ final class LuaClosure: LuaFunction {
 }
 
 /// An error that ends a script early.
-public enum LuaError: Error {
+package enum LuaError: Error {
   /// An error that `pcall` catches.
   case thrown(LuaValue)
   /// The run has used up its budget. Scripts can't catch this. Counter-example to letting `pcall` catch it: a

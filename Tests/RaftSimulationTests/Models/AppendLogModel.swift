@@ -1,7 +1,9 @@
+import RaftSimulation
+
 /// A model of append-only lists, each initially empty.
-public struct AppendLogModel: SequentialModel {
+struct AppendLogModel: SequentialModel {
   /// A client's request.
-  public enum Input: Hashable, Sendable {
+  enum Input: Hashable, Sendable {
     /// Reads a list's length and last number.
     case read(String)
     /// Appends a number to a list.
@@ -9,7 +11,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// An answer to a client.
-  public enum Output: Hashable, Sendable {
+  enum Output: Hashable, Sendable {
     /// The number was appended, and the list now has this length.
     case appended(length: Int)
     /// The list has this length and ends with this number, or nil if it is empty.
@@ -17,28 +19,28 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// The part of a list's state that answers can reveal.
-  public struct State: Hashable, Sendable {
+  struct State: Hashable, Sendable {
     /// The number of elements.
-    public var length = 0
+    var length = 0
     /// The last element; nil if the list is empty.
-    public var last: UInt64?
+    var last: UInt64?
   }
 
   /// Creates the model.
-  public init() {}
+  init() {}
 
   /// The empty list.
-  public var initialState: State { State() }
+  var initialState: State { State() }
 
   /// The name of the list.
-  public func partition(of input: Input) -> String {
+  func partition(of input: Input) -> String {
     switch input {
     case .read(let key), .append(let key, _): key
     }
   }
 
   /// The list after an operation.
-  public func step(_ state: State, _ input: Input, _ output: Output?) -> State? {
+  func step(_ state: State, _ input: Input, _ output: Output?) -> State? {
     switch (input, output) {
     case (.read, nil): return state
     case (.read, .list(let length, let last)): return state == State(length: length, last: last) ? state : nil
@@ -50,7 +52,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// The effect of an operation. Reads reveal a list, and answered appends reveal their position.
-  public func effect(of input: Input, _ output: Output?) -> OperationEffect<State> {
+  func effect(of input: Input, _ output: Output?) -> OperationEffect<State> {
     switch (input, output) {
     case (.read, .list(let length, let last)): return .observes(State(length: length, last: last))
     case (.read, _): return .observes(nil)
@@ -64,12 +66,12 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// The length of the list.
-  public func progress(of state: State) -> UInt64? { UInt64(state.length) }
+  func progress(of state: State) -> UInt64? { UInt64(state.length) }
 
   /// Merges appends that no answer can tell apart. If an append's outcome is unknown and no answer shows its
   /// number, it's interchangeable with any other such append. If a number was appended once and seen in one
   /// place, the append can only have happened there.
-  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
+  func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
     /// The place where each number was seen; 0 if there are several.
     var places: [UInt64: Int] = [:]
     var appends: [UInt64: Int] = [:]
@@ -93,7 +95,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// Returns a description such as "append 12 -> length 3".
-  public func describe(_ input: Input, _ output: Output?) -> String {
+  func describe(_ input: Input, _ output: Output?) -> String {
     let asked =
       switch input {
       case .read: "read"
@@ -108,7 +110,7 @@ public struct AppendLogModel: SequentialModel {
   }
 
   /// Returns a description such as "length 3, last 12".
-  public func describe(state: State) -> String {
+  func describe(state: State) -> String {
     "length \(state.length)" + (state.last.map { ", last \($0)" } ?? "")
   }
 }

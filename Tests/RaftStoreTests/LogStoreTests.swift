@@ -73,7 +73,7 @@ final class TestFolder {
 }
 
 @Suite("Log store conformance")
-struct LogStoreConformance {
+struct LogStoreTests {
   @Test("an empty store has no state", arguments: StoreKind.allCases)
   func emptyStoreHoldsNothing(_ kind: StoreKind) throws {
     #expect(try StoreUnderTest(kind).state() == nil)

@@ -1,7 +1,9 @@
+import RaftSimulation
+
 /// A model of a map from names to numbers. Any key may be absent.
-public struct KeyValueModel: SequentialModel {
+struct KeyValueModel: SequentialModel {
   /// A client's request.
-  public enum Input: Hashable, Sendable {
+  enum Input: Hashable, Sendable {
     /// Reads a key.
     case read(String)
     /// Writes a key, or removes it if the value is nil.
@@ -17,7 +19,7 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// An answer to a client.
-  public enum Output: Hashable, Sendable {
+  enum Output: Hashable, Sendable {
     /// The write succeeded.
     case written
     /// The value found by a read, or by a comparison that failed and therefore set nothing.
@@ -27,15 +29,15 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Creates the model. All keys are initially absent.
-  public init() {}
+  init() {}
 
   /// The absent value.
-  public var initialState: Int? { nil }
+  var initialState: Int? { nil }
 
-  public func partition(of input: Input) -> String { input.key }
+  func partition(of input: Input) -> String { input.key }
 
   /// The value after an operation. The outer optional is nil if the answer is impossible.
-  public func step(_ state: Int?, _ input: Input, _ output: Output?) -> Int?? {
+  func step(_ state: Int?, _ input: Input, _ output: Output?) -> Int?? {
     switch (input, output) {
     case (.read, nil): .some(state)
     case (.read, .value(let value)): value == state ? .some(state) : nil
@@ -51,7 +53,7 @@ public struct KeyValueModel: SequentialModel {
 
   /// The effect of an operation. A read reveals a value, a write leaves one, and a successful comparison does
   /// both.
-  public func effect(of input: Input, _ output: Output?) -> OperationEffect<Int?> {
+  func effect(of input: Input, _ output: Output?) -> OperationEffect<Int?> {
     switch (input, output) {
     case (.read, nil), (.compareAndSet, .compared(false)): .observes(nil)
     case (.read, .value(let value)), (.compareAndSet, .value(let value)): .observes(.some(value))
@@ -64,7 +66,7 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Merges writes whose values no answer or comparison mentions, because they're interchangeable.
-  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
+  func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
     var mentioned: Set<Int?> = [nil]
     for operation in operations {
       if case .value(let value) = operation.output { mentioned.insert(value) }
@@ -87,7 +89,7 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Returns a description such as "write 4" or "read -> nothing".
-  public func describe(_ input: Input, _ output: Output?) -> String {
+  func describe(_ input: Input, _ output: Output?) -> String {
     let asked =
       switch input {
       case .read: "read"
@@ -104,5 +106,5 @@ public struct KeyValueModel: SequentialModel {
   }
 
   /// Returns the value, or "nothing".
-  public func describe(state: Int?) -> String { state.map { "\($0)" } ?? "nothing" }
+  func describe(state: Int?) -> String { state.map { "\($0)" } ?? "nothing" }
 }

@@ -3,7 +3,7 @@ import RaftStore
 import Testing
 
 @Suite("Snapshot store conformance")
-struct SnapshotStoreConformance {
+struct SnapshotStoreTests {
   /// A store with the committed log 1@1, 2@2 … 2@6.
   private func founded(_ kind: StoreKind) throws -> StoreUnderTest {
     try StoreUnderTest(kind, .found, .append(5, after: entryID(1, 1), term: 2, commit: 6))

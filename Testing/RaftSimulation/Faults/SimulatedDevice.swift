@@ -109,7 +109,8 @@ final class SimulatedDevice: @unchecked Sendable {
     return true
   }
 
-  /// Whether a store may fail on this device. If you add a fault, add its state here.
+  /// Whether a store may fail on this device. The node then stops and restarts, and any other failure ends
+  /// the run. If you add a fault, add its state here, and clear it in ``crash(_:)``.
   var excusesFailures: Bool { isDead || isFull || hasRot }
 
   /// Whether the device still holds a record with a flipped bit.
