@@ -30,7 +30,8 @@ func library(_ path: String, _ imports: String) -> Target {
 }
 
 func program(_ path: String, _ imports: String) -> Target {
-  .executableTarget(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+  .executableTarget(
+    name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
 }
 
 func tests(_ name: String, _ imports: String, exclude: [String] = []) -> Target {
@@ -74,18 +75,30 @@ let package = Package(
     library("Sources/RaftStore", "RaftCore RaftSystem CRocksDB"),
     library("Sources/RaftTransport", "RaftCore RaftSystem COpenSSL"),
     library("Sources/RaftServer", "RaftCore RaftStore RaftTransport RaftSystem DequeModule"),
-    library("Sources/RaftKV", "RaftCore RaftStore RaftTransport RaftServer RaftBackup RaftScript COpenSSL DequeModule"),
-    program("Sources/raftnode", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftProcess RaftOperator ArgumentParser Logging"),
+    library(
+      "Sources/RaftKV",
+      "RaftCore RaftStore RaftTransport RaftServer RaftSystem RaftBackup RaftScript COpenSSL DequeModule"),
+    program(
+      "Sources/raftnode",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
+    ),
 
     // The modules that support it.
     .systemLibrary(name: "CSystem", path: "Sources/Support/CSystem"),
-    .systemLibrary(name: "CRocksDB", path: "Sources/Support/CRocksDB", pkgConfig: "rocksdb", providers: [.apt(["librocksdb-dev"])]),
-    .systemLibrary(name: "COpenSSL", path: "Sources/Support/COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+    .systemLibrary(
+      name: "CRocksDB", path: "Sources/Support/CRocksDB", pkgConfig: "rocksdb",
+      providers: [.apt(["librocksdb-dev"])]),
+    .systemLibrary(
+      name: "COpenSSL", path: "Sources/Support/COpenSSL", pkgConfig: "openssl",
+      providers: [.apt(["libssl-dev"])]),
     library("Sources/Support/RaftSystem", "RaftCore CSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftSystem COpenSSL"),
     library("Sources/Support/RaftProcess", "RaftCore RaftTransport RaftServer RaftKV RaftSystem Logging"),
-    library("Sources/Support/RaftOperator", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftBackup RaftBench RaftProcess ArgumentParser"),
+    library(
+      "Sources/Support/RaftOperator",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftBackup RaftBench RaftProcess ArgumentParser"
+    ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer"),
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
@@ -108,14 +121,21 @@ let package = Package(
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
     tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer"),
     tests("RaftKVTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftBackup"),
-    tests("RaftNodeTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV raftnode RaftProcess RaftOperator ArgumentParser Logging"),
+    tests(
+      "RaftNodeTests",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV raftnode RaftProcess RaftOperator ArgumentParser Logging"
+    ),
     tests("RaftScriptTests", "RaftCore RaftScript"),
     tests("RaftBackupTests", "RaftCore RaftBackup"),
-    tests("RaftOperatorTests", "RaftCore RaftTransport RaftServer RaftKV RaftBench RaftProcess RaftOperator ArgumentParser"),
+    tests(
+      "RaftOperatorTests",
+      "RaftCore RaftTransport RaftServer RaftKV RaftBench RaftProcess RaftOperator ArgumentParser"),
     tests("RaftSimulationTests", "RaftCore RaftServer RaftSimulation RaftExplorer"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.
-    tests("EndToEndTests", "RaftCore RaftTransport RaftSimulation", exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"]),
+    tests(
+      "EndToEndTests", "RaftCore RaftTransport RaftSimulation",
+      exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"]),
     tests("StyleTests", ""),
   ]
 )

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftSystem
 import RaftTransport
 
 /// A replica of the key-value store.
@@ -27,36 +28,33 @@ public final class ClientPort: @unchecked Sendable {
   let jsonClients: JSONClients
   let redisClients: RedisClients
   /// The start time by the loop's clock, in milliseconds.
-  let startedAt: UInt64
+  let startedAt = SystemClock.microseconds(SystemClock.continuous) / 1_000
   /// The start time in seconds since 1970.
-  let startSeconds: UInt64
-  let wallMicroseconds: @Sendable () -> UInt64
+  let startSeconds = SystemClock.microseconds(CLOCK_REALTIME) / 1_000_000
   let process: @Sendable () -> NodeUsage.Process?
 
   /// Creates the port of a node. Pass ``accept(_:_:_:)`` to `Replica.start` as `clients`.
   ///
   /// - Parameters:
   ///   - json: The limits of the JSON protocol.
-  ///   - resp: The limits of the Redis protocol and of HTTP.
-  ///   - milliseconds: The current time by the clock of the node's loop.
-  ///   - wallMicroseconds: Returns the time in microseconds since 1970.
+  ///   - resp: The limits of the Redis protocol and of HTTP. By default, keys, values and the time for a
+  ///     request have the same limits as in `json`.
   ///   - process: Describes the process for `INFO`.
   /// - Throws: ``JSONProtocolOptionsError`` if the options are invalid.
   public init(
-    _ json: JSONProtocolOptions = JSONProtocolOptions(), _ resp: RESPOptions = RESPOptions(),
-    startedAt milliseconds: UInt64, wallMicroseconds: @escaping @Sendable () -> UInt64,
+    _ json: JSONProtocolOptions = JSONProtocolOptions(), _ resp: RESPOptions? = nil,
     process: @escaping @Sendable () -> NodeUsage.Process? = { nil }
   ) throws(JSONProtocolOptionsError) {
     self.json = try json.validated()
-    self.resp = resp
+    self.resp = resp ?? RESPOptions(like: json)
     memory = ClientMemory(bytesMax: json.clientBytesMax)
     jsonClients = JSONClients(watchesMax: json.watchesMax, feed: feed)
     redisClients = RedisClients(feed, statistics.settings)
-    startedAt = milliseconds
-    startSeconds = wallMicroseconds() / 1_000_000
-    self.wallMicroseconds = wallMicroseconds
     self.process = process
   }
+
+  /// Returns the time in microseconds since 1970.
+  func wallMicroseconds() -> UInt64 { SystemClock.microseconds(CLOCK_REALTIME) }
 
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   public func accept(

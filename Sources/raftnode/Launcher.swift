@@ -51,16 +51,10 @@ struct Launcher {
   }
 
   private func start(_ security: TransportSecurity?) async throws -> Replica<KeyValueMachine> {
-    var resp = RESPOptions()
-    (resp.keyBytesMax, resp.valueBytesMax) = (settings.clients.keyBytesMax, settings.clients.valueBytesMax)
-    resp.receiveMillisecondsMax = settings.clients.receiveMillisecondsMax
-    return try await Replica.start(
+    try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,
       peers: plan.peers.map(\.description), store: store, options: settings.replica, security: security,
-      clients: try ClientPort(
-        settings.clients, resp, startedAt: SystemClock.microseconds(SystemClock.continuous) / 1_000,
-        wallMicroseconds: { SystemClock.microseconds(CLOCK_REALTIME) }, process: { .current }
-      ).accept)
+      clients: try ClientPort(settings.clients, process: { .current }).accept)
   }
 
   private var store: ReplicaStore {

@@ -60,7 +60,7 @@ private func withNode(
 ) async throws {
   let replica = try await Replica.start(
     TestMachine(), at: "127.0.0.1:\(port)",
-    clients: try ClientPort(options, startedAt: 0, wallMicroseconds: { 0 }).accept)
+    clients: try ClientPort(options).accept)
   let result = Result { try body() }
   await replica.stop()
   try result.get()

@@ -21,6 +21,8 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     fileprivate let awaited: AwaitedKeys
     fileprivate let wake: () -> Void
     fileprivate var isWoken = false
+    /// The key whose element it was last woken for.
+    fileprivate var cause: Bytes?
     fileprivate var isOver = false
 
     fileprivate init(_ awaited: AwaitedKeys, _ wake: @escaping () -> Void) {
@@ -37,7 +39,13 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
   /// The number of waiting clients.
   private(set) var count = 0
 
-  var isFollowing: Bool { count > 0 }
+  /// The number of commands in progress that may have to wait.
+  ///
+  /// Counter-example to following changes only once a client waits: a BLPOP finds nothing, and an LPUSH is
+  /// applied right after it, before the BLPOP is answered. The client would never learn of the element.
+  var askingCount = 0
+
+  var isFollowing: Bool { count > 0 || askingCount > 0 }
 
   /// Adds a client to the end of the queue.
   func begin(_ awaited: AwaitedKeys, wake: @escaping () -> Void) -> Waiter {
@@ -64,7 +72,9 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
       let place = Place(namespace: waiter.awaited.namespace, key: key)
       lines[place]?.removeAll { $0 === waiter }
       if lines[place]?.isEmpty == true { lines[place] = nil }
-      if waiter.isWoken, !isServed { wakeFirst(at: place, nil) }
+      // A client with several keys may have taken from another one than it was woken for.
+      let mayRemain = !isServed || waiter.awaited.keys.count > 1 && waiter.cause == key
+      if waiter.isWoken, mayRemain { wakeFirst(at: place, waiter.awaited.kind) }
     }
   }
 
@@ -76,11 +86,11 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     }
   }
 
-  private func wakeFirst(at place: Place, _ kind: StoredValue.Kind?) {
+  private func wakeFirst(at place: Place, _ kind: StoredValue.Kind) {
     guard
-      let waiter = lines[place]?.first(where: { !$0.isWoken && kind ?? $0.awaited.kind == $0.awaited.kind })
+      let waiter = lines[place]?.first(where: { !$0.isWoken && $0.awaited.kind == kind })
     else { return }
-    waiter.isWoken = true
+    (waiter.isWoken, waiter.cause) = (true, place.key)
     waiter.wake()
   }
 

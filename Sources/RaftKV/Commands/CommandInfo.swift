@@ -20,6 +20,8 @@ package final class CommandInfo: Sendable {
   package let isWrite: Bool
   /// Whether the command waits if there is nothing to take.
   let isBlocking: Bool
+  /// Whether scripts may call the command.
+  let isScriptable: Bool
   /// Whether the command may make the data grow.
   let mayGrowData: Bool
   /// Whether the connection layer runs the command.
@@ -50,6 +52,7 @@ package final class CommandInfo: Sendable {
       // Only the subcommands have flags, not the command itself.
       || words.contains("@logged")
     isBlocking = self.flags.contains("blocking")
+    isScriptable = !self.flags.contains("noscript")
     mayGrowData = self.flags.contains("denyoom")
     self.keys = keys
     self.isConnection = isConnection

@@ -21,27 +21,40 @@ package enum CommandTable {
   package static let all: [CommandInfo] =
     (CommandInterpreter.data + connections).sorted { $0.name < $1.name }
 
-  private static let byName = Dictionary(
-    uniqueKeysWithValues: all.compactMap { info in PackedName(Bytes(info.name.utf8)[...]).map { ($0, info) } }
-  )
+  /// The commands by the hash of their names. Each request is looked up several times, and a dictionary's
+  /// hash function would cost more than the rest of the lookup. Clients can't add names, so they can't cause
+  /// collisions.
+  private static let buckets = all.reduce(
+    into: [[(name: PackedName, info: CommandInfo)]](repeating: [], count: 1 << PackedName.hashBits)
+  ) { buckets, info in
+    if let name = PackedName(Bytes(info.name.utf8)[...]) { buckets[name.hash].append((name, info)) }
+  }
 
   /// Returns the command with a name, in any case, or nil if there is none.
-  package static func find(_ name: Bytes) -> CommandInfo? { PackedName(name[...]).flatMap { byName[$0] } }
+  package static func find(_ name: Bytes) -> CommandInfo? { find(name[...]) }
 
   /// Returns the command in a request, or nil if there is none.
-  static func command(of request: Words) -> CommandInfo? {
-    request.isEmpty ? nil : PackedName(request.slice(0)).flatMap { byName[$0] }
+  static func command(of request: Words) -> CommandInfo? { request.isEmpty ? nil : find(request.slice(0)) }
+
+  private static func find(_ name: ArraySlice<UInt8>) -> CommandInfo? {
+    guard let name = PackedName(name) else { return nil }
+    for known in buckets[name.hash] where known.name == name { return known.info }
+    return nil
   }
 
   /// A lowercase name packed into two numbers, so that the lookup for each request allocates no memory.
-  private struct PackedName: Hashable {
+  private struct PackedName: Equatable {
     private var low: UInt64 = 0
     private var high: UInt64 = 0
 
+    static var hashBits: Int { 10 }
+    var hash: Int { Int(((low ^ high) &* 0x9E37_79B9_7F4A_7C15) >> (64 - Self.hashBits)) }
+
     /// Returns nil if the name is too long or contains a byte 0, because no command has such a name.
     init?(_ name: ArraySlice<UInt8>) {
-      guard name.count <= 16, !name.contains(0) else { return nil }
+      guard name.count <= 16 else { return nil }
       for byte in name {
+        guard byte != 0 else { return nil }
         high = high << 8 | low >> 56
         low = low << 8 | UInt64((0x41...0x5A).contains(byte) ? byte + 0x20 : byte)
       }
@@ -72,7 +85,8 @@ package enum CommandTable {
   }
 
   /// Keeps an error on one line without a trailing line break, even if it repeats text from a client.
-  private static func oneLine(_ text: String) -> String {
+  static func oneLine(_ text: String) -> String {
+    guard text.utf8.contains(where: { $0 == 0x0D || $0 == 0x0A }) else { return text }
     var scalars = text.unicodeScalars
     while let last = scalars.last, last == "\r" || last == "\n" { scalars.removeLast() }
     return String(String.UnicodeScalarView(scalars.map { $0 == "\r" || $0 == "\n" ? " " : $0 }))

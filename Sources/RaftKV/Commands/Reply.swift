@@ -2,7 +2,7 @@ import RaftCore
 
 /// The reply to a command. It is the same on every replica, and each client protocol has its own format for
 /// it.
-public indirect enum Reply: Hashable, Sendable {
+public enum Reply: Hashable, Sendable {
   /// No value. RESP2 writes a null bulk string, and RESP3 writes `_`.
   case null
   /// No list. RESP2 writes a null array, and RESP3 writes `_`.
@@ -30,7 +30,7 @@ public indirect enum Reply: Hashable, Sendable {
   /// A Boolean. RESP2 writes 1 or 0.
   case boolean(Bool)
   /// Text with a three-letter format. RESP2 writes a bulk string.
-  case verbatim(format: String, text: Bytes)
+  indirect case verbatim(format: String, text: Bytes)
 
   /// A pair in a ``Reply/map(_:)``.
   public struct Pair: Hashable, Sendable {

@@ -15,6 +15,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   /// The first request of the last step.
   private var latest: Words?
   private var waiter: WaitingClients.Waiter?
+  /// Whether its command counts in ``WaitingClients/askingCount``.
+  private var isAsking = false
   /// Whether the last write succeeded. If the client was waiting for an element, it then has it.
   private var isServed = false
   /// Whether the client is paused until others have had their turn.
@@ -57,6 +59,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
 
   override func forget() {
     client.leaveAll()
+    endAsking()
     (client.waiting, isServed) = (nil, false)
     noteWaiting()
     client = RESPConnection(id: client.id)
@@ -86,6 +89,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       waiter = port.redisClients.waiting.begin(awaited) { [weak self] in self?.wake() }
       port.redisClients.follow(replica)
     }
+  }
+
+  private func endAsking() {
+    if isAsking { port.redisClients.waiting.askingCount -= 1 }
+    isAsking = false
   }
 
   private func wake() {
@@ -140,6 +148,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     }
     let login = client.session.login
     switch step {
+    case .write(let calls) where client.mayHaveToWait:
+      port.redisClients.waiting.askingCount += 1
+      port.redisClients.follow(replica)
+      isAsking = true
+      write(login.marking(.run(calls)), calls.count)
     case .write(let calls):
       write(login.marking(.run(calls)), calls.count, reads: client.countReads(among: calls))
     case .transaction(let calls, let watched):
@@ -184,7 +197,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     port.statistics.requests.note(.resp, .write, outcome, times: count - reads, nanoseconds: nanoseconds)
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(nanoseconds / 1_000)
-    if case .success = result { isServed = true } else { isServed = false }
+    isServed = false
+    if waiter != nil, case .success(.replies(let replies)) = result {
+      if case .error? = replies.first {} else { isServed = true }
+    }
+    endAsking()
     client.answer(result, count: count)
     pump()
   }
@@ -239,7 +256,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       port.redisClients.all.filter { $0 !== self }.map { $0.description }
     }
     facts.end = { [self] id, isWaiting, isError in
-      port.redisClients[id]?.end(isWaiting: isWaiting, isError: isError) ?? false
+      // This client is running the command, so it isn't waiting, and its state is in use.
+      guard let other = port.redisClients[id], other !== self || !isWaiting else { return false }
+      return other.end(isWaiting: isWaiting, isError: isError)
     }
     return facts
   }

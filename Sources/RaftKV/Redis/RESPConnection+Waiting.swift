@@ -18,6 +18,7 @@ struct WaitingCall: Sendable {
 extension RESPConnection {
   /// Whether the replies mean that a command has to wait.
   func hasToWait(_ calls: [KeyValueCall], _ replies: [Reply]) -> Bool {
+    guard mayHaveToWait else { return false }
     // The key got a value of another type after the client was woken.
     if let waiting, waiting.awaited.kind != .stream, replies == [.error(CommandError.wrongType.text)] {
       return true

@@ -75,6 +75,8 @@ package struct RESPConnection: Sendable {
   private var leftPortion = 0
   private var isLeftWrite = false
   private var hasReadsAmongWrites = false
+  /// Whether the latest group is a command that waits if it finds nothing.
+  private(set) var mayHaveToWait = false
   private var underway: Underway?
   /// The command that is waiting for an element; nil if there is none.
   var waiting: WaitingCall?
@@ -252,7 +254,7 @@ package struct RESPConnection: Sendable {
       (leftPortion, isLeftWrite) = (.max, false)
       group.calls.removeLast(group.trailingReads)
     }
-    hasReadsAmongWrites = group.isWrite && group.hasReads
+    (hasReadsAmongWrites, mayHaveToWait) = (group.isWrite && group.hasReads, group.isBlocking)
     return begin(group.isWrite ? .write(group.calls) : .read(group.calls))
   }
 
@@ -285,7 +287,7 @@ package struct RESPConnection: Sendable {
     var trailingReads = 0
     private var bytes = 0
     /// Whether the only command may have to wait. Later commands then have to wait as well.
-    private var isBlocking = false
+    var isBlocking = false
 
     mutating func takes(_ call: KeyValueCall, _ info: CommandInfo, _ options: RESPOptions) -> Bool {
       let isWrite = info.isWrite
@@ -420,7 +422,7 @@ package struct RESPConnection: Sendable {
   /// Returns the reply to PUBLISH, which is the number of subscribers on this node. The state machine doesn't
   /// know them.
   private func counted(_ reply: Reply, to call: KeyValueCall) -> Reply {
-    guard reply == .integer(0), !channels.isEmpty, let channel = Self.channel(of: call.arguments) else {
+    guard case .integer(0) = reply, !channels.isEmpty, let channel = Self.channel(of: call.arguments) else {
       return reply
     }
     return .integer(Int64(channels.receiverCount(of: channel)))

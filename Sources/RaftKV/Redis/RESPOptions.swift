@@ -24,4 +24,9 @@ public struct RESPOptions: Hashable, Sendable {
   public var receiveMillisecondsMax: UInt64 = 10_000
 
   public init() {}
+
+  init(like json: JSONProtocolOptions) {
+    (keyBytesMax, valueBytesMax) = (json.keyBytesMax, json.valueBytesMax)
+    receiveMillisecondsMax = json.receiveMillisecondsMax
+  }
 }

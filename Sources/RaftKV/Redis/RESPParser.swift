@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// An error for bytes that aren't a valid request. The connection closes after the error, because the start
 /// of the next request is unknown.
@@ -96,6 +97,7 @@ struct RESPParser: Sendable {
           if words.isEmpty { continue }
           return Words(words)
         }
+        if let request = takeWhole() { return request }
         guard try beginArray() else { return nil }
         continue
       }
@@ -106,6 +108,45 @@ struct RESPParser: Sendable {
       guard try takeWord() else { return nil }
     }
     return nil
+  }
+
+  /// Reads an ordinary request that has arrived whole, with a single copy. For any other, it returns nil and
+  /// consumes nothing.
+  private mutating func takeWhole() -> Words? {
+    var place = start
+    guard let count = shortNumber(after: "*", at: &place), count > 0 else { return nil }
+    var (end, size) = (place, 0)
+    for _ in 0..<count {
+      guard let length = shortNumber(after: "$", at: &end), length <= wordBytesMax else { return nil }
+      end += length + 2
+      size += length + 4
+    }
+    guard end <= buffer.count, size <= Self.requestBytesMax else { return nil }
+    let words = Bytes(upTo: size) { words in
+      while place < end, let length = shortNumber(after: "$", at: &place) {
+        words.append(littleEndian: UInt32(length))
+        words.append(buffer[place..<place + length])
+        place += length + 2
+      }
+    }
+    start = end
+    return Words(words[...], count: count)
+  }
+
+  /// Reads a line with a mark and up to five digits, without leading zeros.
+  private func shortNumber(after mark: Unicode.Scalar, at place: inout Int) -> Int? {
+    guard place < buffer.count, buffer[place] == UInt8(ascii: mark) else { return nil }
+    var (number, end) = (0, place + 1)
+    while end < buffer.count, end <= place + 5, let digit = NumberText.digit(buffer[end]) {
+      number = 10 * number + Int(digit)
+      end += 1
+      if number == 0 { break }
+    }
+    guard end > place + 1, end + 1 < buffer.count, buffer[end] == 0x0D, buffer[end + 1] == 0x0A else {
+      return nil
+    }
+    place = end + 2
+    return number
   }
 
   /// Returns the complete request, or nil if it has no words.
@@ -217,10 +258,8 @@ enum InlineWords {
     var rest = line
     while true {
       rest = rest.drop(while: isBlank)
-      guard let first = rest.first else { return words }
-      guard let word = first == 0x22 || first == 0x27 || !rest.isEmpty ? takeWord(&rest) : nil else {
-        return nil
-      }
+      guard !rest.isEmpty else { return words }
+      guard let word = takeWord(&rest) else { return nil }
       words.append(word)
     }
   }
@@ -271,20 +310,11 @@ enum InlineWords {
     case UInt8(ascii: "b"): return 0x08
     case UInt8(ascii: "a"): return 0x07
     case UInt8(ascii: "x"):
-      let digits = rest.prefix(2).compactMap(hexDigit)
+      let digits = rest.prefix(2).compactMap(NumberText.hexadecimalDigit)
       guard digits.count == 2 else { return byte }
       rest.removeFirst(2)
       return digits[0] << 4 | digits[1]
     default: return byte
-    }
-  }
-
-  private static func hexDigit(_ byte: UInt8) -> UInt8? {
-    switch byte {
-    case 0x30...0x39: byte - 0x30
-    case 0x41...0x46: byte - 0x41 + 10
-    case 0x61...0x66: byte - 0x61 + 10
-    default: nil
     }
   }
 }

@@ -74,7 +74,7 @@ struct RESPWriter: Sendable {
     case .null: write(version == 3 ? "_\r\n" : "$-1\r\n")
     case .nullArray: write(version == 3 ? "_\r\n" : "*-1\r\n")
     case .status(let text): writeLine("+", text)
-    case .error(let text): writeLine("-", Self.oneLine(text))
+    case .error(let text): writeLine("-", CommandTable.oneLine(text))
     case .integer(let value): writeLine(":", String(value))
     case .double(let text): if version == 3 { writeLine(",", text) } else { writeBulk(Bytes(text.utf8)) }
     case .bulk(let content): writeBulk(content)
@@ -103,34 +103,26 @@ struct RESPWriter: Sendable {
       bytes += format.utf8
       bytes.append(UInt8(ascii: ":"))
       bytes += text
-      bytes += [0x0D, 0x0A]
+      write("\r\n")
     }
   }
 
-  /// Keeps an error on one line, because it may repeat text from the client and must not turn into two
-  /// answers.
-  private static func oneLine(_ text: String) -> String {
-    guard text.utf8.contains(where: { $0 == 0x0D || $0 == 0x0A }) else { return text }
-    var scalars = text.unicodeScalars
-    while let last = scalars.last, last == "\r" || last == "\n" { scalars.removeLast() }
-    return String(String.UnicodeScalarView(scalars.map { $0 == "\r" || $0 == "\n" ? " " : $0 }))
-  }
-
-  private mutating func writeList(_ mark: Character, _ replies: [Reply]) {
+  private mutating func writeList(_ mark: Unicode.Scalar, _ replies: [Reply]) {
     writeLine(mark, String(replies.count))
     for reply in replies { append(reply) }
   }
 
   private mutating func writeBulk(_ content: Bytes) {
+    if bytes.isEmpty { bytes.reserveCapacity(content.count + Reply.overheadBytes) }
     writeLine("$", String(content.count))
     bytes += content
-    bytes += [0x0D, 0x0A]
+    write("\r\n")
   }
 
-  private mutating func writeLine(_ mark: Character, _ text: String) {
-    bytes.append(mark.asciiValue ?? 0)
-    bytes += text.utf8
-    bytes += [0x0D, 0x0A]
+  private mutating func writeLine(_ mark: Unicode.Scalar, _ text: consuming String) {
+    bytes.append(UInt8(ascii: mark))
+    text.withUTF8 { bytes.append(contentsOf: $0) }
+    write("\r\n")
   }
 
   private mutating func write(_ text: StaticString) { text.withUTF8Buffer { bytes.append(contentsOf: $0) } }

@@ -2,8 +2,7 @@ import RaftCore
 
 /// The limits for answers. A request of a few bytes can ask for many values, again and again.
 enum AnswerLimit {
-  /// The maximum size of the answers to one log entry, in bytes. The leader sends them to the requesting node
-  /// in one frame, which holds at least twice as much.
+  /// The maximum size of the answers to one log entry, in bytes. Every replica builds them.
   static let entryBytes = 8 << 20
 
   /// The size of answers at which a group of reads ends. The other reads run once the client has received

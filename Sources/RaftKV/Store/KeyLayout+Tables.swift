@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The tables in addition to user data. All keys start with the group and the number of the table.
 ///
@@ -53,10 +54,9 @@ extension KeyLayout {
   }
 
   private static func table(_ number: UInt8, capacity: Int) -> Bytes {
-    var key: Bytes = []
-    key.reserveCapacity(tableLength + capacity)
-    key += [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: group >> $0) }
-    key.append(number)
-    return key
+    Bytes(upTo: tableLength + capacity) {
+      $0.append(bigEndian: group)
+      $0.append(number)
+    }
   }
 }

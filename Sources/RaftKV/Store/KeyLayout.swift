@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The layout of user data in the backend's single ordered key space.
 ///
@@ -15,14 +16,12 @@ package enum KeyLayout {
 
   /// Returns the stored key of `key` in `namespace`.
   package static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
-    var stored = prefix(namespace: namespace, table: userTable, capacity: key.count)
-    stored += key
-    return stored
+    self.key(in: userTable, namespace, rest: key.count) { $0.append(key) }
   }
 
   /// Returns the range that holds exactly the keys of `namespace`.
   package static func range(of namespace: Bytes) -> (lower: Bytes, upper: Bytes) {
-    let lower = prefix(namespace: namespace, table: userTable, capacity: 0)
+    let lower = storedKey(namespace: namespace, key: [])
     var upper = lower
     upper[upper.count - 1] += 1
     return (lower, upper)
@@ -58,20 +57,21 @@ package enum KeyLayout {
     return nil
   }
 
-  /// Returns the prefix of a namespace's stored keys in a table with one range per namespace.
-  static func prefix(namespace: Bytes, table: UInt8, capacity: Int) -> Bytes {
-    var prefix: Bytes = []
-    prefix.reserveCapacity(namespace.count + capacity + 8)
-    for shift in stride(from: 24 as UInt32, through: 0, by: -8) {
-      prefix.append(UInt8(truncatingIfNeeded: group >> shift))
+  /// Returns a stored key in a table with one range per namespace. `fill` adds its last `rest` bytes.
+  static func key(in table: UInt8, _ namespace: Bytes, rest: Int, _ fill: (inout ByteFiller) -> Void) -> Bytes
+  {
+    let zeros = namespace.count { $0 == 0 }
+    return Bytes(upTo: 7 + namespace.count + zeros + rest) { key in
+      key.append(bigEndian: group)
+      key.append(table)
+      if zeros == 0 {
+        key.append(namespace)
+      } else {
+        key.append(namespace.flatMap { $0 == 0 ? [0, 0xFF] : [$0] })
+      }
+      key.append(0x00)
+      key.append(0x01)
+      fill(&key)
     }
-    prefix.append(table)
-    for byte in namespace {
-      prefix.append(byte)
-      if byte == 0 { prefix.append(0xFF) }
-    }
-    prefix.append(0x00)
-    prefix.append(0x01)
-    return prefix
   }
 }

@@ -109,7 +109,9 @@ public enum KeyValueCommand: ByteCodable, Hashable {
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       var calls: [KeyValueCall] = []
-      for _ in 0..<(try reader.readCount(elementBytes: 8)) { calls.append(try KeyValueCall(from: &reader)) }
+      let count = try reader.readCount(elementBytes: 8)
+      calls.reserveCapacity(min(count, 1_024))
+      for _ in 0..<count { calls.append(try KeyValueCall(from: &reader)) }
       self = .run(calls, watched: watched)
     case 4: self = .tick
     case 5:

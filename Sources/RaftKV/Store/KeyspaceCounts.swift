@@ -56,11 +56,8 @@ struct KeyspaceCounts: Hashable, Sendable {
 extension KeyspaceCounts {
   /// Replaces `numbers` with the statistics to store alongside the data at `time`, and reuses its memory.
   func write(into numbers: inout [Int], at time: UInt64) {
-    numbers.removeAll(keepingCapacity: true)
-    numbers.append(Int(truncatingIfNeeded: time))
-    numbers.append(bytes)
-    numbers.append(keys)
-    numbers += expiring
+    if !numbers.dropFirst(3).elementsEqual(expiring) { numbers = [0, 0, 0] + expiring }
+    (numbers[0], numbers[1], numbers[2]) = (Int(truncatingIfNeeded: time), bytes, keys)
   }
 
   /// Reads the output of ``write(into:at:)``. Returns nil if the data has changed since then.

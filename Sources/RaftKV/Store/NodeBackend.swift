@@ -45,7 +45,10 @@ package struct NodeBackend: Sendable {
   }
 
   /// Starts recording changes.
-  mutating func beginRecording() { recording = [] }
+  mutating func beginRecording() {
+    recording = []
+    recording?.reserveCapacity(8)
+  }
 
   /// The number of recorded changes.
   var recordedCount: Int { recording?.count ?? 0 }
@@ -105,7 +108,7 @@ package struct NodeBackend: Sendable {
   /// Sets the value of `key`, and returns the bytes in `range` of the previous value, or nil if there was
   /// none.
   package mutating func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
-    record(key)
+    if recording != nil { return replace(value, for: key).map { ValuePart(range, of: $0) } }
     if let state { return state.exchange(value, for: key, returning: range) }
     return memory.exchange(value, for: key, returning: range)
   }

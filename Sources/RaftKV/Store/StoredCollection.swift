@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The record of a key that holds a hash, set, sorted set, list, or stream.
 ///
@@ -61,13 +62,13 @@ struct StoredCollection: Hashable, Sendable {
   }
 
   var payload: Bytes {
-    var payload: Bytes = []
-    payload.reserveCapacity(Self.payloadBytes)
-    payload.append(littleEndian: id)
-    payload.append(littleEndian: UInt64(count))
-    payload.append(littleEndian: UInt64(bitPattern: first))
-    payload.append((isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0))
-    return payload + details
+    Bytes(upTo: 25 + details.count) {
+      $0.append(littleEndian: id)
+      $0.append(littleEndian: UInt64(count))
+      $0.append(littleEndian: first)
+      $0.append((isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0) as UInt8)
+      $0.append(details)
+    }
   }
 
   /// Whether bytes are a valid payload of a collection. The payload in a snapshot can come from an untrusted
@@ -108,11 +109,11 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Returns the stored key for an item in a table.
   func stored(_ table: Table, _ rest: some Collection<UInt8> = Bytes()) -> Bytes {
-    var key = prefix
-    key.reserveCapacity(prefix.count + rest.count + 1)
-    key.append(table.rawValue)
-    key += rest
-    return key
+    Bytes(upTo: restOffset + rest.count) {
+      $0.append(prefix)
+      $0.append(table.rawValue)
+      $0.append(Bytes(rest))
+    }
   }
 
   /// The length of the prefix in a member's stored key, before the part passed to ``stored(_:_:)``.
@@ -123,12 +124,12 @@ struct StoredCollection: Hashable, Sendable {
   /// number is enough to describe the position of a scan.
   func stored(member: some Collection<UInt8>) -> Bytes {
     let member = Bytes(member)
-    var key = prefix
-    key.reserveCapacity(prefix.count + member.count + 1 + Self.hashBytes)
-    key.append(Table.members.rawValue)
-    key += Self.bytes(ofPlace: Self.place(of: member))
-    key += member
-    return key
+    return Bytes(upTo: restOffset + Self.hashBytes + member.count) {
+      $0.append(prefix)
+      $0.append(Table.members.rawValue)
+      Self.append(place: Self.place(of: member), to: &$0)
+      $0.append(member)
+    }
   }
 
   /// The length of the hash in a member's stored key, in bytes.
@@ -141,18 +142,17 @@ struct StoredCollection: Hashable, Sendable {
   private static func place(of member: Bytes) -> UInt64 { max(1, ByteHash.hash(member, seed: 0) >> 16) }
 
   static func bytes(ofPlace place: UInt64) -> Bytes {
-    var bytes: Bytes = []
-    for shift in stride(from: 40, through: 0, by: -8) {
-      bytes.append(UInt8(truncatingIfNeeded: place >> UInt64(shift)))
-    }
-    return bytes
+    Bytes(upTo: hashBytes) { append(place: place, to: &$0) }
+  }
+
+  private static func append(place: UInt64, to key: inout ByteFiller) {
+    key.append(bigEndian: UInt16(truncatingIfNeeded: place >> 32))
+    key.append(bigEndian: UInt32(truncatingIfNeeded: place))
   }
 
   /// Returns the stored key of a list element.
   func stored(position: Int64) -> Bytes {
-    var rest: Bytes = []
-    rest.append(bigEndian: UInt64(bitPattern: position) ^ 1 << 63)
-    return stored(.members, rest)
+    stored(.members, Bytes(upTo: 8) { $0.append(bigEndian: UInt64(bitPattern: position) ^ 1 << 63) })
   }
 }
 
@@ -191,9 +191,7 @@ extension KeyLayout {
   static let collectionTables: (lower: Bytes, upper: Bytes) = ([0, 0, 0, 0, 8], [0, 0, 0, 0, 11])
 
   static func memberPrefix(of id: UInt64, in namespace: Bytes) -> Bytes {
-    var prefix = prefix(namespace: namespace, table: memberTable, capacity: 8)
-    prefix.append(bigEndian: id)
-    return prefix
+    key(in: memberTable, namespace, rest: 8) { $0.append(bigEndian: id) }
   }
 
   static func garbageKey(of id: UInt64, in namespace: Bytes) -> Bytes {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The value of a stored key. It has a kind, the log index of its last change, and an optional expiry.
 ///
@@ -47,15 +48,14 @@ public struct StoredValue: Hashable, Sendable {
 
   /// Returns the stored form of a value whose payload is a slice.
   static func encoded(_ kind: Kind, _ payload: ArraySlice<UInt8>, expiry: UInt64?, version: UInt64) -> Bytes {
-    var bytes: Bytes = []
-    bytes.reserveCapacity(payload.count + (expiry == nil ? 11 : 19))
-    bytes.append(format)
-    bytes.append(kind.rawValue)
-    bytes.append(expiry == nil ? 0 : expiryFlag)
-    bytes.append(littleEndian: version)
-    if let expiry { bytes.append(littleEndian: expiry) }
-    bytes += payload
-    return bytes
+    Bytes(upTo: payload.count + (expiry == nil ? 11 : 19)) {
+      $0.append(format)
+      $0.append(kind.rawValue)
+      $0.append(expiry == nil ? 0 : expiryFlag)
+      $0.append(littleEndian: version)
+      if let expiry { $0.append(littleEndian: expiry) }
+      $0.append(payload)
+    }
   }
 
   /// Reads the output of ``encoded``, or returns nil if `bytes` are invalid.
@@ -96,27 +96,18 @@ public struct StoredValue: Hashable, Sendable {
 extension Bytes {
   /// Appends the eight bytes of `value`, lowest first.
   mutating func append(littleEndian value: UInt64) {
-    for shift in stride(from: 0, to: 64, by: 8) { append(UInt8(truncatingIfNeeded: value >> UInt64(shift))) }
+    Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) }
   }
 
   /// Appends the eight bytes of `value`, highest first, so that the bytes sort like the numbers.
-  mutating func append(bigEndian value: UInt64) {
-    for shift in stride(from: 56, through: 0, by: -8) {
-      append(UInt8(truncatingIfNeeded: value >> UInt64(shift)))
-    }
-  }
+  mutating func append(bigEndian value: UInt64) { append(littleEndian: value.byteSwapped) }
 
   /// Returns the number in the eight bytes from `offset` on, lowest first.
   func littleEndian(at offset: Int) -> UInt64 {
-    var value: UInt64 = 0
-    for index in 0..<8 { value |= UInt64(self[offset + index]) << UInt64(8 * index) }
-    return value
+    precondition(offset >= 0 && offset + 8 <= count, "the number lies within the bytes")
+    return withUnsafeBytes { $0.loadUnaligned(fromByteOffset: offset, as: UInt64.self) }.littleEndian
   }
 
   /// Returns the number in the eight bytes from `offset` on, highest first.
-  func bigEndian(at offset: Int) -> UInt64 {
-    var value: UInt64 = 0
-    for index in 0..<8 { value = value << 8 | UInt64(self[offset + index]) }
-    return value
-  }
+  func bigEndian(at offset: Int) -> UInt64 { littleEndian(at: offset).byteSwapped }
 }

@@ -48,9 +48,9 @@ public struct MemoryBackend: OrderedStore {
     bytes -= Self.memory(of: key, former)
   }
 
-  /// A pair's share of its tree node: two references in arrays that are two-thirds full, and the array
-  /// headers.
-  private static let placeBytes = 40
+  /// A pair's share of its tree node: two references and a number in arrays that are two-thirds full, and
+  /// the array headers.
+  private static let placeBytes = 56
 
   /// Returns the memory used by an array. That is its bytes, a header of 32 bytes and 8 for the allocator, in
   /// steps of 16.

@@ -11,14 +11,14 @@ struct OrderedTree<Value: Sendable>: Sendable {
   private static var pairsMin: Int { pairsMax / 2 }
 
   /// `@unchecked Sendable` because a node changes only while exactly one tree refers to it, which is checked
-  /// first.
+  /// first. No caller's code runs during a change, so accesses need no checks for overlap.
   final class Node: @unchecked Sendable {
-    var keys: [Bytes]
-    var values: [Value]
+    @exclusivity(unchecked) var keys: NodeKeys
+    @exclusivity(unchecked) var values: [Value]
     /// The child nodes. Empty in a leaf, otherwise one more than the keys.
-    var children: [Node]
+    @exclusivity(unchecked) var children: [Node]
 
-    init(keys: [Bytes] = [], values: [Value] = [], children: [Node] = []) {
+    init(keys: NodeKeys = NodeKeys(), values: [Value] = [], children: [Node] = []) {
       self.keys = keys
       self.values = values
       self.children = children
@@ -33,21 +33,6 @@ struct OrderedTree<Value: Sendable>: Sendable {
       values[position] = value
       return former
     }
-
-    /// Returns the first position whose key is not less than `key`, and whether that key is equal.
-    func position(of key: Bytes) -> (position: Int, isFound: Bool) {
-      var low = 0
-      var high = keys.count
-      while low < high {
-        let middle = (low + high) / 2
-        switch compare(keys[middle], key) {
-        case 0: return (middle, true)
-        case ..<0: low = middle + 1
-        default: high = middle
-        }
-      }
-      return (low, false)
-    }
   }
 
   private(set) var root = Node()
@@ -59,6 +44,8 @@ struct OrderedTree<Value: Sendable>: Sendable {
   /// - Complexity: O(n).
   var count: Int { Self.count(root) }
 
+  var isEmpty: Bool { root.keys.isEmpty }
+
   private static func count(_ node: Node) -> Int {
     node.children.reduce(node.keys.count) { $0 + count($1) }
   }
@@ -66,7 +53,7 @@ struct OrderedTree<Value: Sendable>: Sendable {
   subscript(key: Bytes) -> Value? {
     var node = root
     while true {
-      let (position, isFound) = node.position(of: key)
+      let (position, isFound) = node.keys.position(of: key)
       if isFound { return node.values[position] }
       guard !node.isLeaf else { return nil }
       node = node.children[position]
@@ -80,7 +67,7 @@ struct OrderedTree<Value: Sendable>: Sendable {
   private static func scan(
     _ node: Node, from lower: Bytes?, to upper: Bytes?, _ visit: (Bytes, Value) -> Bool
   ) -> Bool {
-    var (position, isFound) = lower.map { node.position(of: $0) } ?? (0, false)
+    var (position, isFound) = lower.map { node.keys.position(of: $0) } ?? (0, false)
     // There may be more matching pairs to the left of the first matching key, unless that key equals the
     // bound.
     var bound = isFound ? nil : lower
@@ -110,7 +97,7 @@ struct OrderedTree<Value: Sendable>: Sendable {
     }
     var node = root
     while true {
-      var (position, isFound) = node.position(of: key)
+      var (position, isFound) = node.keys.position(of: key)
       if isFound { return node.replaceValue(at: position, by: value) }
       guard !node.isLeaf else {
         node.keys.insert(key, at: position)
@@ -133,7 +120,7 @@ struct OrderedTree<Value: Sendable>: Sendable {
     let child = parent.children[position]
     let middle = pairsMax / 2
     let right = Node(
-      keys: Array(child.keys[(middle + 1)...]), values: Array(child.values[(middle + 1)...]),
+      keys: NodeKeys(child.keys[(middle + 1)...]), values: Array(child.values[(middle + 1)...]),
       children: child.isLeaf ? [] : Array(child.children[(middle + 1)...]))
     parent.keys.insert(child.keys[middle], at: position)
     parent.values.insert(child.values[middle], at: position)
@@ -156,7 +143,7 @@ struct OrderedTree<Value: Sendable>: Sendable {
   /// Removes a key below `node`, and repairs children that became too small. No other tree may refer to
   /// `node`.
   private static func remove(_ key: Bytes, from node: Node) -> Value? {
-    let (position, isFound) = node.position(of: key)
+    let (position, isFound) = node.keys.position(of: key)
     if node.isLeaf {
       guard isFound else { return nil }
       node.keys.remove(at: position)
@@ -255,8 +242,8 @@ extension OrderedTree {
   private static func prune(
     _ node: Node, from lower: Bytes?, to upper: Bytes?, into discarded: inout [Node]
   ) {
-    let first = lower.map { node.position(of: $0).position } ?? 0
-    let end = upper.map { node.position(of: $0).position } ?? node.keys.count
+    let first = lower.map { node.keys.position(of: $0).position } ?? 0
+    let end = upper.map { node.keys.position(of: $0).position } ?? node.keys.count
     if end - first > 1 {
       node.keys.removeSubrange(first + 1..<end)
       node.values.removeSubrange(first + 1..<end)

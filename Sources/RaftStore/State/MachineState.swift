@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The state of a state machine on a device. It holds sorted bytes by key, and the last entry applied to
 /// them.
@@ -219,12 +220,8 @@ public final class MachineState: @unchecked Sendable {
 
   // MARK: - The device
 
-  /// Returns all changes, sorted by key, with the newest layer first.
-  private func layers() -> [StateChanges] {
-    recent.arrange()
-    sealed?.arrange()
-    return sealed.map { [recent, $0] } ?? [recent]
-  }
+  /// Returns all changes, with the newest layer first.
+  private func layers() -> [StateChanges] { sealed.map { [recent, $0] } ?? [recent] }
 
   private func value(of key: Bytes) -> Bytes? {
     recent[key] ?? valueBelow(key)
@@ -337,10 +334,9 @@ enum StateKey {
   static func content(of stored: Bytes) -> Bytes { Bytes(stored.dropFirst()) }
 
   private static func marked(_ key: Bytes, _ mark: UInt8) -> Bytes {
-    var stored: Bytes = []
-    stored.reserveCapacity(key.count + 1)
-    stored.append(mark)
-    stored += key
-    return stored
+    Bytes(upTo: key.count + 1) {
+      $0.append(mark)
+      $0.append(key)
+    }
   }
 }

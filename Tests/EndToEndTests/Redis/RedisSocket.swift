@@ -25,8 +25,22 @@ final class RedisSocket: @unchecked Sendable {
   @discardableResult
   func ask(_ words: String...) throws -> String {
     try send(Self.encoded(words.map { Array($0.utf8) }))
-    return String(decoding: try reply(), as: UTF8.self)
+    return try text()
   }
+
+  /// Sends a request whose words are separated by spaces.
+  func send(line: some StringProtocol) throws {
+    try send(Self.encoded(line.utf8.split(separator: 32).map { Array($0) }))
+  }
+
+  /// Sends such a request, and returns its response as text.
+  func ask(line: some StringProtocol) throws -> String {
+    try send(line: line)
+    return try text()
+  }
+
+  /// The next response as text.
+  func text() throws -> String { String(decoding: try reply(), as: UTF8.self) }
 
   /// The next response.
   func reply() throws -> [UInt8] {

@@ -163,6 +163,24 @@ struct CollectionTests {
     }
   }
 
+  @Test("RESTORE restores a stream with its groups, and rejects a made-up one")
+  func streamDumps() {
+    func restore(_ dump: Bytes) -> Reply {
+      bench.run(["RESTORE", "copy", "0"].map { Bytes($0.utf8) } + [dump, Bytes("REPLACE".utf8)])
+    }
+    for line in [
+      "XGROUP CREATE x g 0 MKSTREAM", "XADD x 1 a b", "XADD x 2 c d", "XREADGROUP GROUP g c STREAMS x >",
+      "XDEL x 2",
+    ] {
+      _ = bench.run(line)
+      if case .bulk(let dump) = run("DUMP", "x") { #expect(restore(dump) == .ok) }
+      #expect(bench.run("XINFO STREAM copy FULL") == bench.run("XINFO STREAM x FULL"))
+    }
+    var forged = Bytes("RN1".utf8) + [8] + StreamEntry.encoded([[97], Bytes(repeating: 0, count: 8)])
+    forged.append(littleEndian: ByteHash.hash(forged, seed: 0))
+    #expect(restore(forged) == .error("ERR DUMP payload version or checksum are wrong"))
+  }
+
   @Test("A snapshot restores all collections, and new ones share no members with old ones")
   func snapshot() throws {
     for number in 0..<600 { _ = run("ZADD", "z", "\(number % 7)", "m\(number)") }

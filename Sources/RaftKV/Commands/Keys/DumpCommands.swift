@@ -21,11 +21,16 @@ extension CommandInterpreter {
     } else {
       writer.write(value.payload)
     }
-    var bytes = writer.bytes
+    let bytes = writer.bytes
     guard bytes.count < AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
     try store.meter.charge(2 * bytes.count)
-    bytes.append(littleEndian: ByteHash.hash(bytes, seed: 0))
-    return .bulk(bytes)
+    return .bulk(sealed(dump: bytes))
+  }
+
+  /// Appends the checksum.
+  package static func sealed(dump: consuming Bytes) -> Bytes {
+    dump.append(littleEndian: ByteHash.hash(dump, seed: 0))
+    return dump
   }
 
   private static func parts(of collection: StoredCollection, _ store: inout Store) throws(CommandError)
@@ -34,8 +39,25 @@ extension CommandInterpreter {
     switch collection.kind {
     case .list: try store.elements(0..<collection.count, of: collection)
     case .set: try store.members(of: collection).map(\.field)
+    case .stream: try parts(ofStream: collection, &store)
     default: try store.members(of: collection).flatMap { [$0.field, $0.value] }
     }
+  }
+
+  private static let streamTables: [StoredCollection.Table] = [.order, .groups, .consumers, .pending]
+
+  /// Returns the state of a stream, and then the table, key and value of each of its records.
+  private static func parts(ofStream stream: StoredCollection, _ store: inout Store) throws(CommandError)
+    -> [Bytes]
+  {
+    var parts = [stream.details]
+    for table in streamTables {
+      try store.visit(table, of: stream) { rest, value in
+        parts += [[table.rawValue], Bytes(rest), value]
+        return true
+      }
+    }
+    return parts
   }
 
   // MARK: - RESTORE
@@ -75,7 +97,7 @@ extension CommandInterpreter {
       try store.set(value, namespace: call.namespace, key: call.key)
       return .ok
     }
-    guard collection.count > 0 else { throw damaged }
+    guard collection.count > 0 || kind == .stream else { throw damaged }
     var expiring = collection
     expiring.expiry = expiry
     try store.save(expiring)
@@ -94,8 +116,10 @@ extension CommandInterpreter {
     else { throw damaged }
     var reader = ByteReader(bytes, in: dumpMark.count + 1..<end)
     var parts: [Bytes] = []
-    do throws(MalformedBytes) { while reader.remaining > 0 { parts.append(try reader.readBytes()) } } catch {
-      throw damaged
+    while reader.remaining > 0 {
+      try store.meter.charge(WorkMeter.wordUnits)
+      guard let part = try? reader.readBytes() else { throw damaged }
+      parts.append(part)
     }
     return (kind, parts)
   }
@@ -106,10 +130,11 @@ extension CommandInterpreter {
   ) throws(CommandError) -> StoredCollection? {
     guard kind.isCollection else { return nil }
     var collection = try store.newCollection(kind, call.key, in: call.namespace)
-    guard kind == .list || kind == .set || parts.count % 2 == 0 else { throw damaged }
+    guard kind != .hash && kind != .sortedSet || parts.count % 2 == 0 else { throw damaged }
     switch kind {
     case .list: for part in parts { try store.push(part, .right, of: &collection) }
     case .set: for part in parts { _ = try add(part[...], to: &collection, &store) }
+    case .stream: try fill(&collection, with: parts, &store)
     case .hash:
       for place in stride(from: 0, to: parts.count, by: 2) {
         _ = try set(parts[place][...], to: parts[place + 1], in: &collection, &store)
@@ -122,5 +147,29 @@ extension CommandInterpreter {
       }
     }
     return collection
+  }
+
+  /// Fills a new stream. Any client can compute the checksum, so the parts may be made up. Counter-example to
+  /// trusting them: a state of the wrong length makes the record unreadable, and with it every later snapshot.
+  private static func fill(_ stream: inout StoredCollection, with parts: [Bytes], _ store: inout Store)
+    throws(CommandError)
+  {
+    guard parts.count % 3 == 1, parts[0].count == StreamState.bytes else { throw damaged }
+    let state = StreamState(parts[0])
+    stream.stream = state
+    var previous = StreamID.zero
+    for place in stride(from: 1, to: parts.count, by: 3) {
+      let (key, value) = (parts[place + 1], parts[place + 2])
+      guard let table = streamTables.first(where: { parts[place] == [$0.rawValue] }) else { throw damaged }
+      guard table == .order else {
+        try store.setMember(stream.stored(table, key), to: value)
+        continue
+      }
+      let id = StreamID(key)
+      guard previous < id, id <= state.last, UInt64(stream.count) < state.added else { throw damaged }
+      previous = id
+      stream.count += 1
+      try store.add(PlacedRecord(place: id.place, value: value), isLast: true, to: &stream)
+    }
   }
 }

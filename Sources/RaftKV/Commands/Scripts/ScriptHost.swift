@@ -3,7 +3,9 @@ import RaftScript
 
 /// The connection between a running script and the store.
 final class ScriptHost {
-  private var keyspace = Keyspace()
+  /// The placeholder for the store while no script runs.
+  private static let idle = Keyspace()
+  private var keyspace = ScriptHost.idle
   private var namespace: Bytes
   private let isReadOnly: Bool
   /// The protocol version that determines the types of replies.
@@ -61,7 +63,7 @@ final class ScriptHost {
   }
 
   private func run(
-    named place: String, on store: inout Keyspace,
+    named place: @autoclosure () -> String, on store: inout Keyspace,
     _ body: (LuaRun, () -> Int) throws(LuaError) -> Reply
   ) throws(CommandError) -> Reply {
     // Moving avoids a copy. After a copy, every change would duplicate the storage that it touches.
@@ -79,7 +81,7 @@ final class ScriptHost {
         try keyspace.meter.charge(1)
         return .null
       }
-      reply = .error(Self.text(of: value) + " script: \(place):\(run.line).")
+      reply = .error(Self.text(of: value) + " script: \(place()):\(run.line).")
     }
     keyspace.meter.leave(run.unitsLeft)
     // Only the store itself may report that nothing was done. After such a reply, the connection sends the
@@ -118,9 +120,7 @@ final class ScriptHost {
       do throws(CommandError) { try checkRights(words, info) } catch { return .error(error.text) }
       if let reply = answer(words, info.name) { return reply }
     }
-    guard let body = info.body, !info.part(for: words).flags.contains("noscript"),
-      !info.flags.contains("noscript")
-    else {
+    guard let body = info.body, info.isScriptable, info.part(for: words).isScriptable else {
       return .error("ERR This Redis command is not allowed from script")
     }
     guard info.keys != .behindStreams || !words.contains(where: { $0.keyword.uppercased() == "BLOCK" }) else {

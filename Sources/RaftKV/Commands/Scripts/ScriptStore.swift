@@ -12,8 +12,15 @@ final class CompiledScripts: Sendable {
     let digest: Bytes
   }
 
+  /// The text of a script, which is hashed as a whole and not byte by byte.
+  private struct Text: Hashable {
+    let bytes: Bytes
+
+    func hash(into hasher: inout Hasher) { bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
+  }
+
   private struct Known {
-    var scripts: [Bytes: Script] = [:]
+    var scripts: [Text: Script] = [:]
     var bytes = 0
   }
 
@@ -23,12 +30,12 @@ final class CompiledScripts: Sendable {
   private let known = Mutex(Known())
 
   func script(for text: Bytes) throws(LuaSyntaxError) -> Script {
-    if let script = known.withLock({ $0.scripts[text] }) { return script }
+    if let script = known.withLock({ $0.scripts[Text(bytes: text)] }) { return script }
     let script = Script(script: try LuaScript(ScriptHeader.body(of: text)), digest: Self.digest(of: text))
     guard text.count <= Self.bytesMax / 8 else { return script }
     known.withLock { known in
       if known.scripts.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }
-      if known.scripts.updateValue(script, forKey: text) == nil { known.bytes += text.count }
+      if known.scripts.updateValue(script, forKey: Text(bytes: text)) == nil { known.bytes += text.count }
     }
     return script
   }

@@ -29,7 +29,7 @@ package enum Invocation {
       if let first = arguments.first, !first.hasPrefix("-"), !(names + ["help"]).contains(first) {
         throw UsageError("there is no command '\(first)'; the commands are \(names.joined(separator: ", "))")
       }
-      var parsed = try program.parseAsRoot(arguments)
+      var parsed = try Self.parseAsDefault(arguments, of: program) ?? program.parseAsRoot(arguments)
       // The parser has its own help command, which throws the text to print.
       if type(of: parsed)._commandName == "help" { try parsed.run() }
       self = .run(parsed)
@@ -49,6 +49,17 @@ package enum Invocation {
       }
       self = .print(program.helpMessage(for: standard, columns: 100))
     }
+  }
+
+  /// Parses the options of the default subcommand without the other subcommands, which would take longer than
+  /// the rest of a node's start. Returns nil if the arguments are anything else.
+  private static func parseAsDefault(_ arguments: [String], of program: any ParsableCommand.Type) -> (
+    any ParsableCommand
+  )? {
+    guard arguments.first?.hasPrefix("-") == true, let standard = program.configuration.defaultSubcommand,
+      let parsed = try? standard.parseAsRoot(arguments), type(of: parsed) == standard
+    else { return nil }
+    return parsed
   }
 
   /// Runs the command, or prints the text. On failure, it exits.

@@ -1,0 +1,66 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+  @Suite("Clients that wait for an element")
+  struct WaitingTests {
+    private func connect(to node: NodeProcess) throws -> RedisSocket {
+      let client = try RedisSocket(to: node.port.number)
+      try #require(try client.ask("SET", "ready", "1") == "+OK\r\n")
+      return client
+    }
+
+    private func awaitWaiting(_ count: Int, at client: RedisSocket) throws {
+      try eventually("\(count) clients wait") {
+        try client.ask("INFO", "clients").contains("blocked_clients:\(count)") ? () : nil
+      }
+    }
+
+    @Test("get one that is pushed in the same log entry, or that another woken client has left")
+    func wakeUps() async throws {
+      try await withCluster(of: 1) { cluster in
+        let node = try cluster.awaitLeader().node
+        let (first, second, pusher) = (try connect(to: node), try connect(to: node), try connect(to: node))
+        let own = try first.ask("CLIENT", "ID").filter(\.isNumber)
+        #expect(
+          try first.ask("CLIENT", "UNBLOCK", own) == ":0\r\n", "a client that names itself isn't waiting")
+        for _ in 0..<5 {
+          // After a pause, the node reads both requests in one turn.
+          node.send(SIGSTOP)
+          try first.send(line: "BLPOP q 0")
+          try pusher.send(line: "LPUSH q v")
+          node.send(SIGCONT)
+          #expect(try pusher.text() == ":1\r\n")
+          #expect(try first.text().hasSuffix("v\r\n"))
+        }
+        try first.send(line: "BLPOP a b 0")
+        try awaitWaiting(1, at: pusher)
+        try second.send(line: "BLPOP b 0")
+        try awaitWaiting(2, at: pusher)
+        for line in ["MULTI", "LPUSH b y", "LPUSH a x", "EXEC"] { _ = try pusher.ask(line: line) }
+        #expect(try first.text().hasSuffix("x\r\n"))
+        #expect(try second.text().hasSuffix("y\r\n"))
+      }
+    }
+
+    @Test("get each element exactly once, at whichever node they wait, while the leader is killed")
+    func failover() async throws {
+      try await withCluster(of: 3, ["--request-timeout", "30"]) { cluster in
+        let leader = try cluster.awaitLeader().node
+        let others = cluster.others(than: leader)
+        let pushers = try others.map(connect)
+        let takers = try (0..<20).map { try connect(to: others[$0 % 2]) }
+        for taker in takers { try taker.send(line: "BRPOP q 0") }
+        for pusher in pushers { try awaitWaiting(10, at: pusher) }
+        for number in takers.indices {
+          try pushers[number % 2].send(line: "LPUSH q \(number)")
+          if number == 10 { try leader.end(by: SIGKILL) }
+          #expect(try pushers[number % 2].text().hasPrefix(":"))
+        }
+        let taken = try takers.compactMap { Int(try $0.text().split(separator: "\r\n").last ?? "") }
+        #expect(taken.sorted() == Array(takers.indices))
+        #expect(try pushers[0].ask("LLEN", "q") == ":0\r\n")
+      }
+    }
+  }
+}
