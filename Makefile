@@ -60,12 +60,12 @@ soak: ## Simulate clusters with new seeds until interrupted, or until a rule is 
 
 soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory or database
 	@Scripts/prerequisites.sh
-	swift build --build-tests
+	Scripts/build.sh --build-tests
 	SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
 
 torture: ## Cut the power of nodes with databases while clients write, ROUNDS times (200)
 	@Scripts/prerequisites.sh
-	swift build --build-tests
+	Scripts/build.sh --build-tests
 	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to Docs/faults.md (takes five minutes)
@@ -101,9 +101,9 @@ bench-store: ## Compare one node's durable writes with RocksDB alone; ARGUMENTS 
 bench-backup: release ## Measure the cost of 1 GiB backups for clients and memory; ARGUMENTS for the program: --to s3, --rounds COUNT
 	@Scripts/bench-backup.py $(ARGUMENTS)
 
-apps: release ## Run PyPI libraries for Redis against three nodes, and kill the leader halfway
-	@Scripts/prerequisites.sh python3
-	@python3 Scripts/apps.py .build/release/raftnode
+apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill the leader halfway; ONLY=NAME runs one
+	@Scripts/prerequisites.sh python3 sidekiq=ruby-sidekiq
+	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
 
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
@@ -115,7 +115,7 @@ docs: ## Build all documentation as one site, in .build/docs
 
 demo: ## Build, start a cluster of three nodes, write through one and read through another; SECURE=1 protects it with a key
 	@Scripts/prerequisites.sh
-	swift build --product raftnode
+	Scripts/build.sh --product raftnode
 	@SECURE=$(SECURE) Scripts/demo.sh start
 
 demo-stop: ## Stop the nodes that `make demo` started

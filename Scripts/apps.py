@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""Runs libraries that work with Redis against three nodes, and kills the leader halfway: apps.py RAFTNODE
+"""Runs libraries that work with Redis against three nodes, and kills the leader halfway: apps.py RAFTNODE [NAME…]
 
-They come from PyPI, and are installed in .build/apps. Prints a line for each, and exits with status 1 if one fails.
+Sidekiq comes from Debian. The others come from PyPI, and are installed in .build/apps.
+Prints a line for each, and exits with status 1 if one fails.
 """
 
 import asyncio
 import contextlib
+import fnmatch
 import os
 import pathlib
 import socket
@@ -17,7 +19,11 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LIBRARIES = ["redis", "limits", "dogpile.cache", "aiocache", "django-redis", "redlock-py", "rq", "celery",
-             "channels-redis", "python-socketio", "Flask", "Flask-Limiter", "huey", "dramatiq"]
+             "channels-redis", "python-socketio", "Flask", "Flask-Limiter", "huey", "dramatiq", "pytest<9",
+             "pytest-timeout"]
+# A version of redis-py whose tests were written for Redis 7, and those of them that need no module, cluster or sentinel.
+REDIS_PY = "5.0.8"
+REDIS_PY_UNITS = ["commands", "encoding", "function", "lock", "pipeline", "pubsub", "scripting"]
 
 
 def enter_environment():
@@ -305,21 +311,72 @@ def dramatiq(nodes, name):
     assert sorted(done) == list(range(20)), done
 
 
+def sidekiq(nodes, name):
+    """Immediate, scheduled and retried jobs. Their worker waits for them at another node."""
+    program = ROOT / "Tests/EndToEndTests/Programs/sidekiq.rb"
+
+    def at(place):
+        return {**os.environ, "QUEUE": name, "REDIS_URL": f"redis://127.0.0.1:{nodes.ports[place]}"}
+
+    worker = subprocess.Popen(["sidekiq", "-r", program, "-q", name, "-c", "4"], env=at(1), stdout=subprocess.DEVNULL,
+                              stderr=subprocess.DEVNULL)
+    try:
+        subprocess.run(["ruby", program, "push"], env=at(0), check=True, capture_output=True)
+        client = redis.Redis(port=nodes.ports[2], socket_timeout=90)
+        done = [int(client.blpop(f"{name}:done", 60)[1]) for _ in range(21)]
+        assert sorted(done) == list(range(21)), done
+    finally:
+        worker.kill()
+        worker.wait()
+
+
+def redis_py_tests(nodes, name):
+    """The tests of redis-py itself, except those in differences-redis-py.txt."""
+    folder = pathlib.Path(sys.prefix) / f"redis-{REDIS_PY}"
+    if not folder.exists():
+        subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--no-binary", "redis", "--dest",
+                        folder.parent, f"redis=={REDIS_PY}"], check=True)
+        subprocess.run(["tar", "xf", f"{folder}.tar.gz"], cwd=folder.parent, check=True)
+    lines = (ROOT / "Tests/EndToEndTests/Redis/differences-redis-py.txt").read_text().splitlines()
+    patterns = [pattern for line in lines if not line.startswith("#") for pattern in line.split()]
+
+    def pytest(*arguments):
+        return subprocess.run(
+            [sys.executable, "-m", "pytest", "--quiet", "--tb=no", "--timeout=30", "-W", "ignore", "-m",
+             "not onlycluster and not redismod and not ssl and not replica",
+             f"--redis-url=redis://localhost:{nodes.ports[1]}/9", *arguments],
+            cwd=folder, env={**os.environ, "COLUMNS": "240"}, capture_output=True, text=True)
+
+    listed = pytest("--collect-only", *[f"tests/test_{unit}.py" for unit in REDIS_PY_UNITS]).stdout.splitlines()
+    tests = [line for line in listed if "::" in line]
+    chosen = [test for test in tests if not any(fnmatch.fnmatch(test, f"*::test_{pattern}") for pattern in patterns)]
+    assert chosen, listed
+    result = pytest(*chosen)
+    if result.returncode:
+        print(result.stdout)
+    summary = f"{result.stdout.splitlines()[-1]}; {len(tests) - len(chosen)} documented differences"
+    assert result.returncode == 0, summary
+    return summary
+
+
 APPLICATIONS = [redis_lock, redis_scripts, rate_limits, dogpile, aiocache_lock, django, redlock, flask_limiter, rq, celery,
-                arq, channels, socket_io, huey, dramatiq]
+                arq, channels, socket_io, huey, dramatiq, sidekiq, redis_py_tests]
 
 
-def main(raftnode):
+def main(raftnode, names):
     from django.conf import settings
     settings.configure()
+    known = {application.__name__: application for application in APPLICATIONS}
+    if not set(names) <= set(known):
+        sys.exit(f"the names are: {', '.join(known)}")
     failures = 0
     for store in ("memory", "database"):
         with contextlib.closing(Nodes(raftnode, store)) as nodes:
             for moment in ("before", "after"):
-                for application in APPLICATIONS:
+                for application in map(known.get, names or known):
                     try:
-                        application(nodes, f"{application.__name__}-{moment}")
-                        print(f"ok      {store:8} {moment} the leader's death: {application.__name__}", flush=True)
+                        note = application(nodes, f"{application.__name__}-{moment}")
+                        print(f"ok      {store:8} {moment} the leader's death: {application.__name__}", note or "", flush=True)
                     except Exception as error:  # Any exception from a library is its result.
                         failures += 1
                         print(f"FAILED  {store:8} {moment} the leader's death: {application.__name__}: {error!r}", flush=True)
@@ -332,4 +389,4 @@ def main(raftnode):
 if __name__ == "__main__":
     enter_environment()
     import redis
-    main(sys.argv[1])
+    main(sys.argv[1], sys.argv[2:])

@@ -71,7 +71,10 @@ def run(folder, unit, port, skipped):
     found = subprocess.run(command, cwd=folder, capture_output=True, text=True, errors="replace", timeout=900)
     text = re.sub(r"\x1b\[[0-9;]*m", "", found.stdout)
     faults = re.findall(r"^\[(?:err|exception)\]: .*(?:\n(?!\[).*){0,3}", text, re.M)
-    return len(re.findall(r"^\[ok\]", text, re.M)), faults
+    passed = len(re.findall(r"^\[ok\]", text, re.M))
+    if not faults and (found.returncode or not passed):
+        faults.append(f"the unit ended with status {found.returncode}: {text[-300:]}{found.stderr[-200:]}")
+    return passed, faults
 
 
 def main(raftnode, units):

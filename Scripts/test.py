@@ -258,7 +258,7 @@ def main():
     parser.add_argument("--only", nargs="*", default=[])
     parser.add_argument("--rounds", type=int, default=1)
     options = parser.parse_args()
-    if subprocess.run(["swift", "build", "--build-tests"], cwd=ROOT).returncode:
+    if subprocess.run(["Scripts/build.sh", "--build-tests"], cwd=ROOT).returncode:
         sys.exit(1)
     LOGS.mkdir(exist_ok=True)
     for number in range(options.rounds):

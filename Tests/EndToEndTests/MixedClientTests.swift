@@ -108,6 +108,10 @@ extension EndToEnd {
         case .increment: "increments"
         }
       }.mapValues(\.count)
+      for counter in TypedCounter.all {
+        let last = operations.last { $0.key == counter.key }
+        #expect(last != nil && last?.action != .read(nil), "\(counter.key) was incremented")
+      }
       let unknown = operations.count { $0.ending == .unknown }
       #expect(kinds.count == 4 && kinds.values.allSatisfy { $0 > 50 }, "\(kinds)")
       print(

@@ -18,10 +18,10 @@ struct CodeTests {
   func nothingIsForced() {
     let forbidden = /\btry!|\bas!|[\w)\]>]!(?![=\w])|\bunsafeBitCast\b|\bunowned\(unsafe\)/
     for file in SourceTree.shipped {
-      for (index, line) in file.codeLines.enumerated() where line.contains("!") || line.contains("unsafe") {
+      for (index, line) in file.codeLines.enumerated() where line.has("!") || line.has("unsafe") {
         #expect(!line.contains(forbidden), "\(file.path):\(index + 1): \(line.drop { $0 == " " })")
       }
-      #expect(!file.code.contains("fatalError("), "\(file.path) ends the process")
+      #expect(!file.code.has("fatalError("), "\(file.path) ends the process")
     }
   }
 
@@ -30,7 +30,7 @@ struct CodeTests {
     // The words are split, so that the test doesn't find them in this file.
     let words = ["TO" + "DO", "FIX" + "ME", "for" + " now", "HA" + "CK"]
     for file in SourceTree.all {
-      for word in words where file.text.contains(word) {
+      for word in words where file.text.has(word) {
         Issue.record("\(file.path) says '\(word)'")
       }
     }
@@ -40,7 +40,7 @@ struct CodeTests {
   func names() {
     let forbidden = /\b(class|struct|enum|protocol|actor)\s+\w*(Manager|Helper|Utils?|Impl|Common)\b/
     let endings = ["Manager", "Helper", "Util", "Impl", "Common"]
-    for file in SourceTree.all where endings.contains(where: { file.code.contains($0) }) {
+    for file in SourceTree.all where endings.contains(where: { file.code.has($0) }) {
       for (index, line) in file.codeLines.enumerated() {
         #expect(!line.contains(forbidden), "\(file.path):\(index + 1): \(line)")
       }
@@ -56,10 +56,10 @@ struct CodeTests {
   /// are blanked out.
   static func calls(of names: [String], in file: SourceTree.File) -> [Call] {
     var calls: [Call] = []
-    let names = names.filter { file.code.contains("\($0)(") }
+    let names = names.filter { file.code.has("\($0)(") }
     guard !names.isEmpty else { return [] }
     for (index, line) in file.codeLines.enumerated() {
-      for name in names {
+      for name in names where line.has(name) {
         guard let start = line.firstRange(of: "\(name)("), !line[..<start.lowerBound].hasSuffix("_"),
           line[..<start.lowerBound].last?.isLetter != true, !line[..<start.lowerBound].hasSuffix("func ")
         else { continue }

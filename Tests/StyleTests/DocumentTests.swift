@@ -21,7 +21,7 @@ struct DocumentTests {
   @Test("every file that is named in a document exists", arguments: documents)
   func namedFiles(_ document: String) throws {
     for match in try SourceTree.text(document).matches(
-      of: /`((Sources|Tests|Examples|Docs|Scripts|\.ci)\/[\w\/.+-]+)`/)
+      of: /`((Sources|Testing|Tests|Examples|Docs|Scripts|\.ci)\/[\w\/.+-]+)`/)
     {
       #expect(SourceTree.exists(String(match.output.1)), "\(document) names \(match.output.1)")
     }

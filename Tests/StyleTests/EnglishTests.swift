@@ -54,7 +54,9 @@ struct EnglishTests {
     }
     #expect(rows.count == 2 && !avoided.isEmpty)
     func check(_ lines: [Substring], of path: String) {
-      for (index, line) in lines.enumerated() {
+      let all = lines.joined(separator: "\n").lowercased()
+      let avoided = avoided.filter(all.has)
+      for (index, line) in lines.enumerated() where avoided.contains(where: { line.lowercased().has($0) }) {
         let words = line.replacing(/`[^`]*`/, with: "").lowercased()
         for term in avoided where words.contains(term) {
           Issue.record("\(path):\(index + 1) says '\(term)'; the glossary has the word to use")

@@ -15,7 +15,9 @@ struct ModuleTests {
     + ((try? SourceTree.text("Package.swift")) ?? "")
     .matches(of: /(?:library|program)\(\s*"[\w\/]+\/([Rr]aft\w+)",\s*"([\w ]+)"/).map { target in
       let own = toolchain.filter { $0.1.split(separator: " ").contains(target.1) }.map(\.0)
-      return (String(target.1), (own + [String(target.2)]).flatMap { $0.split(separator: " ").map(String.init) })
+      return (
+        String(target.1), (own + [String(target.2)]).flatMap { $0.split(separator: " ").map(String.init) }
+      )
     }
 
   @Test("every module imports only what stands below it", arguments: SourceTree.sources)
@@ -24,7 +26,7 @@ struct ModuleTests {
       Issue.record("\(file.path) is in a module without a rule")
       return
     }
-    for line in file.codeLines where line.contains("import") {
+    for line in file.codeLines where line.has("import") {
       guard
         let match = line.firstMatch(
           of: /^\s*(@\w+(\([^)]*\))?\s+)*(public |package |internal |private )?import\s+(\w+\s+)?(\w+)/)
@@ -54,7 +56,9 @@ struct ModuleTests {
   /// machines, and the simulation.
   static let deterministic = SourceTree.sources.filter { file in
     ["RaftCore", "RaftSimulation", "RaftExplorer"].contains(file.module)
-      || ["/Machine/", "/Driving/", "/Batches/", "/Cluster/Cluster+", "RaftKV/Store/"].contains { file.path.contains($0) }
+      || ["/Machine/", "/Driving/", "/Batches/", "/Cluster/Cluster+", "RaftKV/Store/"].contains {
+        file.path.contains($0)
+      }
   }
 
   @Test(
@@ -78,7 +82,7 @@ struct ModuleTests {
     ]
     for file in Self.deterministic {
       for (index, line) in file.codeLines.enumerated() {
-        let clock = clocks.first { line.contains($0) }
+        let clock = clocks.first { line.has($0) }
         #expect(clock == nil, "\(file.path):\(index + 1) uses \(clock ?? "")")
       }
       for call in CodeTests.calls(of: ["random", "shuffled", "shuffle", "randomElement"], in: file) {
@@ -91,26 +95,26 @@ struct ModuleTests {
   /// The name of the Dictionary or Set that a line declares. It's empty if the line only mentions one, and
   /// nil otherwise.
   static func hashedCollection(in line: Substring) -> String? {
-    guard line.contains("[") || line.contains("Set") || line.contains("Dictionary") else { return nil }
+    guard line.has("[") && line.has(":") || line.has("Set") || line.has("Dictionary") else { return nil }
     let isHashed =
       line.contains(/\b(Dictionary|Set)\s*[<(]/) || line.contains(/\[\s*[A-Z][\w.<>]*\s*:\s*[A-Z(\[]/)
-      || line.contains("[:]")
+      || line.has("[:]")
     guard isHashed else { return nil }
     return line.firstMatch(of: /\b(?:let|var)\s+(\w+)/).map { String($0.output.1) } ?? ""
   }
 
   /// Whether a line iterates over the elements of a collection, in their order.
   static func iterates(_ line: Substring, over name: String) -> Bool {
-    guard line.contains(name) else { return false }
-    if line.contains(" in \(name) ") || line.contains(" in \(name).") { return true }
+    guard line.has(name) else { return false }
+    if line.has(" in \(name) ") || line.has(" in \(name).") { return true }
     let methods = [
       "map", "flatMap", "compactMap", "filter", "forEach", "reduce", "keys", "values", "sorted", "first",
       "min", "max",
       "enumerated", "randomElement", "popFirst", "makeIterator", "description",
     ]
     return methods.contains { method in
-      line.contains("\(name).\(method)(") || line.contains("\(name).\(method) {")
-        || line.contains("\(name).\(method)")
+      line.has("\(name).\(method)(") || line.has("\(name).\(method) {")
+        || line.has("\(name).\(method)")
           && !(line.split(separator: "\(name).\(method)", maxSplits: 1).last?.first?.isLetter ?? false)
     }
   }

@@ -52,11 +52,12 @@ struct SizeTests {
   /// Functions and initializers that have a body.
   static func functions(in file: SourceTree.File) -> [Function] {
     let lines = file.codeLines
+    let declaration = /(^|\s)(func\s+[^\s(<]+|init[?]?(?=[(<]))/
     var found: [Function] = []
-    for (index, line) in lines.enumerated() where line.contains("func ") || line.contains("init") {
-      guard let match = line.firstMatch(of: /(^|\s)(func\s+[^\s(<]+|init[?]?(?=[(<]))/),
-        !line.contains("self.init("),
-        !line.contains("super.init(")
+    for (index, line) in lines.enumerated() where line.has("func ") || line.has("init") {
+      guard let match = line.firstMatch(of: declaration),
+        !line.has("self.init("),
+        !line.has("super.init(")
       else { continue }
       guard let length = bodyLines(lines[index...], from: match.range.upperBound) else { continue }
       found.append(Function(name: String(match.output.2), line: index + 1, lines: length))
@@ -76,7 +77,7 @@ struct SizeTests {
       {
         return nil
       }
-      for character in rest {
+      for character in rest.unicodeScalars {
         switch character {
         case "(": parentheses += 1
         case ")": parentheses -= 1

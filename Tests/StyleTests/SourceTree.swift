@@ -21,8 +21,8 @@ enum SourceTree {
       self.path = path
       self.text = text
       code = SwiftCode.withoutCommentsAndStrings(text)
-      lines = text.split(separator: "\n", omittingEmptySubsequences: false)
-      codeLines = code.split(separator: "\n", omittingEmptySubsequences: false)
+      lines = text.components(separatedBy: "\n").map { $0[...] }
+      codeLines = code.components(separatedBy: "\n").map { $0[...] }
     }
 
     var testDescription: String { path }
@@ -45,7 +45,8 @@ enum SourceTree {
       .map { "\(folder)/\($0)" }.sorted()
   }
 
-  static let all: [File] = ["Sources", "Testing", "Benchmarks/RaftBench", "Tests", "Examples"].flatMap { folder in
+  static let all: [File] = ["Sources", "Testing", "Benchmarks/RaftBench", "Tests", "Examples"].flatMap {
+    folder in
     paths(below: folder, suffix: ".swift").compactMap { path in
       guard let text = try? text(path) else { return nil }
       return File(path: path, text: text)
@@ -55,6 +56,11 @@ enum SourceTree {
   /// All files except the tests.
   static let shipped = all.filter { !$0.path.hasPrefix("Tests/") }
   static let sources = shipped.filter { !$0.path.hasPrefix("Examples/") }
+}
+
+extension StringProtocol {
+  /// Whether the text contains another one. It compares bytes, which is many times faster than `contains`.
+  func has(_ part: String) -> Bool { withCString { strstr($0, part) != nil } }
 }
 
 /// A scanner for Swift source that can distinguish code from comments and literals, and no more.
@@ -78,8 +84,13 @@ enum SwiftCode {
 
     mutating func blanked() -> String {
       while position < bytes.count {
-        if starts("//") {
-          skip { $0.starts("\n") }
+        let byte = bytes[position]
+        // Only `/`, `"` and `#` can start a comment or a literal.
+        if byte != 0x2F, byte != 0x22, byte != 0x23 {
+          output.append(byte)
+          position += 1
+        } else if starts("//") {
+          skip { $0.bytes[$0.position] == 0x0A }
         } else if starts("/*") {
           skip { $0.starts("*/") }
         } else if bytes[position] == UInt8(ascii: "\"") || starts("#\"") {

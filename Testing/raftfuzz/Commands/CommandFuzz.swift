@@ -1,6 +1,7 @@
 import ArgumentParser
 import Dispatch
 import RaftCore
+import RaftKV
 import RaftTransport
 
 /// Tests well-formed commands and requests that contain invalid numbers, texts and options.
@@ -45,6 +46,7 @@ struct CommandFuzz: ParsableCommand {
     }
     LastWords.prepare()
     var slowest = (milliseconds: 0.0, text: "")
+    var missing = CommandMaker.data.map(\.name)
     for number in 0..<((count + 999) / 1_000) {
       let block = from + number
       let place = "seed \(seed), block \(block),"
@@ -57,6 +59,15 @@ struct CommandFuzz: ParsableCommand {
         throw ExitCode(1)
       }
       if run.twins.slowest.milliseconds > slowest.milliseconds { slowest = run.twins.slowest }
+      missing.removeAll { run.succeeded.contains(Bytes($0.utf8)) }
+    }
+    print(
+      "\(CommandMaker.data.count - missing.count) of \(CommandMaker.data.count) commands succeeded at least once"
+    )
+    // A shorter run may miss a command by chance.
+    guard missing.isEmpty || count < 50_000 else {
+      print("these need a line in CommandExamples: \(missing.joined(separator: " "))")
+      throw ExitCode(1)
     }
     print("the slowest entry took \(Int(slowest.milliseconds)) ms: \(slowest.text)")
     print("commands: seed \(seed), \(count) entries, peak \(Memory.peak >> 20) MiB, no crash, no hang")

@@ -10,7 +10,8 @@ struct CommandMaker {
 
   private static func bytes(_ text: String) -> [Bytes] { text.split(separator: " ").map { Bytes($0.utf8) } }
 
-  private static let keys = bytes("a b c d e f g h counter text") + [[], [0, 255, 10]]
+  private static let keys =
+    bytes("a b c d e f g h counter text hash set zset list stream") + [[], [0, 255, 10]]
 
   /// Boundary values at which a number changes its type, its sign or its cost.
   static let numbers = bytes(
@@ -18,7 +19,7 @@ struct CommandMaker {
     0 1 -1 2 10 100 -0 00 +1 0.01 0.5 0.99 1e-19 1e-18 5e-324 1e-9999 1e-4950 1e-400 1e308 1e400 1e4000 1e4932 -1e4932 \
     inf -inf nan 0x1p-16445 9223372036854775807 9223372036854775808 -9223372036854775808 -9223372036854775807 \
     18446744073709551615 4294967295 4294967296 2147483647 2147483648 -2147483648 32768 65536 1048576 33554431 268435456 \
-    1700000000000 1.7976931348623157e308 0.30000000000000004 123456789012345678901234567890.5
+    18446744073709551615-18446744073709551615 0-* 1700000000000 1.7976931348623157e308 0.30000000000000004 123456789012345678901234567890.5
     """)
 
   private static let words = bytes(
@@ -36,6 +37,7 @@ struct CommandMaker {
 
   /// Returns a command with its name, keys in the right places, and random words everywhere else.
   static func command(_ infos: [CommandInfo], _ random: inout FuzzRandom) -> [Bytes] {
+    if random.isOne(in: 2) { return example(&random) }
     guard let info = random.element(of: infos) else { return [] }
     var count = abs(info.arity)
     if info.arity < 0 { count += random.isOne(in: 100) ? random.below(2_000) : random.below(6) }
@@ -49,6 +51,17 @@ struct CommandMaker {
     }
     return [Bytes(info.name.utf8)]
       + (1..<max(count, 1)).map { isKey[$0] ? key(&random) : argument(&random) }
+  }
+
+  /// Returns a valid command, in which a few words may have been replaced.
+  private static func example(_ random: inout FuzzRandom) -> [Bytes] {
+    guard !random.isOne(in: 3) else { return random.element(of: CommandExamples.preparations) ?? [] }
+    guard var words = random.element(of: CommandExamples.all) else { return [] }
+    for _ in 0..<random.below(3) {
+      words[1 + random.below(words.count - 1)] =
+        random.isOne(in: 2) ? random.element(of: numbers) ?? [] : argument(&random)
+    }
+    return words
   }
 
   static func key(_ random: inout FuzzRandom) -> Bytes {

@@ -9,6 +9,10 @@ struct CommandRun {
   let place: String
   var random: FuzzRandom
   var twins = Twins()
+  /// The names of the commands that have run without an error.
+  private(set) var succeeded: Set<Bytes> = []
+  /// The latest answer to DUMP.
+  private var dump: Bytes?
 
   init(place: String, random: FuzzRandom) {
     self.place = place
@@ -26,6 +30,7 @@ struct CommandRun {
   }
 
   private mutating func calls() -> [[Bytes]] {
+    if let dump, random.isOne(in: 50) { return [restoration(of: dump)] }
     let command = CommandMaker.command(CommandMaker.data, &random)
     // Put a lot of work into one entry, which is limited to 2 MiB.
     if random.isOne(in: 30) {
@@ -39,8 +44,27 @@ struct CommandRun {
     let calls = calls()
     LastWords.note("\(place) entry \(number), \(calls.count) commands:", Array(calls.prefix(20).joined()))
     let watched = random.isOne(in: 10) ? [WatchedKey(namespace: Self.namespace, key: [97], version: 3)] : []
-    _ = try twins.apply(
+    let outcome = try twins.apply(
       .run(calls.map { KeyValueCall(namespace: Self.namespace, arguments: $0) }, watched: watched))
+    guard case .replies(let replies) = outcome else { return }
+    for (call, reply) in zip(calls, replies).prefix(4) {
+      if case .error = reply { continue }
+      succeeded.insert(call[0])
+      if call[0].elementsEqual("dump".utf8), case .bulk(let bytes) = reply { dump = bytes }
+    }
+  }
+
+  /// Returns a RESTORE of a dump that may be damaged, but has the right checksum.
+  private mutating func restoration(of dump: Bytes) -> [Bytes] {
+    var bytes = Bytes(dump.dropLast(8))
+    if random.isOne(in: 4) { bytes[3] = UInt8(random.below(10)) }
+    for _ in 0..<random.below(3) {
+      bytes[random.below(bytes.count)] = random.element(of: [0, 1, 2, 0x7F, 0xFF]) ?? 0
+    }
+    return [
+      Bytes("restore".utf8), CommandMaker.key(&random), [0x30], CommandInterpreter.sealed(dump: bytes),
+      Bytes("REPLACE".utf8),
+    ]
   }
 
   private mutating func read(_ number: Int) throws(FuzzFailure) {

@@ -59,7 +59,7 @@ final class MixedWorkload: Sendable {
       client = own
       let key = "\(Int.random(in: 0..<4, using: &random))"
       let value = "\(number)-\(history.count)"
-      let (operations, isIntact) = own.perform(Int.random(in: 0..<12, using: &random), key, value)
+      let (operations, isIntact) = own.perform(Int.random(in: 0..<16, using: &random), key, value)
       history += operations
       let changes = operations.count { operation in
         if case .acknowledged = operation.ending, case .read = operation.action { return false }
@@ -82,15 +82,48 @@ final class MixedWorkload: Sendable {
   /// Reads all keys through one node.
   func readAll(through node: Endpoint) throws -> [Operation] {
     let client = try Client(node, -1)
-    return try ["text", "count", "swap", "pair"].flatMap { kind in
-      try (0..<4).map { number in
-        let (operations, _) = client.read("\(kind)-\(number)", inPair: kind == "pair")
-        guard let operation = operations.first else {
-          throw NeverHappened("\(node) answers a read of \(kind)")
-        }
-        return operation
+    let counters = try TypedCounter.all.map { counter in
+      guard let operation = client.read(counter).0.first else {
+        throw NeverHappened("\(node) answers a read of \(counter.key)")
       }
+      return operation
     }
+    return try counters
+      + ["text", "count", "swap", "pair"].flatMap { kind in
+        try (0..<4).map { number in
+          let (operations, _) = client.read("\(kind)-\(number)", inPair: kind == "pair")
+          guard let operation = operations.first else {
+            throw NeverHappened("\(node) answers a read of \(kind)")
+          }
+          return operation
+        }
+      }
+  }
+}
+
+/// A counter made of a data type's commands, so that one model can check the histories of all types.
+struct TypedCounter {
+  let key: String
+  /// Commands whose last answer ends with the new count. `{new}` stands for a unique text.
+  let increment: String
+  let read: String
+
+  static let all = [
+    Self(key: "hash", increment: "HINCRBY hash f 1", read: "HGET hash f"),
+    Self(key: "zset", increment: "ZINCRBY zset 1 m", read: "ZSCORE zset m"),
+    Self(key: "list", increment: "RPUSH list x", read: "LLEN list"),
+    Self(key: "set", increment: "MULTI;SADD set {new};SCARD set;EXEC", read: "SCARD set"),
+    Self(key: "stream", increment: "XADD stream 0-* f v", read: "XLEN stream"),
+    Self(key: "bits", increment: "BITFIELD bits INCRBY u32 0 1", read: "BITFIELD_RO bits GET u32 0"),
+    Self(
+      key: "script", increment: "EVAL return(redis.call('INCR',KEYS[1])) 1 script",
+      read: "EVAL_RO return(redis.call('GET',KEYS[1])) 1 script"),
+  ]
+
+  /// The number at the end of an answer; nil if the key is absent.
+  static func value(_ answer: String) -> String? {
+    let digits = answer.split { !$0.isNumber }.last.map(String.init)
+    return answer == "$-1\r\n" || digits == "0" ? nil : digits
   }
 }
 
@@ -102,6 +135,7 @@ private final class Client {
   private let json: SocketClient
   private let number: Int
   private var tornRead: String?
+  private var turn = 0
 
   init(_ node: MixedWorkload.Endpoint, _ number: Int) throws {
     resp = try RedisSocket(to: node.port, of: node.host, patience: 10)
@@ -132,6 +166,8 @@ private final class Client {
         try resp.ask("SET", "pair-\(key)-b", value)
         return try resp.ask("EXEC")
       }
+    case 12...14: increment(nextCounter())
+    case 15: read(nextCounter())
     default: read("pair-\(key)", inPair: true)
     }
   }
@@ -163,6 +199,34 @@ private final class Client {
     guard let answer = try? resp.ask("INCR", key) else { return ([operation], false) }
     judge(answer, &operation)
     if answer.hasPrefix(":") { operation.action = .increment(String(answer.dropFirst().dropLast(1))) }
+    return ([operation], true)
+  }
+
+  private func nextCounter() -> TypedCounter {
+    turn += 1
+    return TypedCounter.all[(number + turn) % TypedCounter.all.count]
+  }
+
+  private func increment(_ counter: TypedCounter) -> ([Operation], isIntact: Bool) {
+    var operation = operation(counter.key, .increment(nil))
+    let commands = counter.increment.replacing("{new}", with: "\(number)-\(operation.start)")
+    guard let answer = try? commands.split(separator: ";").map(resp.ask(line:)).last else {
+      return ([operation], false)
+    }
+    judge(answer, &operation)
+    if case .acknowledged = operation.ending {
+      operation.action = .increment(TypedCounter.value(answer) ?? "0")
+    }
+    return ([operation], true)
+  }
+
+  func read(_ counter: TypedCounter) -> ([Operation], isIntact: Bool) {
+    var operation = operation(counter.key, .read(nil))
+    guard let answer = try? resp.ask(line: counter.read) else { return ([], false) }
+    guard !answer.hasPrefix("-") else { return ([], true) }
+    (operation.ending, operation.action) = (
+      .acknowledged(at: monotonicNanoseconds()), .read(TypedCounter.value(answer))
+    )
     return ([operation], true)
   }
 
