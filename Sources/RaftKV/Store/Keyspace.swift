@@ -250,7 +250,11 @@ extension Keyspace {
   private static var former: Range<Int> { 0..<512 }
 
   private mutating func store(_ record: Bytes, expiry: UInt64?, _ namespace: Bytes, _ key: Bytes) {
-    if let expiry, expiry <= time { return erase(namespace, key) }
+    if let expiry, expiry <= time {
+      // RESTORE may have just added members, which no stored key refers to.
+      if let id = StoredCollection.id(ofRecord: record) { discardMembers(of: id, in: namespace) }
+      return erase(namespace, key)
+    }
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
     let old = backend.exchange(record, for: stored, returning: Self.former)
     let oldHeader = old.flatMap { StoredValue.Header($0.bytes) }

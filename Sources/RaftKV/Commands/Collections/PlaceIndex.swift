@@ -67,10 +67,22 @@ extension Keyspace {
   mutating func remove(at place: Bytes, from set: StoredCollection) throws(CommandError) {
     try removeMember(set.stored(.order, place))
     guard set.hasBlocks else { return }
-    guard set.count > 0 else {
-      try removeMember(set.stored(.blocks, Self.placesEnd))
+    try uncountPlace(place, in: set)
+    // An empty stream still exists, and needs its last block for new entries.
+    if set.count <= 0, set.kind != .stream { try removeMember(set.stored(.blocks, Self.placesEnd)) }
+  }
+
+  /// Extends the last block back to a place that has no records after it. Records added at the end aren't
+  /// counted, so they must not fall into another block.
+  mutating func extendLastBlock(to place: Bytes, in set: StoredCollection) throws(CommandError) {
+    guard set.hasBlocks, let found = try block(of: place, in: set), found.end != Self.placesEnd else {
       return
     }
+    try removeMember(set.stored(.blocks, found.end))
+    try put(Block(end: Self.placesEnd, start: found.start, count: 0), in: set)
+  }
+
+  private mutating func uncountPlace(_ place: Bytes, in set: StoredCollection) throws(CommandError) {
     guard var block = try block(of: place, in: set), block.end != Self.placesEnd else { return }
     block.count -= 1
     guard block.count <= 0 else { return try put(block, in: set) }
@@ -78,6 +90,8 @@ extension Keyspace {
     guard var next = try self.block(of: block.end + [0], in: set) else { return }
     next.start = block.start
     try put(next, in: set)
+    // A capped collection keeps its count, so adding alone would never split its last block.
+    if let last = try self.block(of: Self.placesEnd, in: set) { try splitLast(last, in: set) }
   }
 
   // MARK: - Blocks
@@ -120,7 +134,8 @@ extension Keyspace {
     let end = set.stored(.order, Self.placesEnd)
     backend.scan(from: set.stored(.order, Self.behind(block.start)), to: end, upTo: 0) { _, _ in
       count += 1
-      return true
+      // A longer block is split in several steps, so that each of them fits the budget.
+      return count < 2 * Self.blockMax
     }
     // The members were added recently, so they are in memory.
     try meter.charge(count * Self.recentUnits)

@@ -79,6 +79,8 @@ extension CommandInterpreter {
   ) throws(CommandError) -> Int {
     var excess = trimming.countMax.map { max(0, stream.count - $0) } ?? 0
     if let lowest = trimming.lowest { excess = try store.rank(of: lowest.place, in: stream) }
+    // Blocks from a snapshot can claim more entries than there are.
+    excess = min(excess, stream.count)
     if trimming.isLoose {
       let limit = trimming.limit ?? loosePortion
       excess = min(excess, limit == 0 ? .max : limit, loosePortion)
@@ -259,6 +261,7 @@ extension CommandInterpreter {
     guard added.map({ $0 >= Int64(stream.count) }) ?? true else {
       throw CommandError("ERR The entries_added specified in XSETID is smaller than the target stream length")
     }
+    if id < state.last { try store.extendLastBlock(to: id.place, in: stream) }
     state.last = id
     if let added { state.added = UInt64(added) }
     if let deleted { state.deleted = deleted }
