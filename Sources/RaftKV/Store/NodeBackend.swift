@@ -61,11 +61,13 @@ package struct NodeBackend: Sendable {
 
   /// Rolls back the recorded changes after the first `count` of them.
   mutating func undo(to count: Int) {
-    guard let changes = recording.take() else { return }
+    guard var changes = recording.take() else { return }
     for (key, value) in changes[count...].reversed() {
       if let value { put(value, for: key) } else { delete(key) }
     }
-    recording = Array(changes[..<count])
+    // Copying the rest would take quadratic time in a script whose commands fail again and again.
+    changes.removeLast(changes.count - count)
+    recording = changes
   }
 
   /// Sets the value of `key`, which must be absent.

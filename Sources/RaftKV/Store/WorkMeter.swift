@@ -80,7 +80,9 @@ struct WorkMeter: Hashable, Sendable {
   /// the limit for work or answers, or it does so together with the commands sent with it.
   static func isRefusal(_ answer: Reply) -> Bool {
     guard case .error(let text) = answer else { return false }
-    return text == CommandError.tooMuchWork.text || text == CommandError.answersTooLong.text
+    // Scripts choose their errors, and comparing strings of combining characters takes quadratic time.
+    return text.utf8.elementsEqual(CommandError.tooMuchWork.text.utf8)
+      || text.utf8.elementsEqual(CommandError.answersTooLong.text.utf8)
   }
 
   private mutating func refuse(_ error: CommandError) -> CommandError {

@@ -56,21 +56,24 @@ extension CommandInterpreter {
     // Redis returns small collections in one page, and programs rely on that.
     let count = collection.isLarge ? options.count : .max
     var (visited, last, next) = (0, Bytes(), UInt64(0))
-    var (items, meter) = (LimitedList(), WorkMeter())
+    var found: [(member: Bytes, value: Bytes)] = []
     try store.visit(.members, of: collection, from: StoredCollection.bytes(ofPlace: cursor)) {
-      rest, value throws(CommandError) in
+      rest, value in
       let place = Bytes(rest.prefix(StoredCollection.hashBytes))
       if visited >= count, place != last {
         next = place.reduce(0) { $0 << 8 | UInt64($1) }
         return false
       }
       (visited, last) = (visited + 1, place)
-      let member = Bytes(rest.dropFirst(StoredCollection.hashBytes))
-      guard try options.pattern?.matches(member, charging: &meter) ?? true else { return true }
-      for item in shown(member, value) { try items.append(item) }
+      found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
       return true
     }
-    try store.meter.charge(meter.units)
+    // Only the store's own meter may reject a command, because later commands are then sent again.
+    var items = LimitedList()
+    for (member, value) in found {
+      if let pattern = options.pattern, try !pattern.matches(member, charging: &store.meter) { continue }
+      for item in shown(member, value) { try items.append(item) }
+    }
     return .array([.bulk("\(next)"), .array(items.items)])
   }
 
@@ -94,11 +97,18 @@ extension CommandInterpreter {
     }
     let mayRepeat = wanted < 0
     let chosen = try store.chosen(from: collection, Int(wanted.magnitude), mayRepeat: mayRepeat)
+    if kind == .sortedSet, call.count > 3 {
+      // The score is formatted again each time that a member repeats.
+      try store.meter.charge(max(chosen.count - collection.count, 0) * WorkMeter.visitUnits)
+    }
     var items = LimitedList()
     var pairs: [Reply.Pair] = []
     for (field, value) in chosen {
       try items.append(.bulk(field))
-      if let detail = detail(value) { pairs.append(.init(.bulk(field), detail)) }
+      guard let extra = detail(value) else { continue }
+      // Values count towards the size of the answer too.
+      try items.append(extra)
+      pairs.append(.init(.bulk(field), extra))
     }
     return pairs.isEmpty ? .array(items.items) : .pairs(pairs)
   }

@@ -198,6 +198,9 @@ extension CommandInterpreter {
     _ isWanted: Bool, _ members: [Bytes], in set: StoredCollection, _ store: inout Store
   ) throws(CommandError) -> [Bytes] {
     guard set.count > 4 * members.count else {
+      // Reading a small set doesn't pay for comparing many members with it.
+      let units: Int = members.reduce(0) { $0 + $1.count + WorkMeter.wordUnits }
+      try store.meter.charge(max(units - set.count * WorkMeter.visitUnits, 0))
       let others = Set(try store.members(of: set).map(\.field))
       return members.filter { others.contains($0) == isWanted }
     }

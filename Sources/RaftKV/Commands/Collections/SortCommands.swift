@@ -90,6 +90,9 @@ extension CommandInterpreter {
     }
     let first = Int(min(max(request.offset, 0), Int64(members.count)))
     let count = request.limit < 0 ? members.count - first : min(Int(request.limit), members.count - first)
+    // Patterns without a star look nothing up. Reading a member pays for only a few of them.
+    let plain: Int = request.shown.count { $0.star == nil }
+    try store.meter.charge(count * max(plain - 4, 0) * 2 * WorkMeter.wordUnits)
     var items = LimitedList()
     for member in members[first..<first + count] {
       guard !request.shown.isEmpty else {
@@ -126,7 +129,9 @@ extension CommandInterpreter {
     case .sortedSet: return try store.ranked(collection).map(\.member)
     default:
       let members = try store.members(of: collection).map(\.field)
-      return request.isUnsorted ? members.sorted { $0.lexicographicallyPrecedes($1) } : members
+      guard request.isUnsorted else { return members }
+      for member in members { try store.meter.charge(MemberOrder.units(toSort: member)) }
+      return members.sorted(by: MemberOrder.precedes)
     }
   }
 
@@ -151,9 +156,9 @@ extension CommandInterpreter {
       if one.number != other.number { return one.number < other.number }
       if request.isAlphabetic, one.weight != other.weight {
         guard let weight = one.weight, let otherWeight = other.weight else { return one.weight == nil }
-        return weight.lexicographicallyPrecedes(otherWeight)
+        return MemberOrder.precedes(weight, otherWeight)
       }
-      return one.member.lexicographicallyPrecedes(other.member)
+      return MemberOrder.precedes(one.member, other.member)
     }
     return items.map(\.member)
   }

@@ -116,7 +116,7 @@ extension CommandInterpreter {
     var seenIn: [Int] = []
     for (number, key) in request.keys.enumerated() {
       for member in try scoredMembers(key, call, &store) {
-        try store.meter.charge(WorkMeter.visitUnits)
+        try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
         let weighted = member.score * request.weights[number]
         let score = weighted.isNaN ? 0 : weighted
         if let place = places[member.member] {
@@ -137,7 +137,9 @@ extension CommandInterpreter {
     case .difference: result = zip(result, seenIn).filter { $0.1 == 1 }.map(\.0)
     }
     try store.meter.charge(result.count * WorkMeter.visitUnits)
-    return result.sorted { $0.place.lexicographicallyPrecedes($1.place) }
+    return result.sorted { one, other in
+      one.score == other.score ? MemberOrder.precedes(one.member, other.member) : one.score < other.score
+    }
   }
 
   private static func join(

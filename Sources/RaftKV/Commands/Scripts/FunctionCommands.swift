@@ -128,7 +128,10 @@ extension CommandInterpreter {
       }
       return .ok
     case "STATS":
-      let counts = [KeyLayout.libraries, KeyLayout.functions].map { Int64(names(in: $0, &store).count) }
+      var counts: [Int64] = []
+      for table in [KeyLayout.libraries, KeyLayout.functions] {
+        counts.append(Int64(try names(in: table, &store).count))
+      }
       let engine = Reply.map([
         .init(.bulk("libraries_count"), .integer(counts[0])),
         .init(.bulk("functions_count"), .integer(counts[1])),
@@ -141,12 +144,16 @@ extension CommandInterpreter {
     }
   }
 
-  private static func names(in table: (lower: Bytes, upper: Bytes), _ store: inout Store) -> [Bytes] {
+  private static func names(
+    in table: (lower: Bytes, upper: Bytes), _ store: inout Store
+  ) throws(CommandError) -> [Bytes] {
+    let limit = store.meter.unitsLeft / WorkMeter.visitUnits
     var names: [Bytes] = []
     store.backend.scan(from: table.lower, to: table.upper, upTo: 0) { key, _ in
       names.append(Bytes(key.dropFirst(5)))
-      return true
+      return names.count <= limit
     }
+    try store.meter.charge(names.count * WorkMeter.visitUnits)
     return names
   }
 
@@ -188,8 +195,9 @@ extension CommandInterpreter {
     _ = try remove(library: library.name, &store)
     let host = ScriptHost(namespace: call.namespace, isReadOnly: true)
     if case .error(let text) = try host.load(compiled, on: &store) {
+      let reason = text.utf8.starts(with: "ERR ".utf8) ? String(text.dropFirst(4)) : text
       throw CommandError(
-        "ERR Error registering functions: \(text.hasPrefix("ERR ") ? String(text.dropFirst(4)) : text)")
+        "ERR Error registering functions: \(reason)")
     }
     guard !host.registered.isEmpty else { throw CommandError("ERR No functions registered") }
     var bytes = text.count
@@ -227,7 +235,7 @@ extension CommandInterpreter {
     }
     try store.meter.charge(GlobPattern.work(toRead: call.arguments))
     var libraries: [Reply] = []
-    for name in names(in: KeyLayout.libraries, &store)
+    for name in try names(in: KeyLayout.libraries, &store)
     where try pattern?.matches(name, charging: &store.meter) ?? true {
       let functions = try functions(of: name, &store).map { function in
         Reply.map([

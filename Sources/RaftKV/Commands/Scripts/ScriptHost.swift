@@ -12,6 +12,8 @@ final class ScriptHost {
   var version = 2
   /// The functions that the library has registered so far.
   var registered: [ScriptFunction] = []
+  /// Their names, to find duplicates without a search.
+  var registeredNames: Set<Bytes> = []
   /// Whether a library is being loaded. It can't run commands then.
   private var isLoading = false
 
@@ -146,7 +148,9 @@ final class ScriptHost {
     }
   }
 
-  func mayRun(_ words: Words, _ info: CommandInfo) -> Bool {
+  func mayRun(_ words: Words, _ info: CommandInfo, _ run: LuaRun) -> Bool {
+    keyspace.meter.leave(run.unitsLeft)
+    defer { run.unitsLeft = keyspace.meter.unitsLeft }
     do throws(CommandError) {
       try checkRights(words, info)
       return true

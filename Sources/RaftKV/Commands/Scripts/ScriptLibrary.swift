@@ -39,11 +39,13 @@ enum ScriptLibrary {
 
   /// Returns whether the script's user has the right to run a command.
   private static func checkRights(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    let words = Words(arguments.map { $0.bytes ?? [] })
+    let texts: [Bytes] = arguments.map { $0.bytes ?? [] }
+    for text in texts { try run.charge(WorkMeter.wordUnits + text.count) }
+    let words = Words(texts)
     guard !words.isEmpty, let info = CommandTable.command(of: words) else {
       throw run.failure("Invalid command passed to redis.acl_check_cmd()")
     }
-    return [.boolean((run.host as? ScriptHost)?.mayRun(words, info) ?? true)]
+    return [.boolean((run.host as? ScriptHost)?.mayRun(words, info, run) ?? true)]
   }
 
   private static func protectedCall(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
@@ -94,6 +96,7 @@ enum ScriptLibrary {
     } else if arguments.count == 1, case .table(let table) = arguments[0] {
       (name, body) = (table["function_name"], table["callback"])
       if case .table(let list) = table["flags"] {
+        try run.charge(max(list.count - functionFlags.count, 0) * WorkMeter.visitUnits)
         for place in 0..<list.count { flags.append(list[.number(Double(place + 1))].bytes ?? []) }
       }
     } else {
@@ -111,7 +114,7 @@ enum ScriptLibrary {
       throw run.failure("unknown flag given")
     }
     guard let host = run.host as? ScriptHost else { return [] }
-    guard !host.registered.contains(where: { $0.name == text }) else {
+    guard host.registeredNames.insert(text).inserted else {
       throw run.failure("Function already exists in the library")
     }
     host.registered.append(
@@ -128,7 +131,7 @@ enum ScriptLibrary {
     }
     let message = String(
       decoding: text.first == UInt8(ascii: "-") ? Bytes(text.dropFirst()) : text, as: UTF8.self)
-    return [try run.reply("err", message.contains(" ") ? message : "ERR " + message)]
+    return [try run.reply("err", text.contains(UInt8(ascii: " ")) ? message : "ERR " + message)]
   }
 
   private static func statusReply(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
@@ -259,6 +262,7 @@ extension LuaRun {
     if case .table(let parts) = table["verbatim_string"], case .string(let format) = parts["format"],
       case .string(let text) = parts["string"]
     {
+      try charge(text.count)
       return .verbatim(format: String(decoding: format.prefix(3), as: UTF8.self), text: text)
     }
     if case .table(let pairs) = table["map"] {

@@ -213,7 +213,7 @@ extension CommandInterpreter {
       isReversed
       ? try store.lastRecords(at: places, in: stream, limit: limit)
       : try store.records(at: places, in: stream, limit: limit)
-    return .array(found.map(StreamEntry.reply))
+    return .array(try store.replies(forEntries: found))
   }
 
   // MARK: - Deleting

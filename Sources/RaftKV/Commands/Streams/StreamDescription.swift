@@ -28,11 +28,13 @@ extension CommandInterpreter {
     case "CONSUMERS":
       guard let group = try store.group(call[3], of: stream) else { throw .noGroup(call[3], call[2]) }
       let (entries, now) = (try store.pending(of: group, in: stream), store.time)
+      let owned = PendingEntry.byConsumer(entries)
       return .array(
         try store.consumers(of: group, in: stream).map { consumer in
-          .map([
+          let count: Int = owned[consumer.name]?.count ?? 0
+          return Reply.map([
             .init(.bulk("name"), .bulk(consumer.name)),
-            .init(.bulk("pending"), .integer(Int64(entries.count { $0.consumer == consumer.name }))),
+            .init(.bulk("pending"), .integer(Int64(count))),
             .init(.bulk("idle"), .integer(Int64(clamping: now - min(consumer.seen, now)))),
           ])
         })
@@ -53,8 +55,9 @@ extension CommandInterpreter {
     var groups: [Reply] = []
     for group in try store.groups(of: stream) {
       let pending = try store.pending(of: group, in: stream)
+      let owned = PendingEntry.byConsumer(pending)
       let consumers = try store.consumers(of: group, in: stream).map { consumer in
-        let own = pending.filter { $0.consumer == consumer.name }
+        let own = owned[consumer.name] ?? []
         return Reply.map([
           .init(.bulk("name"), .bulk(consumer.name)),
           .init(.bulk("seen-time"), .integer(Int64(clamping: consumer.seen))),
@@ -73,7 +76,8 @@ extension CommandInterpreter {
             .init(.bulk("consumers"), .array(consumers)),
           ]))
     }
-    let entries = try store.records(at: PlaceRange(), in: stream, limit: limit).map(StreamEntry.reply)
+    let records = try store.records(at: PlaceRange(), in: stream, limit: limit)
+    let entries = try store.replies(forEntries: records)
     let left: [Reply] = [.bulk("groups"), .bulk("first-entry"), .bulk("last-entry")]
     return try facts(of: stream, &store).filter { !left.contains($0.key) } + [
       .init(.bulk("entries"), .array(entries)), .init(.bulk("groups"), .array(groups)),
@@ -86,6 +90,7 @@ extension CommandInterpreter {
     let state = stream.stream
     let first = try store.records(at: PlaceRange(), in: stream, limit: 1).first
     let last = try store.lastRecords(at: PlaceRange(), in: stream, limit: 1).first
+    let ends = try store.replies(forEntries: [first, last].compactMap { $0 })
     return [
       .init(.bulk("length"), .integer(Int64(stream.count))),
       // Redis describes its tree here. This implementation has none, and reports a node for every 512
@@ -97,8 +102,8 @@ extension CommandInterpreter {
       .init(.bulk("entries-added"), .integer(Int64(clamping: state.added))),
       .init(.bulk("recorded-first-entry-id"), .bulk(first.map { StreamID($0.place).text } ?? "0-0")),
       .init(.bulk("groups"), .integer(Int64(try store.groups(of: stream).count))),
-      .init(.bulk("first-entry"), first.map(StreamEntry.reply) ?? .null),
-      .init(.bulk("last-entry"), last.map(StreamEntry.reply) ?? .null),
+      .init(.bulk("first-entry"), ends.first ?? .null),
+      .init(.bulk("last-entry"), ends.last ?? .null),
     ]
   }
 

@@ -59,6 +59,11 @@ struct PendingEntry {
     value.append(littleEndian: count)
     return value + consumer
   }
+
+  /// Groups entries for lookups by consumer. Searching all of them for each consumer takes quadratic time.
+  static func byConsumer(_ entries: [PendingEntry]) -> [Bytes: [PendingEntry]] {
+    Dictionary(grouping: entries, by: { $0.consumer })
+  }
 }
 
 // Groups are part of the stream, and are removed with it. For clients that watch the key, changes to groups
@@ -214,9 +219,10 @@ extension CommandInterpreter {
       return .integer(1)
     case "CREATECONSUMER": return .integer(try store.see(call[4], of: group, in: stream) ? 1 : 0)
     case "DELCONSUMER":
-      let entries = try store.pending(of: group, in: stream) { $0.consumer == call[4] }
+      let consumer = call[4]
+      let entries = try store.pending(of: group, in: stream) { $0.consumer == consumer }
       for entry in entries { try store.removePending(entry.id, of: group, in: stream) }
-      try store.removeMember(stream.stored(.consumers, group.prefix + call[4]))
+      try store.removeMember(stream.stored(.consumers, group.prefix + consumer))
       return .integer(Int64(entries.count))
     default:
       (group.last, group.read) = try position(call, stream)

@@ -131,10 +131,22 @@ enum StreamEntry {
     let words = words(value)
     return stride(from: 0, to: words.count - 1, by: 2).map { (words[$0], words[$0 + 1]) }
   }
+}
 
-  /// Returns the entry in the format of clients.
-  static func reply(_ record: PlacedRecord) -> Reply {
-    .array([.bulk(StreamID(record.place).text), .array(words(record.value).map { .bulk($0) })])
+extension Keyspace {
+  /// Returns a stream entry in the format of clients.
+  mutating func reply(forEntry record: PlacedRecord) throws(CommandError) -> Reply {
+    let words = StreamEntry.words(record.value)
+    // Reading the entry pays for a few words only. An empty word takes far more work than its four bytes.
+    try meter.charge(max(words.count - 16, 0) * 2 * WorkMeter.wordUnits)
+    return .array([.bulk(StreamID(record.place).text), .array(words.map { .bulk($0) })])
+  }
+
+  /// Returns stream entries in the format of clients.
+  mutating func replies(forEntries records: [PlacedRecord]) throws(CommandError) -> [Reply] {
+    var found: [Reply] = []
+    for record in records { found.append(try reply(forEntry: record)) }
+    return found
   }
 }
 

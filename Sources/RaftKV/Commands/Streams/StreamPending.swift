@@ -41,8 +41,9 @@ extension CommandInterpreter {
       return .array([.integer(0), .null, .null, .nullArray])
     }
     var counts: [Reply] = []
+    let owned = PendingEntry.byConsumer(entries)
     for consumer in try store.consumers(of: group, in: stream) {
-      let count = entries.count { $0.consumer == consumer.name }
+      let count = owned[consumer.name]?.count ?? 0
       if count > 0 { counts.append(.array([.bulk(consumer.name), .bulk("\(count)")])) }
     }
     return .array([.integer(Int64(entries.count)), .bulk(first.id.text), .bulk(last.id.text), .array(counts)])

@@ -86,7 +86,7 @@ extension CommandInterpreter {
       ids.append(id.text)
       guard let stream, id < last, let next = id.next else { continue }
       let records = try store.records(at: PlaceRange(lower: next.place), in: stream, limit: request.limit)
-      if !records.isEmpty { found.append(.init(.bulk(key), .array(records.map(StreamEntry.reply)))) }
+      if !records.isEmpty { found.append(.init(.bulk(key), .array(try store.replies(forEntries: records)))) }
     }
     return answer(found, request, waitingFrom: ids)
   }
@@ -116,7 +116,7 @@ extension CommandInterpreter {
       let records = try give(to: consumer, of: group, stream, request, &store)
       guard !records.isEmpty else { continue }
       try store.see(consumer, of: group, in: stream)
-      found.append(.init(.bulk(key), .array(records.map(StreamEntry.reply))))
+      found.append(.init(.bulk(key), .array(try store.replies(forEntries: records))))
     }
     return answer(found, request, waitingFrom: ids)
   }
@@ -168,9 +168,8 @@ extension CommandInterpreter {
   static func shown(
     _ id: StreamID, in stream: StoredCollection, _ store: inout Store
   ) throws(CommandError) -> Reply? {
-    try store.member(stream.stored(.order, id.place)).map {
-      StreamEntry.reply(PlacedRecord(place: id.place, value: $0))
-    }
+    guard let value = try store.member(stream.stored(.order, id.place)) else { return nil }
+    return try store.reply(forEntry: PlacedRecord(place: id.place, value: value))
   }
 }
 
@@ -182,7 +181,9 @@ extension Reply {
 
   /// The IDs after which a command waits; nil if it doesn't wait.
   var waitingFrom: [Bytes]? {
-    guard case .error(let text) = self, text.hasPrefix(Self.waitingWord + " ") else { return nil }
+    guard case .error(let text) = self, text.utf8.starts(with: "\(Self.waitingWord) ".utf8) else {
+      return nil
+    }
     return text.split(separator: " ").dropFirst().map { Bytes($0.utf8) }
   }
 

@@ -18,20 +18,20 @@ extension CommandInterpreter {
       throw CommandError("ERR BITOP NOT must be called with a single source key.")
     }
     var result = try string(call[3], call, &store)?.payload ?? []
-    if word == "NOT" { result = result.map { ~$0 } }
+    if word == "NOT" { for place in 0..<result.count { result[place] ^= 0xFF } }
     for index in 4..<max(call.count, 4) {
       let other = try string(call[index], call, &store)?.payload ?? []
       let length = max(result.count, other.count)
       try store.meter.charge(4 * length)
       // Missing bytes count as zeros.
       result += repeatElement(0, count: length - result.count)
-      for place in 0..<length {
-        let byte = place < other.count ? other[place] : 0
-        switch word {
-        case "AND": result[place] &= byte
-        case "OR": result[place] |= byte
-        default: result[place] ^= byte
-        }
+      // Comparing the word for each byte would take far longer than the operation itself.
+      switch word {
+      case "AND":
+        for place in 0..<other.count { result[place] &= other[place] }
+        for place in other.count..<length { result[place] = 0 }
+      case "OR": for place in 0..<other.count { result[place] |= other[place] }
+      default: for place in 0..<other.count { result[place] ^= other[place] }
       }
     }
     if result.isEmpty {
