@@ -21,7 +21,8 @@ extension RESPConnection {
     guard mayHaveToWait else { return false }
     // The key got a value of another type after the client was woken.
     if let waiting, waiting.awaited.kind != .stream, replies == [.error(CommandError.wrongType.text)] {
-      return true
+      // With two keys, it's nearly always the destination, and waiting would hold up the clients behind.
+      return CommandTable.command(of: waiting.call.arguments)?.keys != KeyPositions.two
     }
     guard calls.count == 1, replies.count == 1, let info = CommandTable.command(of: calls[0].arguments),
       info.isBlocking
@@ -32,12 +33,12 @@ extension RESPConnection {
 
   /// Starts or continues the wait of a command that found nothing.
   mutating func wait(for call: KeyValueCall, _ reply: Reply) {
+    // The client has disconnected, and must not take an element.
+    guard !isInputOver else {
+      waiting = nil
+      return
+    }
     if var waiting {
-      // The client has disconnected, and must not take an element.
-      guard !isInputOver else {
-        self.waiting = nil
-        return
-      }
       guard !waiting.isOver else { return endWaiting() }
       waiting.isWoken = false
       self.waiting = waiting

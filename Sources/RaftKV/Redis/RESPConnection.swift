@@ -101,8 +101,9 @@ package struct RESPConnection: Sendable {
   private var requestDeadline: UInt64?
   /// The time for the next call to ``advance(to:isReading:)`` in milliseconds; nil if nothing is due.
   package var nextDeadline: UInt64? {
-    guard let waiting = waiting?.deadline else { return requestDeadline }
-    return min(waiting, requestDeadline ?? .max)
+    // A deadline that has already passed would fire again and again until the command is answered.
+    guard let waiting, !waiting.isOver, let deadline = waiting.deadline else { return requestDeadline }
+    return min(deadline, requestDeadline ?? .max)
   }
 
   var session = RESPSession() {
@@ -386,8 +387,9 @@ package struct RESPConnection: Sendable {
         let refusal = ReplicaError.notExecuted(error.reason == .dataFull ? .busy : error.reason)
         writer.write(.error(Self.text(of: isWrite[position] ? error : refusal)))
       }
-      left = Array(calls[end...])
-      (leftPortion, isLeftWrite) = (.max, false)
+      // Commands that were already left over still need their answers.
+      if left.isEmpty { (leftPortion, isLeftWrite) = (.max, false) }
+      left.insert(contentsOf: calls[end...], at: 0)
     }
   }
 
