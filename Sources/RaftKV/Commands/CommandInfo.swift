@@ -78,8 +78,14 @@ package final class CommandInfo: Sendable {
   package func keyIndices(of request: Words) -> KeyIndices {
     if keys.count < 0 {
       // The keys follow that word, and then the same number of IDs.
-      let word = request.indices.dropFirst().first { request.slice($0).keyword.uppercased() == "STREAMS" }
-      let first = (word ?? request.count) + 1
+      var word = 1
+      while word < request.count {
+        let option = request.slice(word).keyword.uppercased()
+        if option == "STREAMS" { break }
+        // A group or a consumer may have that word as its name.
+        word += option == "GROUP" ? 3 : 1
+      }
+      let first = min(word, request.count) + 1
       return KeyIndices(lone: 0, position: first, last: first + (request.count - first) / 2 - 1, step: 1)
     }
     guard keys.count > 0 else { return keyIndices(argumentCount: request.count) }

@@ -107,6 +107,25 @@ struct Rights: Sendable {
       try checkKey(request[position], access, &meter)
       if position == part.keys.first { access = part.access(toFirstKey: false, of: request) }
     }
+    if info.name == "sort" || info.name == "sort_ro" { try checkSortOptions(request, &meter) }
+  }
+
+  /// Checks the keys in the options of SORT. A pattern can lead to any key, so all of them must be readable.
+  private func checkSortOptions(_ request: Words, _ meter: inout WorkMeter) throws(Denial) {
+    let star = UInt8(ascii: "*")
+    let readsAll = keys.contains { $0.access.contains(.read) && $0.text == [star] }
+    var index = 2
+    while index + 1 < request.count {
+      switch request.slice(index).keyword.uppercased() {
+      case "STORE":
+        try checkKey(request[index + 1], .write, &meter)
+        index += 2
+      case "BY", "GET":
+        guard readsAll || !request.slice(index + 1).contains(star) else { throw .key(request[index + 1]) }
+        index += 2
+      default: index += 1
+      }
+    }
   }
 
   /// Returns the databases that a command uses, or nil for all of them.
@@ -120,6 +139,7 @@ struct Rights: Sendable {
       let target = request.indices.dropFirst(3).last { request[$0].keyword.uppercased() == "DB" }
       guard let target, target + 1 < request.count else { return [namespace] }
       return [namespace, CommandTable.namespace(named: request[target + 1])]
+    case "move": return [namespace, request.count > 2 ? CommandTable.namespace(named: request[2]) : nil]
     case "watch": return [namespace]
     default: return info.isConnection ? [] : [namespace]
     }

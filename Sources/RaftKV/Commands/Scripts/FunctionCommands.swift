@@ -68,9 +68,13 @@ extension CommandInterpreter {
     CommandInfo(
       "function", -2, "@logged @functions",
       subcommands: [("delete", 3), ("flush", -2), ("kill", 2), ("list", -2), ("load", -3), ("stats", 2)].map {
-        CommandInfo("function|\($0.0)", $0.1, "noscript @scripting")
+        CommandInfo("function|\($0.0)", $0.1, functionFlags(of: $0.0))
       }, run: function),
   ]
+
+  private static func functionFlags(of subcommand: String) -> String {
+    ["delete", "flush", "load"].contains(subcommand) ? "noscript @write @scripting" : "noscript @scripting"
+  }
 
   /// The maximum size of all libraries in bytes.
   private static let libraryBytesMax = 4 << 20
