@@ -1,0 +1,162 @@
+import RaftCore
+import RaftServer
+import Testing
+
+@testable import RaftKV
+
+private func split(_ line: String) -> [Bytes] { line.split(separator: " ").map { Bytes($0.utf8) } }
+private func times(_ count: Int, _ text: String) -> String { String(repeating: text, count: count) }
+
+@Suite("Commands of a hostile client")
+struct HostileCommandTests {
+  /// Returns a store with a stream that has had blocks, and has lost all but its first entries.
+  private func shrunkStream(keeping count: Int) -> CommandBench {
+    let bench = CommandBench()
+    for id in 1...520 { _ = bench.run("XADD s \(id) a b") }
+    for id in stride(from: 520, to: count, by: -1) { _ = bench.run("XDEL s \(id)") }
+    return bench
+  }
+
+  @Test("A stream that was emptied from its end trims only what it should")
+  func emptiedStream() {
+    let bench = shrunkStream(keeping: 0)
+    _ = bench.run("XADD s 700 a b")
+    #expect(bench.run("XTRIM s MINID 700") == .integer(0))
+    #expect(bench.run("XSETID s 800 ENTRIESADDED 9223372036854775807") == .ok)
+    #expect(bench.run("XTRIM s MINID ~ 900") == .integer(0))
+  }
+
+  @Test("Entries count after the last ID was set back")
+  func rewoundStream() {
+    let bench = shrunkStream(keeping: 10)
+    for line in ["XSETID s 10", "XADD s 11 a b", "XADD s 700 a b"] { _ = bench.run(line) }
+    #expect(bench.run("XTRIM s MINID 700") == .integer(11))
+  }
+
+  @Test("The end of a capped stream is found without reading all of it")
+  func cappedStream() {
+    let bench = CommandBench()
+    for id in 1...2_200 { _ = bench.run("XADD s MAXLEN 1100 \(id) a b") }
+    _ = bench.run("XREVRANGE s + - COUNT 1")
+    #expect(bench.keyspace.meter.units < 1_800_000)
+  }
+
+  @Test("A collection that is restored as expired leaves no members behind")
+  func expiredRestore() {
+    let bench = CommandBench()
+    _ = bench.run("RPUSH l a")
+    var request = split("RESTORE k 1 payload ABSTTL")
+    if case .bulk(let payload) = bench.run("DUMP l") { request[3] = payload }
+    #expect(bench.run(request) == .ok)
+    #expect(bench.keyspace.hasGarbage)
+  }
+
+  @Test("Repeated values count towards the size of an answer")
+  func repeatedValues() {
+    let bench = CommandBench()
+    _ = bench.run("HSET h f " + times(10_000, "x"))
+    #expect(bench.run("HRANDFIELD h -4000 WITHVALUES") == .error(AnswerLimit.tooLong.text))
+  }
+
+  @Test("A scan that takes too much work stops the commands after it")
+  func refusedScan() {
+    let bench = CommandBench()
+    _ = bench.run([Bytes("SADD".utf8), Bytes("s".utf8), Bytes(repeating: 0x61, count: 20_000)])
+    bench.keyspace.meter.leave(1_000_000)
+    let (request, namespace) = (Words(split("SSCAN s 0 MATCH *\(times(2_000, "a"))b")), bench.namespace)
+    _ = CommandInterpreter.execute(request, namespace: namespace, on: &bench.keyspace)
+    #expect(bench.keyspace.meter.refusal != nil)
+  }
+
+  @Test("Work that a short request multiplies is charged")
+  func multipliedWork() {
+    let bench = CommandBench()
+    for member in 0..<400 { _ = bench.run("SADD s \(member)") }
+    for line in ["SADD t x", "ZADD z 1 a", "XADD x 1" + times(5_000, " a b")] { _ = bench.run(line) }
+    let long = times(20_000, "a")
+    let lines: [String] = [
+      "SDIFF s" + times(50, " t"), "SORT s BY none" + times(30, " GET #"), "XRANGE x - +",
+      "ZRANDMEMBER z -2000 WITHSCORES",
+      "EVAL_RO for\ti=1,100\tdo\tredis.acl_check_cmd('get',ARGV[1])end 0 \(long)",
+      "EVAL_RO local\tv={verbatim_string={format='txt',string=ARGV[1]}}return{\(times(100, "v,"))} 0 \(long)",
+    ]
+    for line in lines {
+      _ = bench.run(line)
+      #expect(bench.keyspace.meter.units > 2_000_000, "\(line.prefix(40))")
+    }
+  }
+
+  @Test("Members with a long common prefix sort by their bytes")
+  func memberOrder() {
+    let members = split("a aaaaaaaa aaaaaaaab aaaaaaab baaaaaaa aaaaaaaaaaaaaaaaa")
+    for one in members {
+      for other in members {
+        #expect(MemberOrder.precedes(one, other) == one.lexicographicallyPrecedes(other))
+      }
+    }
+  }
+
+  // MARK: - Rights
+
+  private func allows(_ rules: String, _ line: String) throws -> Bool {
+    var user = User(name: Bytes("app".utf8))
+    try user.apply(split("+@all " + rules))
+    let request = Words(split(line))
+    let info = try #require(CommandTable.command(of: request))
+    var meter = WorkMeter()
+    return (try? Rights(user).check(request, info, in: Bytes("default".utf8), &meter)) != nil
+  }
+
+  @Test(
+    "Rights cover everything that a command touches",
+    arguments: [
+      ("~s*", "SORT s GET # STORE s2", "SORT s STORE p"), ("~s*", "SORT_RO s BY none", "SORT_RO s GET p*"),
+      ("~s*", "XREADGROUP GROUP streams c STREAMS s >", "XREADGROUP GROUP streams s streams p >"),
+      ("~* db=0,1", "MOVE k 1", "MOVE k 2"), ("-@write", "FUNCTION LIST", "FUNCTION FLUSH"),
+    ])
+  func rights(_ rules: String, _ allowed: String, _ denied: String) throws {
+    let results = [try allows(rules, allowed), try allows(rules, denied)]
+    #expect(results == [true, false])
+  }
+
+  // MARK: - Connections
+
+  /// Returns a connection whose first step is in progress.
+  private func started(_ text: String) -> RESPConnection {
+    var connection = RESPConnection(id: 1)
+    connection.received(Bytes(text.utf8), at: 0)
+    _ = connection.next { RESPFacts() }
+    return connection
+  }
+
+  @Test("A woken move has no deadline once it's late, and reports a destination of the wrong type")
+  func wokenMove() {
+    var connection = started("BLMOVE a b LEFT LEFT 1\r\n")
+    connection.answer(.success(.replies([.null])), count: 1)
+    connection.wake()
+    _ = connection.next { RESPFacts() }
+    connection.advance(to: 2_000, isReading: true)
+    #expect(connection.nextDeadline == nil)
+    connection.answer(.success(.replies([.wrongType])), count: 1)
+    let output = String(decoding: connection.takeOutput(), as: UTF8.self)
+    #expect(output.hasPrefix("-WRONGTYPE"))
+  }
+
+  @Test("A client that has left doesn't start to wait")
+  func departedClient() {
+    var connection = started("BLPOP a 0\r\n")
+    connection.inputEnded()
+    connection.answer(.success(.replies([.nullArray])), count: 1)
+    #expect(connection.isFinished)
+  }
+
+  @Test("Many reads after a failed write still run")
+  func readsAfterFailure() {
+    var connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))
+    connection.answer(.failure(.notExecuted(.noLeader)), count: 1)
+    let step = connection.next { RESPFacts() }
+    var count = 0
+    if case .read(let calls)? = step { count = calls.count }
+    #expect(count == 20)
+  }
+}
