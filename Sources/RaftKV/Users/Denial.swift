@@ -8,6 +8,8 @@ enum Denial: Error, Hashable, Sendable {
   case command(String)
   /// No pattern allows this key.
   case key(Bytes)
+  /// No pattern allows this channel.
+  case channel(Bytes)
   /// The rules exclude the database, or a command that needs all of them.
   case database
   /// Comparing the keys with the user's patterns takes too much work.
@@ -19,6 +21,7 @@ enum Denial: Error, Hashable, Sendable {
     case .loginRequired: "NOAUTH Authentication required."
     case .command(let name): "NOPERM this user has no permissions to run the '\(name)' command"
     case .key: "NOPERM this user has no permissions to access one of the keys used as arguments"
+    case .channel: "NOPERM this user has no permissions to access one of the channels used as arguments"
     case .database: "NOPERM No permissions to access database"
     case .tooMuchWork: CommandError.tooMuchWork.text
     }
@@ -30,6 +33,8 @@ enum Denial: Error, Hashable, Sendable {
     case .command(let name): "This user has no permissions to run the '\(name)' command"
     case .key(let key):
       "This user has no permissions to access the '\(String(decoding: key, as: UTF8.self))' key"
+    case .channel(let name):
+      "This user has no permissions to access the '\(String(decoding: name, as: UTF8.self))' channel"
     case .database: "This user has no permissions to access the database"
     case .loginRequired, .tooMuchWork: text
     }
@@ -41,6 +46,7 @@ enum Denial: Error, Hashable, Sendable {
     case .loginRequired: "auth"
     case .command: "command"
     case .key, .tooMuchWork: "key"
+    case .channel: "channel"
     case .database: "database"
     }
   }
@@ -50,7 +56,7 @@ enum Denial: Error, Hashable, Sendable {
     switch self {
     case .loginRequired: .loginRequired
     case .tooMuchWork: .tooMuchWork
-    case .command, .key, .database: .forbidden
+    case .command, .key, .channel, .database: .forbidden
     }
   }
 }

@@ -33,7 +33,11 @@ extension RESPConnection {
     guard isAccessCurrent || session.login.isAnonymous else { return (.access(.confirm), .access(request)) }
     guard denial != .loginRequired else { return nil }
     let name = info.part(for: request).name
-    let object = if case .key(let key) = denial { String(decoding: key, as: UTF8.self) } else { name }
+    let object: String =
+      switch denial {
+      case .key(let text), .channel(let text): String(decoding: text, as: UTF8.self)
+      default: name
+      }
     let facts = facts()
     statistics.denials.note(
       .init(

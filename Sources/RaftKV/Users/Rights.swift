@@ -18,6 +18,8 @@ struct Rights: Sendable {
   private let allowsAllCommands: Bool
   private let keys: [(access: User.KeyAccess, text: Bytes, pattern: GlobPattern)]
   private let allowsAllKeys: Bool
+  private let channels: [(text: Bytes, pattern: GlobPattern)]
+  private let allowsAllChannels: Bool
   /// The allowed databases by name; nil for all.
   private let databases: [Bytes]?
 
@@ -26,6 +28,8 @@ struct Rights: Sendable {
     allowsAllCommands = user.commands == ["+@all"]
     keys = user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
     allowsAllKeys = user.keys == User.untouchedDefault.keys
+    channels = user.channels.map { ($0, GlobPattern($0)) }
+    allowsAllChannels = user.channels == User.untouchedDefault.channels
     databases = user.flags.contains(.allDatabases) ? nil : user.databases
   }
 
@@ -40,7 +44,7 @@ struct Rights: Sendable {
   }
 
   /// Whether everything is allowed.
-  var isUnrestricted: Bool { allowsAllCommands && allowsAllKeys && databases == nil }
+  var isUnrestricted: Bool { allowsAllCommands && allowsAllKeys && allowsAllChannels && databases == nil }
 
   /// Whether the user may change users, which opens the way to every other right.
   var isAdministrator: Bool { allows("acl|setuser") }
@@ -101,6 +105,7 @@ struct Rights: Sendable {
     if databases != nil {
       for name in Self.databases(of: request, info, in: namespace) { try checkDatabase(name) }
     }
+    if !allowsAllChannels { try checkChannels(request, info, &meter) }
     guard !allowsAllKeys else { return }
     var access = part.access(toFirstKey: true, of: request)
     for position in part.keyIndices(of: request) {
@@ -108,6 +113,28 @@ struct Rights: Sendable {
       if position == part.keys.first { access = part.access(toFirstKey: false, of: request) }
     }
     if info.name == "sort" || info.name == "sort_ro" { try checkSortOptions(request, &meter) }
+  }
+
+  private func checkChannels(_ request: Words, _ info: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
+    let isPattern = info.name == "psubscribe"
+    guard isPattern || info.name == "subscribe" || info.name == "publish" else { return }
+    for index in request.indices.dropFirst() where index == 1 || info.name != "publish" {
+      try checkChannel(request[index], isPattern: isPattern, &meter)
+    }
+  }
+
+  /// Checks a channel. A pattern must be the same as one in the rules, as in Redis.
+  private func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
+    for rule in channels {
+      do throws(CommandError) {
+        try meter.charge(Self.patternUnits + name.count)
+        if isPattern, rule.text == name { return }
+        if !isPattern, try rule.pattern.matches(name, charging: &meter) { return }
+      } catch {
+        throw .tooMuchWork
+      }
+    }
+    throw .channel(name)
   }
 
   /// Checks the keys in the options of SORT. A pattern can lead to any key, so all of them must be readable.

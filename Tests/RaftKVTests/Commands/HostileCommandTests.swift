@@ -113,6 +113,8 @@ struct HostileCommandTests {
       ("~s*", "SORT s GET # STORE s2", "SORT s STORE p"), ("~s*", "SORT_RO s BY none", "SORT_RO s GET p*"),
       ("~s*", "XREADGROUP GROUP streams c STREAMS s >", "XREADGROUP GROUP streams s streams p >"),
       ("~* db=0,1", "MOVE k 1", "MOVE k 2"), ("-@write", "FUNCTION LIST", "FUNCTION FLUSH"),
+      ("~* &a*", "PUBLISH ab x", "PUBLISH b x"), ("~* &a*", "SUBSCRIBE a ab", "SUBSCRIBE a b"),
+      ("~* &a?", "PSUBSCRIBE a?", "PSUBSCRIBE a*"),
     ])
   func rights(_ rules: String, _ allowed: String, _ denied: String) throws {
     let results = [try allows(rules, allowed), try allows(rules, denied)]
