@@ -41,7 +41,8 @@ extension EndToEnd {
       /// Builds a program, and returns its path.
       func build(_ program: String) throws -> String {
         try program.write(toFile: "\(path)/Sources/main.swift", atomically: true, encoding: .utf8)
-        let build = try ChildProcess("swift", ["build", "--package-path", path])
+        let build = try ChildProcess(
+          "swift", ["build", "--package-path", path, "--disable-index-store", "-debug-info-format", "none"])
         #expect(
           try build.awaitEnd(within: 800) == .exited(0), "\(build.output.suffix(4_000)) \(build.errors)")
         return "\(path)/.build/debug/App"

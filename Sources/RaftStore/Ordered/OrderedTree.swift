@@ -44,8 +44,6 @@ struct OrderedTree<Value: Sendable>: Sendable {
   /// - Complexity: O(n).
   var count: Int { Self.count(root) }
 
-  var isEmpty: Bool { root.keys.isEmpty }
-
   private static func count(_ node: Node) -> Int {
     node.children.reduce(node.keys.count) { $0 + count($1) }
   }

@@ -220,8 +220,12 @@ public final class MachineState: @unchecked Sendable {
 
   // MARK: - The device
 
-  /// Returns all changes, with the newest layer first.
-  private func layers() -> [StateChanges] { sealed.map { [recent, $0] } ?? [recent] }
+  /// Returns all changes, sorted by key, with the newest layer first.
+  private func layers() -> [StateChanges] {
+    recent.arrange()
+    sealed?.arrange()
+    return sealed.map { [recent, $0] } ?? [recent]
+  }
 
   private func value(of key: Bytes) -> Bytes? {
     recent[key] ?? valueBelow(key)

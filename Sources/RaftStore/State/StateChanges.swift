@@ -1,15 +1,34 @@
 import RaftCore
 
 /// Changes to a state that its device does not hold yet. A nil value stands for a removed key.
+///
+/// Keys are found by hash, because nearly all operations on a state look up or set a single key. The keys are
+/// sorted only when a scan needs them in order.
 struct StateChanges: Sendable {
-  private var pairs = OrderedTree<Bytes?>()
+  /// Keys and their new values, in the order of each key's first change.
+  private var pairs: [(key: Bytes, value: Bytes?)] = []
+  /// The position of each key in ``pairs``. Never iterate over it, because its order differs in every
+  /// process.
+  private var places: [HashedKey: Int] = [:]
+  /// The positions of the first ``orderedCount`` pairs, by key.
+  private var order = OrderedTree<Int>()
+  private var orderedCount = 0
   /// Ranges that were removed as a whole, before the changes to their keys in ``pairs``.
   private(set) var removed = KeyRanges()
   /// The approximate memory used by the changes, in bytes.
   private(set) var bytes = 0
 
-  /// The size of a pair without its bytes: two arrays and its place in the tree.
+  /// The size of a pair without its bytes: two arrays and its positions.
   private static let pairBytes = 144
+
+  /// A key that is hashed and compared as a whole, not byte by byte.
+  private struct HashedKey: Hashable, Sendable {
+    let bytes: Bytes
+
+    func hash(into hasher: inout Hasher) { bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
+
+    static func == (one: Self, other: Self) -> Bool { compare(one.bytes, other.bytes) == 0 }
+  }
 
   var isEmpty: Bool { pairs.isEmpty && removed.isEmpty }
 
@@ -19,27 +38,39 @@ struct StateChanges: Sendable {
   ///   the key.
   @discardableResult
   mutating func set(_ value: Bytes?, for key: Bytes) -> Bytes?? {
-    if let former = pairs.insert(value, for: key) {
+    if let place = places[HashedKey(bytes: key)] {
+      let former = pairs[place].value
       bytes += (value?.count ?? 0) - (former?.count ?? 0)
+      pairs[place].value = value
       return .some(former)
     }
     bytes += key.count + (value?.count ?? 0) + Self.pairBytes
+    places[HashedKey(bytes: key)] = pairs.count
+    pairs.append((key, value))
     return removed.contains(key) ? .some(nil) : nil
   }
 
-  /// Records the removal of all keys with `lower <= key < upper`. Earlier changes to them still count in
-  /// ``bytes``, because the tree frees their memory gradually.
+  /// Records the removal of all keys with `lower <= key < upper`.
   ///
-  /// - Complexity: O(log n). The number of keys on the device does not matter.
+  /// - Complexity: O(log n + changes to these keys since the last time). The number of keys on the device
+  ///   does not matter.
   mutating func remove(from lower: Bytes, to upper: Bytes) {
-    pairs.remove(from: lower, to: upper)
+    arrange()
+    order.scan(from: lower, to: upper) { key, place in
+      // The pair remains as a removal before all later changes to its key, but lookups no longer find it.
+      places[HashedKey(bytes: key)] = nil
+      bytes -= pairs[place].value?.count ?? 0
+      pairs[place].value = nil
+      return true
+    }
+    order.remove(from: lower, to: upper)
     removed.insert(from: lower, to: upper)
     bytes += lower.count + upper.count + Self.pairBytes
   }
 
   /// The change to `key`, or nil if there is none. The inner value is nil if the key was removed.
   subscript(key: Bytes) -> Bytes?? {
-    if let change = pairs[key] { return .some(change) }
+    if !pairs.isEmpty, let place = places[HashedKey(bytes: key)] { return .some(pairs[place].value) }
     return removed.contains(key) ? .some(nil) : nil
   }
 
@@ -47,16 +78,25 @@ struct StateChanges: Sendable {
   var batch: WriteBatch {
     var batch = WriteBatch()
     for range in removed.all { batch.deleteRange(from: range.lower, to: range.upper) }
-    scan(from: [], to: nil) { key, value in
+    for (key, value) in pairs {
       if let value { batch.put(value, for: key) } else { batch.delete(key) }
-      return true
     }
     return batch
   }
 
+  /// Sorts the keys, as required before ``scan(from:to:_:)``.
+  mutating func arrange() {
+    while orderedCount < pairs.count {
+      order.insert(orderedCount, for: pairs[orderedCount].key)
+      orderedCount += 1
+    }
+  }
+
   /// Visits the changes to keys with `lower <= key < upper` in ascending order, until `visit` returns false.
+  /// Call ``arrange()`` first.
   func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes?) -> Bool) {
-    pairs.scan(from: lower, to: upper, visit)
+    precondition(orderedCount == pairs.count, "changes are arranged before they are gone through")
+    order.scan(from: lower, to: upper) { key, place in visit(key, pairs[place].value) }
   }
 }
 
@@ -112,7 +152,7 @@ struct LayeredScan {
   private var isGoingOn = true
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false. Passes at
-  /// most the first `length` bytes of each value. The newest of the `layers` comes first.
+  /// most the first `length` bytes of each value. The `layers` must be arranged, with the newest first.
   static func run(
     _ layers: [StateChanges], over base: any OrderedView, from lower: Bytes, to upper: Bytes?,
     upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool

@@ -84,9 +84,9 @@ extension CommandInterpreter {
     if trimming.isLoose {
       let limit = trimming.limit ?? loosePortion
       excess = min(excess, limit == 0 ? .max : limit, loosePortion)
-      // Redis removes whole nodes of its tree. Each node initially has this many entries.
+      // Redis removes whole nodes of its tree. Each node but the last initially has 100 entries.
       let gone = Int(clamping: stream.stream.added) - stream.count
-      excess = max(0, (gone + excess) / 100 * 100 - gone)
+      if excess < stream.count { excess = max(0, (gone + excess) / 100 * 100 - gone) }
     }
     for record in try store.records(ranked: 0..<excess, in: stream) {
       stream.count -= 1

@@ -114,7 +114,7 @@ extension CommandInterpreter {
     let first = try store.records(at: PlaceRange(), in: stream, limit: 1).first.map { StreamID($0.place) }
     let isKnown = group.read != nil && (stream.count == 0 || !state.mayLackEntries(after: group.last))
     let read = isKnown ? group.read : state.added(through: group.last, first: first, count: stream.count)
-    let lag = read.map { Int64(clamping: state.added - min($0, state.added)) }
+    let lag = read.map { state.added == 0 ? 0 : Int64(clamping: state.added) - Int64(clamping: $0) }
     return [
       .init(.bulk("name"), .bulk(group.name)),
       .init(.bulk("consumers"), .integer(Int64(try store.consumers(of: group, in: stream).count))),
