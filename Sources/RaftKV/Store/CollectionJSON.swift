@@ -7,14 +7,16 @@ extension Keyspace {
   /// Returns the value of a key for JSON clients, or nil if there is none.
   mutating func shown(namespace: Bytes, key: Bytes) -> StoredValue? {
     guard let value = try? value(namespace: namespace, key: key) else { return nil }
-    return value.kind.isCollection ? shown(value, namespace: namespace, key: key) : value
+    var units = 0
+    return value.kind.isCollection ? shown(value, namespace: namespace, key: key, units: &units) : value
   }
 
   /// Returns a collection as JSON with all of its members. If there are too many, or if one of them isn't
-  /// valid text, returns the value unchanged.
-  func shown(_ value: StoredValue, namespace: Bytes, key: Bytes) -> StoredValue {
+  /// valid text, returns the value unchanged. The work is added to `units`.
+  func shown(_ value: StoredValue, namespace: Bytes, key: Bytes, units: inout Int) -> StoredValue {
     var view = self
     view.meter = WorkMeter(answerBytesMax: .max)
+    defer { units += WorkMeter.unitsMax - view.meter.unitsLeft }
     guard let collection = StoredCollection(value, namespace: namespace, key: key),
       let text = (try? view.json(of: collection)) ?? nil
     else { return value }
@@ -28,6 +30,7 @@ extension Keyspace {
       return Self.object(fields) { value, writer in writer.write(text: value) }
     case .sortedSet:
       let members = try ranked(collection).map { ($0.member, $0.score) }
+      for (_, score) in members { try meter.charge(score: score) }
       return Self.object(members) { score, writer in
         guard score.isFinite else { return writer.write(text: Bytes((score > 0 ? "inf" : "-inf").utf8)) }
         writer.write(raw: ScoreText.shortest(score))

@@ -76,13 +76,15 @@ extension Keyspace {
     var page = KeyPage(index: index)
     if let upper = query.upper, !query.lower.lexicographicallyPrecedes(upper) { return page }
     let range = KeyLayout.range(of: query.namespace)
-    var (bytes, expired) = (0, 0)
+    var (bytes, expired, units) = (0, 0, 0)
     backend.scan(
       from: range.lower + query.lower, to: query.upper.map { range.lower + $0 } ?? range.upper,
       upTo: query.hasValues ? .max : Self.glance.count
     ) { stored, record in
       let key = Bytes(stored[range.lower.count...])
-      guard page.items.count < query.limit, bytes < query.bytesMax, expired < Self.expiredMax else {
+      guard page.items.count < query.limit, bytes < query.bytesMax, expired < Self.expiredMax,
+        units < WorkMeter.unitsMax
+      else {
         page.next = key
         return false
       }
@@ -94,7 +96,7 @@ extension Keyspace {
         kind: header.kind, payload: query.hasValues ? Bytes(record.bytes[header.length...]) : [],
         expiry: header.expiry, version: header.version)
       if query.hasValues, header.kind.isCollection {
-        value = shown(value, namespace: query.namespace, key: key)
+        value = shown(value, namespace: query.namespace, key: key, units: &units)
       }
       bytes += key.count + max(value.payload.count, record.total / Self.unwantedShare)
       page.items.append(.init(key: key, value: value))

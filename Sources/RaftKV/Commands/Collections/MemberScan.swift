@@ -72,6 +72,7 @@ extension CommandInterpreter {
     var items = LimitedList()
     for (member, value) in found {
       if let pattern = options.pattern, try !pattern.matches(member, charging: &store.meter) { continue }
+      if kind == .sortedSet { try store.meter.charge(score: Keyspace.score(value)) }
       for item in shown(member, value) { try items.append(item) }
     }
     return .array([.bulk("\(next)"), .array(items.items)])

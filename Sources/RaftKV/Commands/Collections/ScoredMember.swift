@@ -82,6 +82,11 @@ extension Keyspace {
   }
 }
 
+extension WorkMeter {
+  /// Charges for a score that is unusually slow to write as text.
+  mutating func charge(score: Double) throws(CommandError) { try charge(LuaNumber.extraUnits(score)) }
+}
+
 /// Conversions between scores and the text in commands.
 enum ScoreText {
   /// The maximum length of the text of a score.
@@ -99,7 +104,13 @@ enum ScoreText {
 
   /// Returns a score as a JSON number, with the fewest digits that identify it.
   static func shortest(_ score: Double) -> Bytes {
-    let digits = (1...17).first {
+    // Swift writes the fewest digits, so the slow search needn't try any fewer.
+    let mantissa: Bytes = Bytes(score.description.utf8.prefix { $0 != UInt8(ascii: "e") })
+    let figures: Bytes = mantissa.filter { $0 >= 0x30 }
+    let first: Int = figures.firstIndex { $0 != 0x30 } ?? 0
+    let last: Int = figures.lastIndex { $0 != 0x30 } ?? 0
+    let fewest: Int = min(last - first + 1, 17)
+    let digits = (fewest...17).first {
       Double(String(decoding: LuaNumber.text(score, digits: $0), as: UTF8.self)) == score
     }
     return LuaNumber.text(score, digits: digits ?? 17)

@@ -123,6 +123,7 @@ extension CommandInterpreter {
   ) throws(CommandError) -> Reply {
     guard let set = try sortedSet(call, &store) else { return .array([]) }
     let found = try members(request, in: set, &store)
+    for member in found where request.hasScores { try store.meter.charge(score: member.score) }
     return request.hasScores ? .pairs(found.map(\.pair)) : .array(found.map { .bulk($0.member) })
   }
 

@@ -172,6 +172,7 @@ extension CommandInterpreter {
       let score = try set.flatMap { set throws(CommandError) in
         try store.score(of: call.arguments.slice(index), in: set)
       }
+      try store.meter.charge(score: score ?? 0)
       replies.append(score.map(ScoreText.reply) ?? .null)
     }
     return replies

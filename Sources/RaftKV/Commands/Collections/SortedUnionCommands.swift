@@ -147,6 +147,7 @@ extension CommandInterpreter {
   ) throws(CommandError) -> Reply {
     let request = try request(call, from: 1, joining, &store)
     let members = try joined(joining, request, call, &store)
+    for member in members where request.hasScores { try store.meter.charge(score: member.score) }
     return request.hasScores ? .pairs(members.map(\.pair)) : .array(members.map { .bulk($0.member) })
   }
 

@@ -39,6 +39,7 @@ enum ScriptLibrary {
 
   /// Returns whether the script's user has the right to run a command.
   private static func checkRights(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    for case .number(let number) in arguments { try run.charge(LuaNumber.units(number)) }
     let texts: [Bytes] = arguments.map { $0.bytes ?? [] }
     for text in texts { try run.charge(WorkMeter.wordUnits + text.count) }
     let words = Words(texts)
@@ -64,7 +65,9 @@ enum ScriptLibrary {
     for argument in arguments {
       switch argument {
       case .string(let bytes): words.append(bytes)
-      case .number(let number): words.append(LuaNumber.text(number, digits: 17))
+      case .number(let number):
+        try run.charge(LuaNumber.units(number))
+        words.append(LuaNumber.text(number, digits: 17))
       default: return (.error("ERR Lua redis lib command arguments must be strings or integers"), 2)
       }
     }
@@ -244,6 +247,7 @@ extension LuaRun {
   /// Returns the reply for a table with a special key such as `err` or `ok`.
   private func special(_ table: LuaTable, _ version: Int, _ depth: Int) throws(LuaError) -> Reply? {
     guard table.hasNames else { return nil }
+    try charge(WorkMeter.visitUnits)
     if case .string(let text) = table["err"] {
       try charge(8 * text.count)
       return .error(Self.line(text))
@@ -253,6 +257,7 @@ extension LuaRun {
       return .status(Self.line(text))
     }
     if case .number(let number) = table["double"] {
+      try charge(LuaNumber.units(number))
       return .double(String(decoding: LuaNumber.text(number, digits: 17), as: UTF8.self))
     }
     if case .string(let text) = table["big_number"] {
@@ -266,6 +271,8 @@ extension LuaRun {
       return .verbatim(format: String(decoding: format.prefix(3), as: UTF8.self), text: text)
     }
     if case .table(let pairs) = table["map"] {
+      // Removed pairs are visited too.
+      try charge(16 * pairs.placeCount)
       var replies: [Reply.Pair] = []
       for pair in pairs.pairs {
         replies.append(
@@ -276,6 +283,7 @@ extension LuaRun {
       return .map(replies)
     }
     if case .table(let items) = table["set"] {
+      try charge(16 * items.placeCount)
       var replies: [Reply] = []
       for item in items.pairs { replies.append(try reply(item.key, version: version, depth: depth + 1)) }
       return .set(replies)

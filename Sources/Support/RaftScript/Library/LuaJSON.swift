@@ -19,6 +19,7 @@ enum LuaJSON {
   }
 
   private static let depthMax = 1_000
+  private static let escapeStart = Bytes("\\u00".utf8)
 
   // MARK: - Settings
 
@@ -99,6 +100,7 @@ enum LuaJSON {
         throw run.failure("Cannot serialise table: table key must be a number or string")
       }
       try run.charge(Work.node + 32 * key.count)
+      if case .number = pair.key { try run.charge(pair.key.textUnits) }
       write(key, into: &text)
       text.append(UInt8(ascii: ":"))
       try write(pair.value, into: &text, depth: depth, run)
@@ -132,7 +134,11 @@ enum LuaJSON {
       case 10: text += Bytes("\\n".utf8)
       case 12: text += Bytes("\\f".utf8)
       case 13: text += Bytes("\\r".utf8)
-      case 0..<0x20, 0x7F: text += Bytes("\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8)
+      case 0..<0x20, 0x7F:
+        let low: UInt8 = byte & 15
+        text += escapeStart
+        text.append(0x30 + (byte >> 4))
+        text.append(low < 10 ? 0x30 + low : 0x57 + low)
       default: text.append(byte)
       }
     }

@@ -62,6 +62,7 @@ extension LuaRun {
     guard place < arguments.count, let bytes = arguments[place].bytes else {
       throw badType(arguments, place, "string")
     }
+    if case .number(let value) = arguments[place] { try charge(LuaNumber.units(value)) }
     return bytes
   }
 

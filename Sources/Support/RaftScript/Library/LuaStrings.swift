@@ -186,12 +186,14 @@ enum LuaStrings {
     let whole = Bytes(search.text[range])
     let value: LuaValue
     switch replacement {
-    case .string, .number: return try expand(replacement.bytes ?? [], whole, range, search, run)
+    case .number: value = replacement
+    case .string: return try expand(replacement.bytes ?? [], whole, range, search, run)
     case .table: value = try run.index(replacement, try search.found(range)[0])
     case .function: value = try run.call(replacement, try search.found(range)).first ?? .nil
     default: throw run.badArgument(2, "string/function/table expected")
     }
     guard value.isTrue else { return whole }
+    if case .number = value { try run.charge(value.textUnits) }
     guard let bytes = value.bytes else {
       throw run.failure("invalid replacement value (a \(value.typeName))")
     }
@@ -219,7 +221,7 @@ enum LuaStrings {
       }
       let isWhole = next == 0x30 || next == 0x31 && !search.hasCaptures
       let part = isWhole ? whole : try search.value(Int(next) - 0x31).bytes ?? []
-      try run.charge(part.count)
+      try run.charge(Work.node + part.count)
       result += part
     }
     return result
@@ -273,7 +275,9 @@ enum LuaStrings {
     case "u", "x", "X", "o":
       return LuaNumber.formatted("\(options)ll\(letter)", LuaNumber.integer(try run.number(arguments, place)))
     case "e", "E", "f", "g", "G":
-      return LuaNumber.formatted(options + letter, LuaNumber.canonical(try run.number(arguments, place)))
+      let number = try run.number(arguments, place)
+      try run.charge(4 * LuaNumber.extraUnits(number))
+      return LuaNumber.formatted(options + letter, LuaNumber.canonical(number))
     case "c": return [UInt8(truncatingIfNeeded: try run.integer(arguments, place))]
     case "q":
       let text = try run.string(arguments, place)

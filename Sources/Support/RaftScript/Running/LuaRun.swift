@@ -186,6 +186,9 @@ package final class LuaRun {
     if key.isNil { throw failure("table index is nil") }
     if case .number(let number) = key, number.isNaN { throw failure("table index is NaN") }
     table[key] = value
+    guard table.rehashedBytes > 0 else { return }
+    try charge(8 * table.rehashedBytes)
+    table.rehashedBytes = 0
   }
 
   // MARK: - Calls

@@ -22,7 +22,15 @@ package enum LuaNumber {
   static func canonical(_ number: Double) -> Double { number.isNaN ? -Double.nan : number }
 
   /// Returns the cost of writing the number as text.
-  static func units(_ number: Double) -> Int { number == number.rounded() && abs(number) < 1e14 ? 64 : 2_048 }
+  package static func units(_ number: Double) -> Int {
+    number == number.rounded() && abs(number) < 1e14 ? 64 : 2_048 + extraUnits(number)
+  }
+
+  /// Returns the additional cost of writing a huge or tiny number, for which C computes hundreds of digits.
+  package static func extraUnits(_ number: Double) -> Int {
+    guard number.isFinite, number != 0 else { return 0 }
+    return number.exponent.magnitude > 100 ? 8_192 : 0
+  }
 
   /// Returns the text that C's `printf` writes for one argument.
   static func formatted(_ format: String, _ argument: any CVarArg) -> Bytes {

@@ -13,6 +13,8 @@ package final class LuaTable: @unchecked Sendable {
   /// The position of each entry, once there are too many for a linear search.
   private var places: [Key: Int] = [:]
   private var removedCount = 0
+  /// The bytes of long keys that were hashed again, and that the run has not been charged for yet.
+  var rehashedBytes = 0
   private static let searchedCount = 8
 
   /// The metatable, which defines the table's behavior.
@@ -142,6 +144,7 @@ package final class LuaTable: @unchecked Sendable {
 
   private func index() {
     for (place, entry) in entries.enumerated() {
+      if entry.key.length > 256 { rehashedBytes += entry.key.length }
       if let key = Self.key(entry.key) { places[key] = place }
     }
   }
@@ -201,7 +204,7 @@ package final class LuaTable: @unchecked Sendable {
   }
 
   /// The maximum number of pairs.
-  var placeCount: Int { array.count + entries.count }
+  package var placeCount: Int { array.count + entries.count }
 
   /// Releases everything in the table.
   func removeAll() {
