@@ -344,7 +344,7 @@ package struct RESPConnection: Sendable {
     }
     if let refusal = parser.refusal ?? listeningFault(info) { return refusal }
     if let denial = denial(of: request, info) { return denial.text }
-    if isDataFull, mayGrowData(info) { return Self.dataFull }
+    if isDataFull, mayGrowData(request, info) { return Self.dataFull }
     let longest = request.longest
     if longest > options.valueBytesMax { return RESPParser.tooLong(longest, limit: options.valueBytesMax) }
     if let fault = info.lengthFault?(request, options.valueBytesMax) { return fault.text }
@@ -357,9 +357,8 @@ package struct RESPConnection: Sendable {
   }
 
   /// Whether a command, or the transaction that it executes, may make the data grow.
-  private func mayGrowData(_ info: CommandInfo) -> Bool {
-    info.mayGrowData
-      || info.name == "exec" && queue?.contains { CommandTable.command(of: $0)?.mayGrowData ?? false } == true
+  private func mayGrowData(_ request: Words, _ info: CommandInfo) -> Bool {
+    info.name == "exec" ? (queue ?? []).contains { $0.mayGrowData } : request.mayGrowData
   }
 
   // MARK: - Answers

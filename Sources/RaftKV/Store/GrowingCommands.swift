@@ -3,6 +3,13 @@ import RaftServer
 
 // The commands that can make the data grow. A node rejects them once its data has reached the limit.
 
+extension Words {
+  var mayGrowData: Bool {
+    guard !isEmpty, let info = CommandTable.command(of: self) else { return false }
+    return info.mayGrowData || info.part(for: self).mayGrowData
+  }
+}
+
 extension KeyValueCommand {
   var mayGrowData: Bool {
     switch self {
@@ -10,7 +17,7 @@ extension KeyValueCommand {
     case .delete, .tick, .users, .backup: false
     case .by(_, let command): command.mayGrowData
     case .run(let calls, _):
-      calls.contains { $0.arguments.first.flatMap(CommandTable.find)?.mayGrowData ?? false }
+      calls.contains { $0.arguments.mayGrowData }
     case .change(let changes): changes.contains { $0.action != .delete }
     }
   }

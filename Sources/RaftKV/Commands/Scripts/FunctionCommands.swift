@@ -73,11 +73,14 @@ extension CommandInterpreter {
   ]
 
   private static func functionFlags(of subcommand: String) -> String {
-    ["delete", "flush", "load"].contains(subcommand) ? "noscript @write @scripting" : "noscript @scripting"
+    if subcommand == "load" { return "denyoom noscript @write @scripting" }
+    return ["delete", "flush"].contains(subcommand) ? "noscript @write @scripting" : "noscript @scripting"
   }
 
   /// The maximum size of all libraries in bytes.
   private static let libraryBytesMax = 4 << 20
+  /// The maximum number of functions in all libraries. A short loop can register thousands.
+  private static let functionsMax = 10_000
 
   // MARK: - Calling
 
@@ -125,7 +128,8 @@ extension CommandInterpreter {
       guard call.count == 2 || call.count == 3 && ["SYNC", "ASYNC"].contains(call.option(2)) else {
         throw CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
       }
-      try store.meter.charge(2 * WorkMeter.clearUnits)
+      let count = try countFunctions(&store)
+      try store.meter.charge(2 * WorkMeter.clearUnits + count * WorkMeter.visitUnits)
       store.beginUndo()
       for table in [KeyLayout.libraries, KeyLayout.functions] {
         store.backend.delete(from: table.lower, to: table.upper)
@@ -146,6 +150,17 @@ extension CommandInterpreter {
     // No function can be running here, because each one finishes before the next command starts.
     default: throw CommandError("NOTBUSY No scripts in execution right now.")
     }
+  }
+
+  /// Counts the functions, but only up to the limit, so that any number of them can be flushed.
+  private static func countFunctions(_ store: inout Store) throws(CommandError) -> Int {
+    var count = 0
+    store.backend.scan(from: KeyLayout.functions.lower, to: KeyLayout.functions.upper, upTo: 0) { _, _ in
+      count += 1
+      return count < functionsMax
+    }
+    try store.meter.charge(count * WorkMeter.visitUnits)
+    return count
   }
 
   private static func names(
@@ -204,6 +219,9 @@ extension CommandInterpreter {
         "ERR Error registering functions: \(reason)")
     }
     guard !host.registered.isEmpty else { throw CommandError("ERR No functions registered") }
+    guard try countFunctions(&store) + host.registered.count <= functionsMax else {
+      throw CommandError("ERR all libraries together may have \(functionsMax) functions")
+    }
     var bytes = text.count
     store.backend.scan(from: KeyLayout.libraries.lower, to: KeyLayout.libraries.upper, upTo: 0) { _, value in
       bytes += value.total

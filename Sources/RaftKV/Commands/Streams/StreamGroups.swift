@@ -177,10 +177,14 @@ extension CommandInterpreter {
       subcommands: ["create", "createconsumer", "delconsumer", "destroy", "setid"].map {
         CommandInfo(
           "xgroup|\($0)", $0 == "create" || $0 == "setid" ? -5 : $0 == "destroy" ? 4 : 5,
-          "write @stream", keys: KeyPositions(first: 2, last: 2, step: 1))
+          groupFlags(of: $0), keys: KeyPositions(first: 2, last: 2, step: 1))
       }, run: changeGroup),
     CommandInfo("xack", -4, "write fast @stream", keys: .one, run: acknowledge),
   ]
+
+  private static func groupFlags(of subcommand: String) -> String {
+    subcommand.hasPrefix("create") ? "write denyoom @stream" : "write @stream"
+  }
 
   /// Returns the group in a command, and its stream.
   ///

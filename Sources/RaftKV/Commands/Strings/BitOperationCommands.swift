@@ -5,7 +5,8 @@ extension CommandInterpreter {
   static let bitOperationCommands: [CommandInfo] = [
     CommandInfo(
       "bitop", -4, "write denyoom @bitmap", keys: KeyPositions(first: 2, last: -1, step: 1), run: joinBits),
-    CommandInfo("bitfield", -2, "write denyoom @bitmap", keys: .one, run: changeFields),
+    CommandInfo(
+      "bitfield", -2, "write denyoom @bitmap", keys: .one, lengthFault: bitFieldFault, run: changeFields),
     CommandInfo("bitfield_ro", -2, "readonly fast @bitmap", keys: .one, run: changeFields),
   ]
 
@@ -145,6 +146,17 @@ extension CommandInterpreter {
       }
     }
     return actions
+  }
+
+  private static func bitFieldFault(_ request: Words, limit: Int) -> CommandError? {
+    guard let info = CommandTable.command(of: request),
+      let actions = try? fieldActions(CommandCall(arguments: request, namespace: [], info: info))
+    else { return nil }
+    for (field, action) in actions where (field.offset + field.width + 7) / 8 > limit {
+      if case .get = action { continue }
+      return CommandError("ERR bit offset is not an integer or out of range")
+    }
+    return nil
   }
 
   private static func changeFields(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply {
