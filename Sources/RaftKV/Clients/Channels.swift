@@ -6,6 +6,8 @@ import RaftCore
 package final class Channels: @unchecked Sendable {
   private var clients: [Bytes: [UInt64]] = [:]
   private var patterns: [(text: Bytes, pattern: GlobPattern, clients: [UInt64])] = []
+  /// The position of each pattern.
+  private var places: [Bytes: Int] = [:]
 
   package init() {}
 
@@ -20,17 +22,24 @@ package final class Channels: @unchecked Sendable {
   }
 
   func add(_ client: UInt64, toAllLike text: Bytes) {
-    if let place = patterns.firstIndex(where: { $0.text == text }) {
+    if let place = places[text] {
       patterns[place].clients.append(client)
     } else {
+      places[text] = patterns.count
       patterns.append((text, GlobPattern(text), [client]))
     }
   }
 
   func remove(_ client: UInt64, fromAllLike text: Bytes) {
-    guard let place = patterns.firstIndex(where: { $0.text == text }) else { return }
+    guard let place = places[text] else { return }
     patterns[place].clients.removeAll { $0 == client }
-    if patterns[place].clients.isEmpty { patterns.remove(at: place) }
+    guard patterns[place].clients.isEmpty else { return }
+    places[text] = nil
+    // The last pattern takes its place.
+    let last = patterns.removeLast()
+    guard place < patterns.count else { return }
+    patterns[place] = last
+    places[last.text] = place
   }
 
   /// Returns the number of clients that subscribe to a channel by name.

@@ -8,6 +8,17 @@ struct AwaitedKeys: Hashable, Sendable {
   let keys: [Bytes]
   /// The kind of value that the client waits for.
   let kind: StoredValue.Kind
+  /// Whether the client reads for a consumer group, which ends with its stream.
+  let isForGroup: Bool
+
+  init(namespace: Bytes, keys: [Bytes], kind: StoredValue.Kind, isForGroup: Bool = false) {
+    // With duplicates, leaving the queues would take quadratic time.
+    var seen: Set<Bytes> = []
+    self.keys = keys.count > 1 ? keys.filter { seen.insert($0).inserted } : keys
+    self.namespace = namespace
+    self.kind = kind
+    self.isForGroup = isForGroup
+  }
 }
 
 /// The clients of a node that wait for a list or a sorted set to get members. When that happens, the node
@@ -38,6 +49,8 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
   private var lines: [Place: Deque<Waiter>] = [:]
   /// The number of waiting clients.
   private(set) var count = 0
+  /// The number of those that read for a consumer group.
+  private var groupCount = 0
 
   /// The number of commands in progress that may have to wait.
   ///
@@ -51,6 +64,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
   func begin(_ awaited: AwaitedKeys, wake: @escaping () -> Void) -> Waiter {
     let waiter = Waiter(awaited, wake)
     count += 1
+    if awaited.isForGroup { groupCount += 1 }
     for key in awaited.keys {
       lines[Place(namespace: awaited.namespace, key: key), default: []].append(waiter)
     }
@@ -68,6 +82,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     guard !waiter.isOver else { return }
     waiter.isOver = true
     count -= 1
+    if waiter.awaited.isForGroup { groupCount -= 1 }
     for key in waiter.awaited.keys {
       let place = Place(namespace: waiter.awaited.namespace, key: key)
       lines[place]?.removeAll { $0 === waiter }
@@ -83,6 +98,23 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream && !waiter.isWoken {
       waiter.isWoken = true
       waiter.wake()
+    }
+  }
+
+  /// Wakes the readers of consumer groups whose stream is gone, so that they get an error.
+  private func wakeGroups(after event: KeyEvent) {
+    var places = [Place(namespace: event.namespace ?? [], key: event.key)]
+    switch event.content {
+    case .published: return
+    case .put(let record): if StoredValue.Header(record)?.kind == .stream { return }
+    case .cleared: places = lines.keys.filter { event.namespace == nil || $0.namespace == event.namespace }
+    case .deleted, .expired: break
+    }
+    for place in places {
+      for waiter in lines[place] ?? [] where waiter.awaited.isForGroup && !waiter.isWoken {
+        waiter.isWoken = true
+        waiter.wake()
+      }
     }
   }
 
@@ -103,6 +135,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
       return
     }
     for event in events {
+      if groupCount > 0 { wakeGroups(after: event) }
       guard case .put(let record) = event.content, let namespace = event.namespace,
         let kind = StoredValue.Header(record)?.kind, kind.isCollection
       else { continue }

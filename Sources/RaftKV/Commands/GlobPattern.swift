@@ -9,11 +9,11 @@ struct GlobPattern: Hashable, Sendable {
   }
 
   private struct ByteSet: Hashable {
-    private var words: [UInt64] = [0, 0, 0, 0]
+    private var words: SIMD4<UInt64> = [0, 0, 0, 0]
 
     static var all: ByteSet {
       var set = ByteSet()
-      set.words = [.max, .max, .max, .max]
+      set.words = SIMD4<UInt64>(repeating: UInt64.max)
       return set
     }
 
@@ -23,7 +23,7 @@ struct GlobPattern: Hashable, Sendable {
       for byte in range { words[Int(byte >> 6)] |= 1 << UInt64(byte & 63) }
     }
 
-    mutating func invert() { words = words.map { ~$0 } }
+    mutating func invert() { words = ~words }
   }
 
   /// The cost of comparing one byte, in units of work.

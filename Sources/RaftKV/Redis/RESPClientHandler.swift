@@ -197,6 +197,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     port.statistics.requests.note(.resp, .write, outcome, times: count - reads, nanoseconds: nanoseconds)
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(nanoseconds / 1_000)
+    // The request may be large, and no longer counts as memory of the client.
+    latest = nil
+    client.answerTime = connection.loop.milliseconds
     isServed = false
     if waiter != nil, case .success(.replies(let replies)) = result {
       if case .error? = replies.first {} else { isServed = true }
@@ -216,7 +219,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     settings.slow.note(
       latest, microseconds: microseconds, at: port.wallMicroseconds() / 1_000_000,
       by: connection.remoteAddress,
-      client.session.name, max: settings.slowCountMax)
+      client.session.shortName, max: settings.slowCountMax)
   }
 
   private func settle() {

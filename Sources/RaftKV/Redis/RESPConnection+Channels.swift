@@ -4,16 +4,42 @@ import RaftCore
 
 /// The subscriptions of a client, in the order in which it made them.
 struct Subscriptions: Sendable {
-  var channels: [Bytes] = []
-  var patterns: [Bytes] = []
+  /// The names, each with a number for its order. Searching a list for each name would take quadratic time.
+  private(set) var channels: [Bytes: Int] = [:]
+  private(set) var patterns: [Bytes: Int] = [:]
+  private var lastNumber = 0
+  /// The memory use in bytes.
+  private(set) var bytes = 0
 
   /// The maximum number of channels and patterns together.
   static let countMax = 10_000
+  /// The maximum memory use in bytes.
+  static let bytesMax = 64 << 20
+
+  init() {}
 
   var count: Int { channels.count + patterns.count }
-  /// The memory use in bytes. Each byte of a pattern takes about 100 bytes once it's parsed.
-  var bytes: Int {
-    channels.reduce(0) { $0 + $1.count + 128 } + patterns.reduce(0) { $0 + 100 * $1.count + 128 }
+
+  /// Returns the memory for a name. Each byte of a pattern takes up to 100 bytes once it's parsed.
+  static func memory(of name: Bytes, isPattern: Bool) -> Int { (isPattern ? 100 : 1) * name.count + 128 }
+
+  func names(isPattern: Bool) -> [Bytes] {
+    let numbers = isPattern ? patterns : channels
+    return numbers.sorted { $0.value < $1.value }.map { $0.key }
+  }
+
+  /// Adds a name that is new.
+  mutating func add(_ name: Bytes, isPattern: Bool) {
+    lastNumber += 1
+    if isPattern { patterns[name] = lastNumber } else { channels[name] = lastNumber }
+    bytes += Self.memory(of: name, isPattern: isPattern)
+  }
+
+  /// Removes a name, or returns false if it isn't there.
+  mutating func remove(_ name: Bytes, isPattern: Bool) -> Bool {
+    let number = isPattern ? patterns.removeValue(forKey: name) : channels.removeValue(forKey: name)
+    if number != nil { bytes -= Self.memory(of: name, isPattern: isPattern) }
+    return number != nil
   }
 }
 
@@ -45,38 +71,33 @@ extension RESPConnection {
       for pattern in names { listen(to: pattern, isPattern: true) }
     default:
       let isPattern = name == "punsubscribe"
-      let all = isPattern ? subscriptions.patterns : subscriptions.channels
-      for channel in names.isEmpty ? all : Array(names) { leave(channel, isPattern: isPattern) }
-      guard names.isEmpty, all.isEmpty else { return }
+      let meant: [Bytes] = names.isEmpty ? subscriptions.names(isPattern: isPattern) : Array(names)
+      for channel in meant { leave(channel, isPattern: isPattern) }
+      guard meant.isEmpty else { return }
       writer.write(push: [.bulk(name), .null, .integer(Int64(subscriptions.count))])
     }
   }
 
   private mutating func listen(to channel: Bytes, isPattern: Bool) {
-    let isNew = !(isPattern ? subscriptions.patterns : subscriptions.channels).contains(channel)
+    let isNew = (isPattern ? subscriptions.patterns[channel] : subscriptions.channels[channel]) == nil
     guard !isNew || subscriptions.count < Subscriptions.countMax else {
       return writer.write(
         .error("ERR a client can listen to \(Subscriptions.countMax) channels and patterns"))
     }
-    if isNew, isPattern {
-      subscriptions.patterns.append(channel)
-      channels.add(id, toAllLike: channel)
-    } else if isNew {
-      subscriptions.channels.append(channel)
-      channels.add(id, to: channel)
+    if isNew {
+      let bytes = subscriptions.bytes + Subscriptions.memory(of: channel, isPattern: isPattern)
+      guard bytes <= Subscriptions.bytesMax else {
+        return writer.write(.error("ERR the channels and patterns of this client take too much memory"))
+      }
+      subscriptions.add(channel, isPattern: isPattern)
+      if isPattern { channels.add(id, toAllLike: channel) } else { channels.add(id, to: channel) }
     }
     tell(isPattern ? "psubscribe" : "subscribe", channel)
   }
 
   private mutating func leave(_ channel: Bytes, isPattern: Bool) {
-    if isPattern {
-      if let place = subscriptions.patterns.firstIndex(of: channel) {
-        subscriptions.patterns.remove(at: place)
-        channels.remove(id, fromAllLike: channel)
-      }
-    } else if let place = subscriptions.channels.firstIndex(of: channel) {
-      subscriptions.channels.remove(at: place)
-      channels.remove(id, from: channel)
+    if subscriptions.remove(channel, isPattern: isPattern) {
+      if isPattern { channels.remove(id, fromAllLike: channel) } else { channels.remove(id, from: channel) }
     }
     tell(isPattern ? "punsubscribe" : "unsubscribe", channel)
   }
@@ -87,8 +108,8 @@ extension RESPConnection {
 
   /// Removes all subscriptions without an answer.
   mutating func leaveAll() {
-    for channel in subscriptions.channels { channels.remove(id, from: channel) }
-    for pattern in subscriptions.patterns { channels.remove(id, fromAllLike: pattern) }
+    for channel in subscriptions.channels.keys { channels.remove(id, from: channel) }
+    for pattern in subscriptions.patterns.keys { channels.remove(id, fromAllLike: pattern) }
     subscriptions = Subscriptions()
   }
 

@@ -98,7 +98,7 @@ extension RESPConnection {
       guard Self.types.contains(type) else { return Self.unknownType(request[3]) }
       return listed(all.filter { $0.type == type }.map(\.line))
     case "id" where request.count > 3:
-      let ids = request[3...].map { NumberText.integer($0) }
+      let ids = Set<Int64?>(request[3...].map { NumberText.integer($0) })
       guard ids.allSatisfy({ $0 ?? 0 > 0 }) else { return .error("ERR Invalid client ID") }
       return listed(all.filter { ids.contains(Int64($0.id)) }.map(\.line))
     default: return .error("ERR syntax error")
@@ -112,7 +112,7 @@ extension RESPConnection {
   func line(_ word: String, _ facts: RESPFacts) -> String {
     let flags = waiting != nil ? "b" : subscriptions.count > 0 ? "P" : queue != nil ? "x" : "N"
     return "id=\(id) addr=\(facts.clientAddress) laddr=\(facts.address) fd=0 "
-      + "name=\(String(decoding: session.name, as: UTF8.self)) age=0 idle=0 flags=\(flags) "
+      + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=0 idle=0 flags=\(flags) "
       + "db=\(session.database) sub=\(subscriptions.channels.count) psub=\(subscriptions.patterns.count) ssub=0 "
       + "multi=\(queue.map(\.count) ?? -1) qbuf=0 qbuf-free=0 "
       + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(heldBytes) events=r cmd=client|\(word) "
@@ -130,6 +130,7 @@ extension RESPConnection {
       end(found.id, facts)
       return .ok
     }
+    guard request.count <= 130 else { return .error("ERR CLIENT KILL takes at most 64 filters") }
     var (meant, isSpared) = (all, true)
     for index in stride(from: 2, to: request.count, by: 2) {
       guard index + 1 < request.count else { return .error("ERR syntax error") }

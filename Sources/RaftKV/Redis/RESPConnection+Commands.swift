@@ -107,7 +107,7 @@ extension RESPConnection {
     var meter = WorkMeter()
     for request in queued {
       if CommandTable.command(of: request)?.isConnection ?? true {
-        let reply = meter.admitted(reply(to: request, Self.lowered(request[0]), facts))
+        let reply = queuedReply(to: request, facts, &meter)
         items.append(
           .answered(RESPWriter.encoded(reply, version: session.version), version: session.version))
       } else {
@@ -118,6 +118,23 @@ extension RESPConnection {
     let after = session
     session = before
     return (.transaction(calls, watched: watched), .transaction(items, after))
+  }
+
+  /// The commands that describe the node, and so take far longer than others without data.
+  private static let describing: Set<String> = ["client", "command", "config", "info", "pubsub", "slowlog"]
+  private static let describingUnits = 256 << 10
+
+  /// Answers a command of a transaction. Other clients can't run in between, so the work is limited.
+  private mutating func queuedReply(to request: Words, _ facts: () -> RESPFacts, _ meter: inout WorkMeter)
+    -> Reply
+  {
+    let name = Self.lowered(request[0])
+    do throws(CommandError) {
+      if Self.describing.contains(name) { try meter.charge(Self.describingUnits) }
+    } catch {
+      return .error(error.text)
+    }
+    return meter.admitted(reply(to: request, name, facts))
   }
 
   private mutating func discard() {

@@ -29,6 +29,7 @@ extension RESPConnection {
     case ("resetstat", 2):
       statistics.reset(expired: facts().usage().figures?.expired ?? 0)
       return .ok
+    case ("set", 131...): return .error("ERR CONFIG SET takes at most 64 settings")
     case ("set", 4...) where request.count % 2 == 0:
       let now = settings(facts())
       // Setting an option to its current value always succeeds, even if the option is read-only.

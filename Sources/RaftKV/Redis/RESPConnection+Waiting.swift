@@ -57,7 +57,7 @@ extension RESPConnection {
       call: call,
       awaited: AwaitedKeys(
         namespace: call.namespace, keys: keys, kind: info.categories.contains("list") ? .list : .sortedSet),
-      deadline: patience == 0 ? nil : arrival &+ patience)
+      deadline: patience == 0 ? nil : max(arrival, answerTime) &+ patience)
   }
 
   /// Starts to wait for new entries of streams.
@@ -70,8 +70,10 @@ extension RESPConnection {
       namespace: call.namespace,
       arguments: Array(call.arguments.prefix(call.arguments.count - ids.count)) + ids)
     waiting = WaitingCall(
-      call: renamed, awaited: AwaitedKeys(namespace: call.namespace, keys: request.keys, kind: .stream),
-      deadline: patience == 0 ? nil : arrival &+ patience)
+      call: renamed,
+      awaited: AwaitedKeys(
+        namespace: call.namespace, keys: request.keys, kind: .stream, isForGroup: info.isWrite),
+      deadline: patience == 0 ? nil : max(arrival, answerTime) &+ patience)
   }
 
   /// Notes that there may be an element to take. The caller must call ``next(_:)`` afterwards.

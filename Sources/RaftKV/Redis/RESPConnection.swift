@@ -97,6 +97,8 @@ package struct RESPConnection: Sendable {
   private var isDrained = true
   /// The time when bytes last arrived, in milliseconds.
   private(set) var arrival: UInt64 = 0
+  /// The time when the latest step ended, in milliseconds. A wait in a pipeline starts only then.
+  var answerTime: UInt64 = 0
   /// The deadline for the rest of an incomplete request, in milliseconds; nil if there is none.
   private var requestDeadline: UInt64?
   /// The time for the next call to ``advance(to:isReading:)`` in milliseconds; nil if nothing is due.
@@ -366,7 +368,7 @@ package struct RESPConnection: Sendable {
   /// Handles the result of a ``Step/write(_:)``, ``Step/read(_:)``, or ``Step/transaction(_:watched:)``.
   package mutating func answer(_ result: Result<KeyValueOutcome, ReplicaError>, count: Int) {
     guard let ended = underway.take() else { return }
-    defer { if left.isEmpty { stepBytes = 0 } }
+    defer { if left.isEmpty, waiting == nil { stepBytes = 0 } }
     switch result {
     case .success(.replies(let replies)): answer(ended, replies, count)
     case .success(.changed):
@@ -435,8 +437,9 @@ package struct RESPConnection: Sendable {
     let names = queued.compactMap { item -> Bytes?? in
       if case .call(let channel) = item { .some(channel) } else { nil }
     }
-    return zip(replies, names).map { reply, channel in
-      channel.map { .integer(Int64(channels.receiverCount(of: $0))) } ?? reply
+    return zip(replies, names).map { reply, channel -> Reply in
+      guard case .integer = reply else { return reply }
+      return channel.map { .integer(Int64(channels.receiverCount(of: $0))) } ?? reply
     }
   }
 

@@ -23,6 +23,9 @@ struct RESPSession: Hashable, Sendable {
   /// Whether the client has closed its own connection.
   var isKilled = false
 
+  /// The start of the name, for lists and logs, which would otherwise hold a megabyte in each entry.
+  var shortName: Bytes { Bytes(name.prefix(1_024)) }
+
   /// The memory use of these settings in bytes.
   var bytes: Int { namespace.count + name.count + library.count + libraryVersion.count }
 }
