@@ -42,16 +42,16 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
     let notices = settings.notices
     for event in events ?? [] {
       if case .published(let message) = event.content {
-        deliver(message, on: event.key)
+        deliver(message, on: event.key, about: nil)
       } else if !notices.isEmpty {
-        for (channel, message) in notices.messages(of: event) { deliver(message, on: channel) }
+        for (channel, message) in notices.messages(of: event) { deliver(message, on: channel, about: event) }
       }
     }
   }
 
-  private func deliver(_ message: Bytes, on channel: Bytes) {
+  private func deliver(_ message: Bytes, on channel: Bytes, about event: KeyEvent?) {
     for (client, pattern) in channels.receivers(of: channel) {
-      handlers[client]?.deliver(message, of: channel, for: pattern)
+      handlers[client]?.deliver(message, of: channel, for: pattern, about: event)
     }
   }
 }

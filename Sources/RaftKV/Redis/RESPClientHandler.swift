@@ -70,9 +70,17 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     super.closed(connection, reason: reason)
   }
 
-  /// Sends a message to a subscribed client.
-  func deliver(_ message: Bytes, of channel: Bytes, for pattern: Bytes?) {
+  /// Sends a message to a subscribed client. For a keyspace notice, `event` is the change that it tells of.
+  func deliver(_ message: Bytes, of channel: Bytes, for pattern: Bytes?, about event: KeyEvent?) {
     guard !isOver else { return }
+    // The user may have changed since the client subscribed.
+    if let users = port.access.users(for: client.session.login, at: connection.loop.milliseconds) {
+      var meter = WorkMeter.forRights
+      guard let rights = users.entry(for: client.session.login)?.rights,
+        (try? rights.checkChannel(pattern ?? channel, isPattern: pattern != nil, &meter)) != nil
+      else { return end(telling: [], "its user has lost the right to a channel") }
+      if let event, !rights.maySee(event) { return }
+    }
     connection.write(client.encoded(message: message, of: channel, for: pattern))
     // If a client doesn't read its messages, it loses the connection once they take too much memory.
     countMemory()

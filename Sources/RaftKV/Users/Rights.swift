@@ -124,7 +124,8 @@ struct Rights: Sendable {
   }
 
   /// Checks a channel. A pattern must be the same as one in the rules, as in Redis.
-  private func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
+  func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
+    guard !allowsAllChannels else { return }
     for rule in channels {
       do throws(CommandError) {
         try meter.charge(Self.patternUnits + name.count)
@@ -135,6 +136,18 @@ struct Rights: Sendable {
       }
     }
     throw .channel(name)
+  }
+
+  /// Whether the user may learn that a key has changed.
+  func maySee(_ event: KeyEvent) -> Bool {
+    var meter = WorkMeter.forRights
+    do throws(Denial) {
+      try checkDatabase(event.namespace)
+      try checkKey(event.key, [], &meter)
+      return true
+    } catch {
+      return false
+    }
   }
 
   /// Checks the keys in the options of SORT. A pattern can lead to any key, so all of them must be readable.

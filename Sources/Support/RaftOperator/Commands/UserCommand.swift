@@ -32,6 +32,15 @@ struct UserCommand: ParsableCommand {
       case .monitor: ["+dbsize"] + common
       }
     }
+
+    /// The rules for channels. All namespaces share them, so a user of a single namespace gets none.
+    var channelRules: [String] {
+      switch self {
+      case .read: ["&*", "+@pubsub", "-publish"]
+      case .write: ["&*", "+@pubsub"]
+      case .admin, .monitor: []
+      }
+    }
   }
 
   struct List: OperatorCommand {
@@ -74,8 +83,8 @@ struct UserCommand: ParsableCommand {
 
     func perform() throws {
       let password = try Password.read(for: name)
-      let rules =
-        ["reset", "on", ">" + password] + role.rules + (namespace.map { ["resetdbs", "db=" + $0] } ?? [])
+      let scope: [String] = namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules
+      let rules = ["reset", "on", ">" + password] + role.rules + scope
       let reply = try node.ask(UserCommand.change(name, rules))
       let place = namespace.map { " in \($0)" } ?? ""
       node.show(reply, "\(name) can log in, with the role \(role.rawValue)\(place)")
