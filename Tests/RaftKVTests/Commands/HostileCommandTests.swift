@@ -96,6 +96,33 @@ struct HostileCommandTests {
     }
   }
 
+  @Test(
+    "Scripts pay for hidden work",
+    arguments: [
+      "local t={[('a'):rep(1e4)]=1} for i=1,150 do t[-i]=1 t[-i]=nil end",
+      "return ('a'):rep(50):gsub('()',('%1'):rep(100))", "return ('a'):rep(300):gsub('.',1e300)",
+      "local t={double=1e300} for i=1,8 do t={t,t} end return t",
+    ])
+  func hiddenWork(_ script: String) {
+    let bench = CommandBench()
+    let request: [Bytes] = ["EVAL_RO", script, "0"].map { Bytes($0.utf8) }
+    _ = bench.run(request)
+    #expect(bench.keyspace.meter.units > 2_000_000)
+  }
+
+  @Test("Scores keep their shortest form", arguments: ["0", "100", "-0.001", "10.05", "1e+300", "5e-324"])
+  func shortestScore(_ text: String) {
+    let written = ScoreText.shortest(Double(text) ?? 1)
+    #expect(written == Bytes(text.utf8))
+  }
+
+  @Test("Subcommands that add data count as growth")
+  func growth() {
+    let lines = ["XGROUP CREATE s g 0", "FUNCTION LOAD x", "XGROUP DESTROY s g", "FUNCTION FLUSH"]
+    let results: [Bool] = lines.map { Words(split($0)).mayGrowData }
+    #expect(results == [true, true, false, false])
+  }
+
   // MARK: - Rights
 
   private func allows(_ rules: String, _ line: String) throws -> Bool {
@@ -121,6 +148,20 @@ struct HostileCommandTests {
     #expect(results == [true, false])
   }
 
+  private func deletion(_ key: String, in namespace: String) -> KeyEvent {
+    KeyEvent(index: 1, namespace: Bytes(namespace.utf8), key: Bytes(key.utf8), content: .deleted)
+  }
+
+  @Test("Notices name only the keys of the user")
+  func notices() throws {
+    var user = User(name: Bytes("app".utf8))
+    try user.apply(split("~a* db=shop"))
+    let rights = Rights(user)
+    let events = [deletion("a", in: "shop"), deletion("b", in: "shop"), deletion("a", in: "bank")]
+    let results: [Bool] = events.map { rights.maySee($0) }
+    #expect(results == [true, false, false])
+  }
+
   // MARK: - Connections
 
   /// Returns a connection whose first step is in progress.
@@ -142,6 +183,52 @@ struct HostileCommandTests {
     connection.answer(.success(.replies([.wrongType])), count: 1)
     let output = String(decoding: connection.takeOutput(), as: UTF8.self)
     #expect(output.hasPrefix("-WRONGTYPE"))
+  }
+
+  @Test("Deleting a stream wakes only the readers of its groups")
+  func deletedStream() {
+    let clients = WaitingClients()
+    var woken: [Bool] = []
+    for isForGroup in [false, true] {
+      let keys = AwaitedKeys(
+        namespace: Bytes("n".utf8), keys: split("s s"), kind: .stream, isForGroup: isForGroup)
+      _ = clients.begin(keys) { woken.append(isForGroup) }
+    }
+    clients.tell([deletion("s", in: "n")], from: 1, through: 1)
+    #expect(woken == [true])
+  }
+
+  @Test("A wait in a pipeline gets its full time, and its memory counts")
+  func lateWait() {
+    var connection = started("BLPOP \(times(2_000, "a")) 1\r\n")
+    connection.answerTime = 5_000
+    connection.answer(.success(.replies([.nullArray])), count: 1)
+    #expect(connection.nextDeadline == 6_000)
+    #expect(connection.heldBytes > 2_000)
+  }
+
+  @Test("BITFIELD can't create a value beyond the limit")
+  func longBitField() {
+    var connection = started("BITFIELD k SET u8 #2000000 1\r\n")
+    let output = String(decoding: connection.takeOutput(), as: UTF8.self)
+    #expect(output.hasPrefix("-ERR bit offset"))
+  }
+
+  @Test("Patterns can be removed in any order")
+  func removedPatterns() {
+    let connection = started("PSUBSCRIBE a b c\r\nPUNSUBSCRIBE a c x\r\n")
+    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: $0) }
+    #expect(counts == [0, 1, 0])
+    #expect(connection.subscriptions.bytes == 228)
+  }
+
+  @Test("A transaction describes the node only so often")
+  func describingTransaction() {
+    var connection = started("MULTI\r\n" + times(513, "SLOWLOG LEN\r\n") + "EXEC\r\n")
+    while connection.hasMore { _ = connection.next { RESPFacts() } }
+    connection.answer(.success(.replies([])), count: 1)
+    let output = String(decoding: connection.takeOutput(), as: UTF8.self)
+    #expect(output.hasSuffix(":0\r\n-\(CommandError.tooMuchWork.text)\r\n"))
   }
 
   @Test("A client that has left doesn't start to wait")
