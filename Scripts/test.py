@@ -35,26 +35,35 @@ TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTe
 BUILDING_SUITES = ("ReadmeLongTests",)
 LONG_SUITES = ("SoakTests", "TortureTests", "NewcomerTests", "FuzzTests")
 # Slow tests in other suites, which cover the same ground as faster ones. They also run with both stores.
-LONG_TESTS = (
-    "BackupTests/faults", "BackupTests/schedule", "BenchTests/failover", "BenchTests/load", "BenchTests/security",
-    "BrokenClusterTests/suggestions", "CertificateTests/revocation", "ClientProgramTests/nodeJS",
-    "ClientProgramTests/python", "ExportedConformanceTests/sound", "FailureTests/minority",
-    "FormingAgainTests/founderKilled", "HeldMessagesTests/limit", "JoinTests/secondFounding",
-    "LeaderKillTests/nothingIsLost", "LinearizabilityOracleTests/counters", "LinearizabilityOracleTests/effects",
-    "LinearizabilityOracleTests/lists", "LinearizabilityOracleTests/maps", "LinearizabilityOracleTests/unclear",
-    "LoadGeneratorTests/refusalsAtAFixedRate", "ScriptBudgetTests/manyNames", "MixedClientTests/killsAndPauses",
-    "MixedClientTests/partitions", "RESPConnectionTests/largeAnswers", "RESPConnectionTests/largePipelines",
-    "RESPConnectionTests/manyWatches", "RandomRunTests/runs", "RedisClientTests/benchmark", "RedisClientTests/python",
-    "RedisComparisonTests/comparison", "RedisLimitTests/deepPipeline", "RedisLimitTests/readsLate",
-    "RegressionSeedTests/isMended", "SecurityTests/admission", "SecurityTests/membership", "SecurityTests/renewal",
-    "SingleNodeTests/restartsAtOnce", "SketchReplicaTests/sameBytes", "SpecificationTraceFormTests/determinism",
-    "UserAccessTests/roles", "UserMachineTests/shrinking", "VolumeCommandTests/snapshot", "WatchTests/failover",
-)
+LONG_TESTS = """
+    BackupTests/faults BackupTests/schedule BadClientTests/endlessObject BadClientTests/malformedRequests
+    BadClientTests/refusedRequests BenchTests/failover BenchTests/load BenchTests/security BloomFilterTests/manyParts
+    BrokenClusterTests/noQuorum BrokenClusterTests/partitioned BrokenClusterTests/paused BrokenClusterTests/strangers
+    BrokenClusterTests/suggestions CertificateTests/revocation ChannelTests/slowPatterns ClientProgramTests/nodeJS
+    ClientProgramTests/python ClientProgramTests/shell ClientProtocolTests/largeValues ClientProtocolTests/pipelining
+    CommandLineTests/installation CommandLineTests/usageErrors DataLimitTests/fullCluster ExportedConformanceTests/sound
+    ExtendedNumberTests/sums FailureTests/hangingNode FailureTests/minority FailureTests/pausedFollower
+    FormingAgainTests/founderKilled HeldMessagesTests/limit JSONPowersTests/expiry JoinTests/secondFounding
+    LeaderKillTests/nothingIsLost LinearizabilityOracleTests/counters LinearizabilityOracleTests/effects
+    LinearizabilityOracleTests/lists LinearizabilityOracleTests/maps LinearizabilityOracleTests/unclear
+    LoadGeneratorTests/refusalsAtAFixedRate ManualPageTests/everything ManualPageTests/help
+    MemberCommandTests/replaceElsewhere MixedClientTests/killsAndPauses MixedClientTests/partitions
+    OptionValueTests/badSeconds RESPConnectionTests/commandsInTransactions RESPConnectionTests/largeAnswers
+    RESPConnectionTests/largePipelines RESPConnectionTests/manyWatches RandomRunTests/runs RedisClientTests/benchmark
+    RedisClientTests/python RedisComparisonTests/comparison RedisLimitTests/deepPipeline RedisLimitTests/floodOfLines
+    RedisLimitTests/greedyReaders RedisLimitTests/readsLate RefusalTests/oneLine RegressionSeedTests/isMended
+    RestartTests/alone ScriptBudgetTests/manyNames SecurityTests/admission SecurityTests/firstKey
+    SecurityTests/membership SecurityTests/renewal SecurityTests/storm SingleNodeTests/restartsAtOnce
+    SketchReplicaTests/sameBytes SpecificationTraceFormTests/determinism UserAccessTests/roles
+    UserAccessTests/switchedOff UserMachineTests/shrinking VolumeCommandTests/snapshot WatchTests/failover
+    WatchTests/idleWatches WatchTests/scanAndWatch WatchTests/slowClient WorkMeterTests/loops WorkMeterTests/manyKeys
+""".split()
 # The longest suites start first, so that none of them runs alone at the end. The second soak starts when the first is
 # over.
 LAST = "SoakTests, memory"
 FIRST = ("SoakTests", "RaftSimulationTests", "NewcomerTests", "RedisComparisonTests", "RaftCoreTests",
-         "BrokenClusterTests", "ClientProgramTests", "FuzzTests", "FailureTests", "RestartTests")
+         "RaftKVTests", "RaftStoreTests", "RaftNodeTests", "RaftServerTests", "BrokenClusterTests", "ClientProgramTests",
+         "FuzzTests", "FailureTests", "RestartTests")
 
 
 class Job:

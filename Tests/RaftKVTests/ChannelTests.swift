@@ -14,8 +14,12 @@ struct ChannelTests {
     }
     let channel = Bytes(repeating: UInt8(ascii: "a"), count: 1 << 20)
     channels.add(1, to: channel)
-    #expect(channels.receiverCount(of: channel) == 1)
-    #expect(channels.receivers(of: channel).count == 1)
+    var meter = WorkMeter()
+    for _ in 0..<3 {
+      #expect(channels.receiverCount(of: channel) == 1)
+      #expect(channels.receivers(of: channel, &meter).count == 1)
+    }
+    #expect(meter.refusal != nil)
   }
 
   @Test("a message reaches the clients of its channel and of matching patterns")
@@ -24,7 +28,8 @@ struct ChannelTests {
     channels.add(1, to: Bytes("news".utf8))
     channels.add(2, toAllLike: Bytes("n*s".utf8))
     channels.add(3, toAllLike: Bytes("x*".utf8))
-    #expect(channels.receivers(of: Bytes("news".utf8)).map(\.client) == [1, 2])
+    var meter = WorkMeter()
+    #expect(channels.receivers(of: Bytes("news".utf8), &meter).map(\.client) == [1, 2])
     #expect(channels.names(like: GlobPattern(Bytes("n*".utf8))) == [Bytes("news".utf8)])
   }
 }

@@ -9,10 +9,18 @@ package final class Channels: @unchecked Sendable {
   /// The position of each pattern.
   private var places: [Bytes: Int] = [:]
 
+  /// The budget for matching patterns in one turn of a client.
+  private var budget = WorkMeter()
+
   package init() {}
+
+  /// Ends a client's turn.
+  func renewBudget() { budget = WorkMeter() }
 
   var isEmpty: Bool { clients.isEmpty && patterns.isEmpty }
   var patternCount: Int { patterns.count }
+  /// The clients that subscribe to any pattern.
+  var patternClients: Set<UInt64> { Set(patterns.flatMap(\.clients)) }
 
   func add(_ client: UInt64, to channel: Bytes) { clients[channel, default: []].append(client) }
 
@@ -47,32 +55,37 @@ package final class Channels: @unchecked Sendable {
 
   /// Returns the names of channels with subscribers, in the order of their bytes.
   func names(like pattern: GlobPattern?) -> [Bytes] {
-    var meter = WorkMeter()
-    return clients.keys.filter { name in
+    clients.keys.filter { name in
       guard let pattern else { return true }
-      return (try? pattern.matches(name, charging: &meter)) ?? false
+      return (try? pattern.matches(name, charging: &budget)) ?? false
     }.sorted { $0.lexicographicallyPrecedes($1) }
   }
 
   /// Returns the number of times that a message on a channel is delivered.
   func receiverCount(of channel: Bytes) -> Int {
-    matching(channel).reduce(count(of: channel)) { $0 + $1.clients.count }
+    matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.clients.count }
   }
 
   /// Returns the patterns that match a channel. They share one budget, and the ones beyond it don't match.
   ///
-  /// Counter-example to a budget for each pattern: a client subscribes to thousands of patterns like `*aaaa…b`,
-  /// and publishes on a channel of many `a`s. The node then does nothing else for minutes.
-  private func matching(_ channel: Bytes) -> [(text: Bytes, pattern: GlobPattern, clients: [UInt64])] {
-    var meter = WorkMeter()
-    return patterns.filter { (try? $0.pattern.matches(channel, charging: &meter)) ?? false }
+  /// Counter-example to a budget for each pattern or message: a client subscribes to patterns like `*aaaa…b`,
+  /// and publishes thousands of times on a channel of many `a`s. The node then does nothing else for minutes.
+  private func matching(_ channel: Bytes, _ meter: inout WorkMeter) -> [(
+    text: Bytes, pattern: GlobPattern, clients: [UInt64]
+  )] {
+    guard meter.refusal == nil else { return [] }
+    return patterns.filter {
+      // Most patterns differ from the channel in their first bytes, which costs little.
+      (try? meter.charge(8 + $0.pattern.prefix.count / 2)) != nil && channel.starts(with: $0.pattern.prefix)
+        && (try? $0.pattern.matches(channel, charging: &meter)) ?? false
+    }
   }
 
   /// Returns the clients that receive a message, each with the pattern that matched; nil if the client
   /// subscribes by name.
-  func receivers(of channel: Bytes) -> [(client: UInt64, pattern: Bytes?)] {
+  func receivers(of channel: Bytes, _ meter: inout WorkMeter) -> [(client: UInt64, pattern: Bytes?)] {
     (clients[channel] ?? []).map { ($0, nil) }
-      + matching(channel).flatMap { entry in
+      + matching(channel, &meter).flatMap { entry in
         entry.clients.map { ($0, entry.text) }
       }
   }

@@ -40,6 +40,12 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// Delivers published messages. Messages that the history has forgotten are lost.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     let notices = settings.notices
+    var meter = WorkMeter()
+    func deliver(_ message: Bytes, on channel: Bytes, about event: KeyEvent?) {
+      for (client, pattern) in channels.receivers(of: channel, &meter) {
+        handlers[client]?.deliver(message, of: channel, for: pattern, about: event)
+      }
+    }
     for event in events ?? [] {
       if case .published(let message) = event.content {
         deliver(message, on: event.key, about: nil)
@@ -47,11 +53,10 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
         for (channel, message) in notices.messages(of: event) { deliver(message, on: channel, about: event) }
       }
     }
-  }
-
-  private func deliver(_ message: Bytes, on channel: Bytes, about event: KeyEvent?) {
-    for (client, pattern) in channels.receivers(of: channel) {
-      handlers[client]?.deliver(message, of: channel, for: pattern, about: event)
+    // These clients may have missed messages. Only a lost connection tells them that.
+    guard meter.refusal != nil else { return }
+    for client in channels.patternClients {
+      handlers[client]?.end(telling: [], "patterns take too long to match")
     }
   }
 }

@@ -11,6 +11,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
+  private let connectedAt: UInt64
   private var isPumping = false
   /// The first request of the last step.
   private var latest: Words?
@@ -26,6 +27,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     client = RESPConnection(
       id: port.redisClients.nextID(), options: port.resp, statistics: port.statistics,
       channels: port.redisClients.channels)
+    connectedAt = connection.loop.milliseconds
     super.init(.resp, connection, of: replica, at: port)
     client.session.login = port.access.login(of: connection)
     port.redisClients.add(self, client.id)
@@ -137,6 +139,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       if client.isUnderway { break }
     }
     isPumping = false
+    client.channels.renewBudget()
     settle()
   }
 
@@ -247,6 +250,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     var facts = RESPFacts()
     facts.address = status.address
     facts.clientAddress = connection.remoteAddress
+    facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
+    facts.users = { [port] in port.access.knownUsers }
     facts.isLeader = status.role == .leader
     facts.leaderAddress = status.leaderAddress
     facts.members = status.members.count
@@ -264,7 +269,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     facts.usage = { [self] in usage() }
     facts.waitingClients = port.redisClients.waiting.count
     facts.others = { [self] in
-      port.redisClients.all.filter { $0 !== self }.map { $0.description }
+      port.redisClients.all.filter { $0 !== self }.map { $0.description(at: status.address) }
     }
     facts.end = { [self] id, isWaiting, isError in
       // This client is running the command, so it isn't waiting, and its state is in use.
@@ -275,10 +280,14 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// The description of this client for CLIENT LIST.
-  private var description: ClientDescription {
+  private func description(at address: String) -> ClientDescription {
     var facts = RESPFacts()
-    (facts.address, facts.clientAddress) = (replica.currentStatus.address, connection.remoteAddress)
-    return client.description("list", facts)
+    let now = connection.loop.milliseconds
+    (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
+    (facts.clientSeconds, facts.idleSeconds) = (
+      (now - connectedAt) / 1_000, (now - max(client.arrival, connectedAt)) / 1_000
+    )
+    return client.description(facts)
   }
 
   /// Closes the connection or ends a wait, at the request of another client.

@@ -17,7 +17,7 @@ extension RESPConnection {
       session.name = request[2]
       return .ok
     case ("setinfo", 4): return setInfo(request)
-    case ("info", 2): return listed([line("info", facts)])
+    case ("info", 2): return listed([line(facts)])
     case ("list", _): return list(request, facts)
     case ("no-evict", 3), ("no-touch", 3):
       return ["on", "off"].contains(Self.lowered(request[2])) ? .ok : .error("ERR syntax error")
@@ -79,14 +79,14 @@ extension RESPConnection {
   }
 
   /// Returns the description of this client for other clients.
-  func description(_ word: String, _ facts: RESPFacts) -> ClientDescription {
+  func description(_ facts: RESPFacts) -> ClientDescription {
     ClientDescription(
       id: id, address: facts.clientAddress, localAddress: facts.address, user: session.login.user,
-      type: subscriptions.count > 0 ? "pubsub" : "normal", line: line(word, facts))
+      type: subscriptions.count > 0 ? "pubsub" : "normal", line: line(facts))
   }
 
   private func all(_ facts: RESPFacts) -> [ClientDescription] {
-    (facts.others().filter { $0.id != id } + [description("list", facts)]).sorted { $0.id < $1.id }
+    (facts.others().filter { $0.id != id } + [description(facts)]).sorted { $0.id < $1.id }
   }
 
   private func list(_ request: Words, _ facts: RESPFacts) -> Reply {
@@ -109,13 +109,14 @@ extension RESPConnection {
     .verbatim(format: "txt", text: Bytes(lines.map { $0 + "\n" }.joined().utf8))
   }
 
-  func line(_ word: String, _ facts: RESPFacts) -> String {
+  func line(_ facts: RESPFacts) -> String {
     let flags = waiting != nil ? "b" : subscriptions.count > 0 ? "P" : queue != nil ? "x" : "N"
     return "id=\(id) addr=\(facts.clientAddress) laddr=\(facts.address) fd=0 "
-      + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=0 idle=0 flags=\(flags) "
+      + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=\(facts.clientSeconds) "
+      + "idle=\(facts.idleSeconds) flags=\(flags) "
       + "db=\(session.database) sub=\(subscriptions.channels.count) psub=\(subscriptions.patterns.count) ssub=0 "
       + "multi=\(queue.map(\.count) ?? -1) qbuf=0 qbuf-free=0 "
-      + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(heldBytes) events=r cmd=client|\(word) "
+      + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(heldBytes) events=r cmd=\(lastCommand?.name ?? "NULL") "
       + "user=\(String(decoding: session.login.user, as: UTF8.self)) redir=-1 resp=\(session.version)"
   }
 
@@ -147,7 +148,7 @@ extension RESPConnection {
       case "addr": meant.removeAll { Bytes($0.address.utf8) != value }
       case "laddr": meant.removeAll { Bytes($0.localAddress.utf8) != value }
       case "user":
-        guard value == session.login.user || (users ?? UserTable())[value] != nil else {
+        guard value == session.login.user || facts.users()[value] != nil else {
           return .error("ERR No such user '\(String(decoding: value, as: UTF8.self))'")
         }
         meant.removeAll { $0.user != value }

@@ -17,6 +17,7 @@ extension RESPConnection {
       refuse(CommandTable.unknownCommand(request))
       return nil
     }
+    lastCommand = info.part(for: request)
     if let fault = fault(of: request, info) {
       if let begun = confirmDenial(of: request, info, facts) { return begun }
       name == "exec" ? abort(fault) : refuse(fault)

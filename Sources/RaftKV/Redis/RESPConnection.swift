@@ -83,6 +83,8 @@ package struct RESPConnection: Sendable {
   /// The client's subscriptions.
   var subscriptions = Subscriptions()
   let channels: Channels
+  /// The latest command, for CLIENT LIST.
+  var lastCommand: CommandInfo?
   /// The memory use of ``left`` and ``underway`` in bytes.
   private var stepBytes = 0
   /// Whether a step is in progress. This matches the pattern, because Swift would copy the value to compare
@@ -223,7 +225,7 @@ package struct RESPConnection: Sendable {
     }
     stepBytes = 0
     var answered = 0
-    var group = Group()
+    var group = CommandGroup()
     while !isClosing, writer.bytes.count < options.outputBytesMax, let request = takeRequest() {
       if queue == nil, let (call, info) = dataCall(request) {
         guard group.takes(call, info, options) else {
@@ -231,6 +233,7 @@ package struct RESPConnection: Sendable {
           break
         }
         stepBytes += Self.memory(of: request)
+        lastCommand = info
         continue
       }
       guard group.calls.isEmpty else {
@@ -278,38 +281,6 @@ package struct RESPConnection: Sendable {
     case .transaction, .watch, .namespaces, .access: break
     }
     return step
-  }
-
-  /// Commands that run together.
-  private struct Group {
-    var calls: [KeyValueCall] = []
-    /// Whether the group has any writes. If so, it starts with one.
-    var isWrite = false
-    var hasReads = false
-    /// The number of reads after the last write.
-    var trailingReads = 0
-    private var bytes = 0
-    /// Whether the only command may have to wait. Later commands then have to wait as well.
-    var isBlocking = false
-
-    mutating func takes(_ call: KeyValueCall, _ info: CommandInfo, _ options: RESPOptions) -> Bool {
-      let isWrite = info.isWrite
-      if !calls.isEmpty {
-        guard !isBlocking, !info.isBlocking else { return false }
-        // Reads between writes stay in the group. Counter-example to a separate step: SET GET SET GET … would
-        // take a round trip for each command.
-        guard isWrite == self.isWrite || self.isWrite, bytes + call.bytes <= options.groupBytesMax,
-          calls.count < options.groupCountMax
-        else { return false }
-      }
-      isBlocking = info.isBlocking
-      self.isWrite = self.isWrite || isWrite
-      hasReads = hasReads || !isWrite
-      trailingReads = isWrite || !self.isWrite ? 0 : trailingReads + 1
-      bytes += call.bytes
-      calls.append(call)
-      return true
-    }
   }
 
   private mutating func takeRequest() -> Words? {

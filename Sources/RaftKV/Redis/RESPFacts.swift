@@ -6,6 +6,9 @@ package struct RESPFacts: Sendable {
   package var address = ""
   /// The client's address.
   package var clientAddress = "127.0.0.1:0"
+  /// The time since the client connected, and since it last sent anything, in seconds.
+  var clientSeconds: UInt64 = 0
+  var idleSeconds: UInt64 = 0
   /// Whether the node is the leader.
   package var isLeader = false
   /// The leader's address, if known.
@@ -39,6 +42,8 @@ package struct RESPFacts: Sendable {
   /// Closes the connection of another client, or ends its wait if `isWaiting` is true. Returns false if there
   /// is nothing to end.
   var end: @Sendable (_ id: UInt64, _ isWaiting: Bool, _ isError: Bool) -> Bool = { _, _, _ in false }
+  /// Returns the users that the node knows.
+  var users: @Sendable () -> UserTable = { UserTable() }
   /// Returns the facts that only `INFO` needs.
   package var usage: @Sendable () -> NodeUsage = { NodeUsage() }
 

@@ -120,6 +120,9 @@ final class AccessControl: @unchecked Sendable {
     return users.isOpen && login.isAnonymous ? nil : users
   }
 
+  /// The users that the node knows, whether or not requests need checks.
+  var knownUsers: UserTable { source?.users() ?? UserTable() }
+
   // MARK: - Logging in
 
   /// Checks a password.

@@ -42,7 +42,7 @@ extension RESPConnection {
     statistics.denials.note(
       .init(
         reason: denial.reason, context: queue == nil ? "toplevel" : "multi", object: object,
-        user: session.login.user, client: line(name, facts), time: facts.wallMicroseconds))
+        user: session.login.user, client: line(facts), time: facts.wallMicroseconds))
     return nil
   }
 
@@ -61,7 +61,7 @@ extension RESPConnection {
       credentials = found
     }
     let facts = facts()
-    loginNote = (line(name, facts), facts.wallMicroseconds)
+    loginNote = (line(facts), facts.wallMicroseconds)
     return .logIn(credentials)
   }
 

@@ -88,7 +88,7 @@ extension EndToEnd {
     @Test("every command is in a case, unless Redis has it not")
     func everyCommand() async throws {
       let named = Set(
-        try Self.cases().flatMap(\.cases).flatMap(\.steps).compactMap { step in
+        try Self.cases().flatMap(\.cases).flatMap(\.steps).compactMap { step -> String? in
           switch step.action {
           case .request(let words, _), .silent(let words):
             String(decoding: words.first ?? [], as: UTF8.self).lowercased()

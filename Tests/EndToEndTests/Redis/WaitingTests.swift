@@ -18,8 +18,7 @@ extension EndToEnd {
 
     @Test("get one that is pushed in the same log entry, or that another woken client has left")
     func wakeUps() async throws {
-      try await withCluster(of: 1) { cluster in
-        let node = try cluster.awaitLeader().node
+      try await withNode { node in
         let (first, second, pusher) = (try connect(to: node), try connect(to: node), try connect(to: node))
         let own = try first.ask("CLIENT", "ID").filter(\.isNumber)
         #expect(
@@ -37,6 +36,7 @@ extension EndToEnd {
         try awaitWaiting(1, at: pusher)
         try second.send(line: "BLPOP b 0")
         try awaitWaiting(2, at: pusher)
+        #expect(try pusher.ask("CLIENT", "LIST").components(separatedBy: " cmd=blpop ").count == 3)
         for line in ["MULTI", "LPUSH b y", "LPUSH a x", "EXEC"] { _ = try pusher.ask(line: line) }
         #expect(try first.text().hasSuffix("x\r\n"))
         #expect(try second.text().hasSuffix("y\r\n"))

@@ -23,7 +23,7 @@ struct HostileCommandTests {
     _ = bench.run("XADD s 700 a b")
     #expect(bench.run("XTRIM s MINID 700") == .integer(0))
     #expect(bench.run("XSETID s 800 ENTRIESADDED 9223372036854775807") == .ok)
-    #expect(bench.run("XTRIM s MINID ~ 900") == .integer(0))
+    #expect(bench.run("XTRIM s MINID ~ 900") == .integer(1))
   }
 
   @Test("Entries count after the last ID was set back")
