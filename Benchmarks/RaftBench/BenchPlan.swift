@@ -112,7 +112,7 @@ package struct BenchPlan: Sendable {
       return "an empty command; it needs a name at least"
     }
     if wireProtocol == .json, (writeCommand, readCommand) != (Self().writeCommand, Self().readCommand) {
-      return "other commands with the protocol json; they need the protocol resp"
+      return "--write-command and --read-command need --protocol resp"
     }
     if let requests, requests < 1 { return "\(requests) requests; it must be 1 at least" }
     return nil

@@ -143,7 +143,7 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
         + "counts only if all others vote as well"
     case .entriesRegained: "the log holds again what it may have lost"
     case .gaveUp(let writes, let term, let reason):
-      "\(writes) writes that the leader of term \(term) had got ended as unknown: \(reason.explanation)"
+      "\(writes) of the writes sent to the leader of term \(term) ended as unknown: \(reason.explanation)"
     case .hintFailed(let reason): "the file of members: \(reason)"
     case .storeHangs: "the store does not finish a write: its disk hangs, or is too slow"
     case .storeGoesOn: "the store has finished what it was late with"

@@ -29,7 +29,8 @@ struct Twins {
   }
 
   private static func isRandom(_ call: KeyValueCall) -> Bool {
-    call.arguments.first.map { String(decoding: $0, as: UTF8.self).lowercased() } == "randomkey"
+    ["randomkey", "srandmember", "hrandfield", "zrandmember"].contains(
+      String(decoding: call.arguments.first ?? [], as: UTF8.self))
   }
 
   /// Sends a query to both replicas.
@@ -39,7 +40,7 @@ struct Twins {
     note(ProcessorTime.milliseconds - start)
     // The replicas don't remember the same changes.
     if case .changes = query { return answer }
-    // Each replica iterates over the keys in its own order.
+    // Outside the log, each replica makes its own random choices.
     if case .run(let calls) = query, calls.contains(where: Self.isRandom) { return answer }
     if let other = second?.read(query), other != answer {
       throw FuzzFailure(reason: "two replicas answer differently")

@@ -27,7 +27,8 @@ struct BenchCommand: OperatorCommand {
 
   @Option(
     help: ArgumentHelp(
-      "The command for writes. Each {n} becomes the number of a key, and {value} a value.", valueName: "words"
+      "The command for writes, split at every space. Each {n} becomes the number of a key, and {value} a value.",
+      valueName: "words"
     ))
   var writeCommand = BenchPlan().writeCommand
 
@@ -121,7 +122,9 @@ struct BenchCommand: OperatorCommand {
       throw ArgumentParser.ExitCode(ExitStatus.unavailable.rawValue)
     }
     print(json ? report.json(of: plan) : report.text)
-    if report.succeeded == 0 { throw ArgumentParser.ExitCode(ExitStatus.refused.rawValue) }
+    guard report.succeeded == 0 else { return }
+    StandardError.write("raftnode: no request succeeded")
+    throw ArgumentParser.ExitCode(ExitStatus.refused.rawValue)
   }
 }
 
