@@ -26,6 +26,18 @@ struct DriverLimitTests {
     }
   }
 
+  @Test("one large frame leaves no large buffer behind")
+  func outboxesShrink() {
+    var effects = DriverEffects()
+    for size in [1 << 20, 10, 10] {
+      effects.write(to: NodeID(2), .consensus) { $0.writeRaw(Bytes(repeating: 0, count: size)) }
+      let sent = effects.takeOutboxes()
+      effects.reuse(sent)
+      #expect(sent.map(\.writer.count) == [size])
+      #expect(effects.outboxes[0].writer.bytes.capacity < 4_096)
+    }
+  }
+
   @Test("reads and writes that timed out leave nothing behind")
   func endedRequestsAreForgotten() throws {
     var network = try DriverNetwork(3)

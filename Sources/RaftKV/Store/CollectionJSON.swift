@@ -26,10 +26,13 @@ extension Keyspace {
   private mutating func json(of collection: StoredCollection) throws(CommandError) -> Bytes? {
     switch collection.kind {
     case .hash:
-      let fields = try members(of: collection).sorted { $0.field.lexicographicallyPrecedes($1.field) }
+      var fields = try members(of: collection)
+      try charge(texts: fields.flatMap { [$0.field, $0.value] })
+      fields.sort { MemberOrder.precedes($0.field, $1.field) }
       return Self.object(fields) { value, writer in writer.write(text: value) }
     case .sortedSet:
       let members = try ranked(collection).map { ($0.member, $0.score) }
+      try charge(texts: members.map(\.0))
       for (_, score) in members { try meter.charge(score: score) }
       return Self.object(members) { score, writer in
         guard score.isFinite else { return writer.write(text: Bytes((score > 0 ? "inf" : "-inf").utf8)) }
@@ -37,10 +40,17 @@ extension Keyspace {
         return true
       }
     case .set:
-      return Self.array(try members(of: collection).map(\.field).sorted { $0.lexicographicallyPrecedes($1) })
-    case .list: return Self.array(try elements(0..<collection.count, of: collection))
+      let members = try members(of: collection).map(\.field)
+      try charge(texts: members)
+      return Self.array(members.sorted(by: MemberOrder.precedes))
+    case .list:
+      let elements = try elements(0..<collection.count, of: collection)
+      try charge(texts: elements)
+      return Self.array(elements)
     case .stream:
-      let entries = try records(at: PlaceRange(), in: collection).map { record in
+      let records = try records(at: PlaceRange(), in: collection)
+      try charge(texts: records.map(\.value))
+      let entries = records.map { record in
         (Bytes(StreamID(record.place).text.utf8), StreamEntry.pairs(record.value))
       }
       return Self.object(entries) { pairs, writer in
@@ -52,6 +62,11 @@ extension Keyspace {
       }
     case .string, .json, .bloomFilter: return nil
     }
+  }
+
+  /// Charges for writing texts as JSON. A control character becomes six bytes.
+  private mutating func charge(texts: [Bytes]) throws(CommandError) {
+    for text in texts { try meter.charge(16 * text.count + 80 * text.count { $0 < 0x20 }) }
   }
 
   private static func object<Value>(

@@ -248,7 +248,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
     takeEndings()
     guard core.hasCompletions else { return [] }
     core.hasCompletions = false
-    defer { completions.removeAll(keepingCapacity: true) }
+    defer { completions = [] }
     return completions
   }
 

@@ -32,7 +32,7 @@ package struct DriverEffects: Sendable {
   }
 
   package mutating func takeTraces() -> [TraceEvent] {
-    defer { traces.removeAll(keepingCapacity: true) }
+    defer { traces = [] }
     return traces
   }
 
@@ -57,18 +57,24 @@ package struct DriverEffects: Sendable {
     return outboxes
   }
 
-  /// Takes back the sent outboxes, so that their memory can be reused.
+  /// Takes back the sent outboxes, and gives them new buffers.
+  ///
+  /// Counter-example to keeping their capacity: a buffer that is still shared is allocated again, and the
+  /// allocator rounds a large one up by a page. After one large frame, it grows by a page in every turn,
+  /// until the system refuses the memory and the node dies.
   package mutating func reuse(_ sent: consuming [Outbox]) {
     guard outboxes.isEmpty else { return }
     outboxes = sent
-    for position in outboxes.indices { outboxes[position].writer.bytes.removeAll(keepingCapacity: true) }
+    for position in outboxes.indices where outboxes[position].writer.count > 0 {
+      outboxes[position].writer = ByteWriter(capacity: 512)
+    }
   }
 
   /// Drops all frames that haven't been sent.
   mutating func disown() { outboxes = [] }
 
   package mutating func takeEvents() -> [ReplicaEvent] {
-    defer { events.removeAll(keepingCapacity: true) }
+    defer { events = [] }
     return events
   }
 }

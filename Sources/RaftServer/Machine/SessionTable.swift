@@ -157,7 +157,7 @@ struct SessionTable: Sendable {
   /// session is gone.
   mutating func takeChanges() -> [(id: UInt64, record: Bytes?)] {
     guard !changed.isEmpty else { return [] }
-    defer { changed.removeAll(keepingCapacity: true) }
+    defer { changed = [] }
     var last: UInt64?
     return changed.sorted().compactMap { id in
       guard id != last else { return nil }

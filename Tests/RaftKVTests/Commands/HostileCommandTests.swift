@@ -239,6 +239,16 @@ struct HostileCommandTests {
     #expect(connection.isFinished)
   }
 
+  @Test("A collection whose JSON takes too long to write has none")
+  func hugeJSON() {
+    let bench = CommandBench()
+    for kind in [StoredValue.Kind.json, .list] {
+      let size = kind == .json ? 10 : 3 << 19
+      _ = bench.run([Bytes("RPUSH".utf8), [108], Bytes(repeating: 0, count: size)])
+      #expect(bench.keyspace.shown(namespace: bench.namespace, key: [108])?.kind == kind)
+    }
+  }
+
   @Test("Many reads after a failed write still run")
   func readsAfterFailure() {
     var connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))

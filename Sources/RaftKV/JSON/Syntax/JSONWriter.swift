@@ -33,20 +33,25 @@ package struct JSONWriter: Sendable {
   /// Appends one byte of a string's UTF-8, escaped if JSON requires it.
   static func append(asciiOrUTF8 byte: UInt8, to text: inout Bytes) {
     switch byte {
-    case UInt8(ascii: "\""), UInt8(ascii: "\\"): text += [UInt8(ascii: "\\"), byte]
-    case 0x08: text += [UInt8(ascii: "\\"), UInt8(ascii: "b")]
-    case 0x09: text += [UInt8(ascii: "\\"), UInt8(ascii: "t")]
-    case 0x0A: text += [UInt8(ascii: "\\"), UInt8(ascii: "n")]
-    case 0x0C: text += [UInt8(ascii: "\\"), UInt8(ascii: "f")]
-    case 0x0D: text += [UInt8(ascii: "\\"), UInt8(ascii: "r")]
+    case UInt8(ascii: "\""), UInt8(ascii: "\\"): append(afterBackslash: byte, to: &text)
+    case 0x08: append(afterBackslash: UInt8(ascii: "b"), to: &text)
+    case 0x09: append(afterBackslash: UInt8(ascii: "t"), to: &text)
+    case 0x0A: append(afterBackslash: UInt8(ascii: "n"), to: &text)
+    case 0x0C: append(afterBackslash: UInt8(ascii: "f"), to: &text)
+    case 0x0D: append(afterBackslash: UInt8(ascii: "r"), to: &text)
     case 0..<0x20: append(escaped: UInt16(byte), to: &text)
     default: text.append(byte)
     }
   }
 
+  private static func append(afterBackslash byte: UInt8, to text: inout Bytes) {
+    text.append(UInt8(ascii: "\\"))
+    text.append(byte)
+  }
+
   /// Appends the numeric escape of a code unit.
   static func append(escaped unit: UInt16, to text: inout Bytes) {
-    text += [UInt8(ascii: "\\"), UInt8(ascii: "u")]
+    append(afterBackslash: UInt8(ascii: "u"), to: &text)
     for shift in [12, 8, 4, 0] as [UInt16] {
       let digit = UInt8(truncatingIfNeeded: unit >> shift & 0xF)
       text.append(digit < 10 ? UInt8(ascii: "0") + digit : UInt8(ascii: "a") + digit - 10)
