@@ -67,10 +67,10 @@ def start(raftnode, store, folder):
 
 def run(folder, unit, port, skipped):
     command = ["./runtest", "--host", "127.0.0.1", "--port", str(port), "--singledb", "--tags", TAGS, "--single",
-               f"unit/{unit}", "--skipfile", skipped]
+               f"unit/{unit}", "--skipfile", skipped, "--durable", "--timeout", "300"]
     found = subprocess.run(command, cwd=folder, capture_output=True, text=True, errors="replace", timeout=900)
     text = re.sub(r"\x1b\[[0-9;]*m", "", found.stdout)
-    faults = re.findall(r"^\[(?:err|exception)\]: .*(?:\n(?!\[).*){0,3}", text, re.M)
+    faults = re.findall(r"^\[(?:err|exception|TIMEOUT)\]: .*(?:\n(?!\[).*){0,3}", text, re.M)
     passed = len(re.findall(r"^\[ok\]", text, re.M))
     if not faults and (found.returncode or not passed):
         faults.append(f"the unit ended with status {found.returncode}: {text[-300:]}{found.stderr[-200:]}")

@@ -101,13 +101,14 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     }
   }
 
-  /// Wakes the readers of consumer groups whose stream is gone, so that they get an error.
+  /// Wakes the readers of consumer groups whose stream or group may be gone, so that they get an error.
   private func wakeGroups(after event: KeyEvent) {
     var places = [Place(namespace: event.namespace ?? [], key: event.key)]
     switch event.content {
     case .published: return
     case .put(let record): if StoredValue.Header(record)?.kind == .stream { return }
     case .cleared: places = lines.keys.filter { event.namespace == nil || $0.namespace == event.namespace }
+    case .groupChanged: if event.command == "xgroup-createconsumer" { return }
     case .deleted, .expired: break
     }
     for place in places {

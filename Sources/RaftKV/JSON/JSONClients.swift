@@ -91,7 +91,7 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
     }
     if events == nil { wakeAll(from: first) }
     for event in events ?? [] {
-      if case .published = event.content { continue }
+      guard event.content.isWatched else { continue }
       if let namespace = event.namespace, event.content != .cleared {
         for entry in index.entries(for: event.key, in: namespace) { wake(entry, from: event.index) }
       } else {

@@ -270,7 +270,7 @@ extension JSONWriter {
     case .expired:
       write(text: item.event.key, named: "key")
       write(raw: #","expired":true"#)
-    case .cleared, .published: write(raw: #""cleared":true"#)
+    case .cleared, .published, .groupChanged: write(raw: #""cleared":true"#)
     }
     if item.hasMore { write(raw: #","more":true"#) }
     write(raw: "}\n")

@@ -28,10 +28,12 @@ struct KeyspaceNotices: Equatable {
 
   /// Returns the messages for a change.
   func messages(of event: KeyEvent) -> [(channel: Bytes, message: Bytes)] {
-    guard let namespace = event.namespace, let (letter, name) = Self.name(of: event), classes.contains(letter)
-    else {
-      return []
-    }
+    let names = [event.isNew ? (UInt8(ascii: "n"), "new") : nil, Self.name(of: event)].compactMap { $0 }
+    return names.filter { classes.contains($0.0) }.flatMap { messages(of: event, named: $0.1) }
+  }
+
+  private func messages(of event: KeyEvent, named name: String) -> [(channel: Bytes, message: Bytes)] {
+    guard let namespace = event.namespace else { return [] }
     let database = CommandTable.database(of: namespace).map { Bytes("\($0)".utf8) } ?? namespace
     var messages: [(Bytes, Bytes)] = []
     if classes.contains(UInt8(ascii: "K")) {
@@ -50,6 +52,7 @@ struct KeyspaceNotices: Equatable {
     func general(_ name: String) -> (UInt8, String) { (UInt8(ascii: "g"), name) }
     switch event.content {
     case .cleared, .published: return nil
+    case .groupChanged: return (UInt8(ascii: "t"), event.command)
     case .expired: return (UInt8(ascii: "x"), "expired")
     case .deleted:
       let isRenamed = event.command == "rename" || event.command == "renamenx"
@@ -60,6 +63,8 @@ struct KeyspaceNotices: Equatable {
       case "expire", "pexpire", "expireat", "pexpireat", "getex": return general("expire")
       case "persist", "restore": return general(event.command)
       case "rename", "renamenx": return general("rename_to")
+      // The new group has its own event.
+      case "xgroup": return nil
       case "copy": return general("copy_to")
       case "move": return general("move_to")
       default:

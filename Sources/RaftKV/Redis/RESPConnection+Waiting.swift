@@ -20,7 +20,7 @@ extension RESPConnection {
   func hasToWait(_ calls: [KeyValueCall], _ replies: [Reply]) -> Bool {
     guard mayHaveToWait else { return false }
     // The key got a value of another type after the client was woken.
-    if let waiting, waiting.awaited.kind != .stream, replies == [.error(CommandError.wrongType.text)] {
+    if let waiting, !waiting.awaited.isForGroup, replies == [.error(CommandError.wrongType.text)] {
       // With two keys, it's nearly always the destination, and waiting would hold up the clients behind.
       return CommandTable.command(of: waiting.call.arguments)?.keys != KeyPositions.two
     }
@@ -29,6 +29,16 @@ extension RESPConnection {
     else { return false }
     return info.keys == .behindStreams
       ? replies[0].waitingFrom != nil : replies[0] == .null || replies[0] == .nullArray
+  }
+
+  /// Returns the error for a waiting reader whose group or stream is gone, or nil for any other reply.
+  func lossOfGroup(_ replies: [Reply]) -> Reply? {
+    guard mayHaveToWait, waiting?.awaited.isForGroup == true, case .error(let text)? = replies.first else {
+      return nil
+    }
+    if text.utf8.starts(with: "WRONGTYPE".utf8) { return .error("UNBLOCKED the stream key no longer exists") }
+    guard text.utf8.starts(with: "NOGROUP".utf8) else { return nil }
+    return .error("NOGROUP the consumer group this client was blocked on no longer exists")
   }
 
   /// Starts or continues the wait of a command that found nothing.

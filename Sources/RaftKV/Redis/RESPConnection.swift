@@ -375,6 +375,7 @@ package struct RESPConnection: Sendable {
         statistics.count(reads.map(\.1), to: reads.map(\.0))
       }
       if hasToWait(calls, replies) { return wait(for: calls[0], replies[0]) }
+      let replies = lossOfGroup(replies).map { [$0] } ?? replies
       waiting = nil
       // From the first rejection on, no command has run. A rejected command may succeed if it runs on its
       // own.

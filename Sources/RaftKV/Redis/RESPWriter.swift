@@ -40,7 +40,7 @@ struct RESPWriter: Sendable {
   /// Writes a message that isn't an answer, or is one of several. RESP3 distinguishes such messages from
   /// answers.
   mutating func write(push parts: [Reply]) {
-    if !isSilent { bytes += Self.encoded(push: parts, version: version) }
+    bytes += Self.encoded(push: parts, version: version)
   }
 
   static func encoded(push parts: [Reply], version: Int) -> Bytes {

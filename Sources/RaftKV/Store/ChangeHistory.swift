@@ -15,6 +15,16 @@ public struct KeyEvent: Hashable, Sendable {
     case cleared
     /// No key changed. A message was published, and the key is its channel.
     case published(Bytes)
+    /// A consumer group of the stream changed, but not its entries.
+    case groupChanged
+
+    /// Whether clients that watch keys see it.
+    var isWatched: Bool {
+      switch self {
+      case .put, .deleted, .expired, .cleared: true
+      case .published, .groupChanged: false
+      }
+    }
   }
 
   /// The revision of the command that made the change.
@@ -25,6 +35,8 @@ public struct KeyEvent: Hashable, Sendable {
   public var key: Bytes
   /// The new state of the key.
   public var content: Content
+  /// Whether the change created the key.
+  var isNew = false
   /// The name of the command that made the change; empty if it isn't a command of the table.
   var command = ""
 
@@ -33,7 +45,7 @@ public struct KeyEvent: Hashable, Sendable {
     let payload =
       switch content {
       case .put(let bytes), .published(let bytes): bytes.count
-      case .deleted, .expired, .cleared: 0
+      case .deleted, .expired, .cleared, .groupChanged: 0
       }
     return payload + key.count + (namespace?.count ?? 0) + 150
   }
@@ -57,7 +69,7 @@ public struct KeyFilter: Hashable, Sendable {
   func matches(_ event: KeyEvent) -> Bool {
     guard event.namespace == nil || event.namespace == namespace else { return false }
     if case .cleared = event.content { return true }
-    if case .published = event.content { return false }
+    guard event.content.isWatched else { return false }
     return isPrefix ? event.key.starts(with: key) : event.key == key
   }
 }

@@ -77,10 +77,13 @@ package struct Keyspace: Sendable {
   }
 
   /// Records a change in the history.
-  mutating func note(_ content: KeyEvent.Content, _ namespace: Bytes?, _ key: Bytes) {
+  mutating func note(
+    _ content: KeyEvent.Content, _ namespace: Bytes?, _ key: Bytes, named name: String? = nil,
+    isNew: Bool = false
+  ) {
     if case .expired = content { counts.expired &+= 1 } else { counts.changes &+= 1 }
     var event = KeyEvent(index: revision, namespace: namespace, key: key, content: content)
-    event.command = command
+    (event.command, event.isNew) = (name ?? command, isNew)
     if undo == nil { history.record(event) } else { undo?.events.append(event) }
   }
 }
@@ -275,7 +278,7 @@ extension Keyspace {
       }
     }
     if old == nil { add(1, to: namespace) }
-    note(.put(record: record), namespace, key)
+    note(.put(record: record), namespace, key, isNew: oldHeader?.isExpired(at: time) ?? true)
   }
 
   /// Removes a key immediately, even if it has expired.

@@ -43,6 +43,22 @@ extension EndToEnd {
       }
     }
 
+    @Test("get an error if their consumer group is removed")
+    func removedGroup() async throws {
+      try await withNode { node in
+        let (reader, other) = (try connect(to: node), try connect(to: node))
+        for (removal, error) in [
+          ("XGROUP DESTROY s g", "-NOGROUP"), ("DEL s", "-NOGROUP"), ("SET s v", "-UNBLOCKED"),
+        ] {
+          #expect(try other.ask(line: "XGROUP CREATE s g $ MKSTREAM") == "+OK\r\n")
+          try reader.send(line: "XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
+          try awaitWaiting(1, at: other)
+          _ = try other.ask(line: removal)
+          #expect(try reader.text().hasPrefix(error))
+        }
+      }
+    }
+
     @Test("get each element exactly once, at whichever node they wait, while the leader is killed")
     func failover() async throws {
       try await withCluster(of: 3, ["--request-timeout", "30"]) { cluster in

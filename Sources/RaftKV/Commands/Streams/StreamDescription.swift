@@ -62,7 +62,7 @@ extension CommandInterpreter {
           .init(.bulk("name"), .bulk(consumer.name)),
           .init(.bulk("seen-time"), .integer(Int64(clamping: consumer.seen))),
           .init(.bulk("pel-count"), .integer(Int64(own.count))),
-          .init(.bulk("pel"), .array(own.prefix(limit).map { $0.reply(hasConsumer: false) })),
+          .init(.bulk("pending"), .array(own.prefix(limit).map { $0.reply(hasConsumer: false) })),
         ])
       }
       let known = try facts(of: group, stream, &store).filter {
@@ -72,7 +72,7 @@ extension CommandInterpreter {
         .map(
           known + [
             .init(.bulk("pel-count"), .integer(Int64(pending.count))),
-            .init(.bulk("pel"), .array(pending.prefix(limit).map { $0.reply(hasConsumer: true) })),
+            .init(.bulk("pending"), .array(pending.prefix(limit).map { $0.reply(hasConsumer: true) })),
             .init(.bulk("consumers"), .array(consumers)),
           ]))
     }

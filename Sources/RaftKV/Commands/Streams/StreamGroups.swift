@@ -107,7 +107,14 @@ extension Keyspace {
   ) throws(CommandError) -> Bool {
     var seen: Bytes = []
     seen.append(littleEndian: time)
-    return try setMember(stream.stored(.consumers, group.prefix + consumer), to: seen) == nil
+    let isNew = try setMember(stream.stored(.consumers, group.prefix + consumer), to: seen) == nil
+    if isNew { note("xgroup-createconsumer", in: stream) }
+    return isNew
+  }
+
+  /// Records a change to a group, for keyspace events and waiting clients.
+  fileprivate mutating func note(_ name: String, in stream: StoredCollection) {
+    note(.groupChanged, stream.namespace, stream.key, named: name)
   }
 
   mutating func consumers(
@@ -220,17 +227,21 @@ extension CommandInterpreter {
     switch word {
     case "DESTROY":
       try store.remove(group, of: stream)
+      store.note("xgroup-destroy", in: stream)
       return .integer(1)
     case "CREATECONSUMER": return .integer(try store.see(call[4], of: group, in: stream) ? 1 : 0)
     case "DELCONSUMER":
       let consumer = call[4]
       let entries = try store.pending(of: group, in: stream) { $0.consumer == consumer }
       for entry in entries { try store.removePending(entry.id, of: group, in: stream) }
-      try store.removeMember(stream.stored(.consumers, group.prefix + consumer))
+      if try store.removeMember(stream.stored(.consumers, group.prefix + consumer)) != nil {
+        store.note("xgroup-delconsumer", in: stream)
+      }
       return .integer(Int64(entries.count))
     default:
       (group.last, group.read) = try position(call, stream)
       try store.save(group, of: stream)
+      store.note("xgroup-setid", in: stream)
       return .ok
     }
   }
@@ -270,6 +281,7 @@ extension CommandInterpreter {
       throw CommandError("BUSYGROUP Consumer Group name already exists")
     }
     try store.save(StreamGroup(name, last: position.last, read: position.read), of: stream)
+    store.note("xgroup-create", in: stream)
     if found == nil {
       stream.stream = StreamState()
       try store.save(stream)

@@ -136,7 +136,7 @@ extension CommandInterpreter {
       case "COUNT" where index + 1 < call.count:
         index += 1
         let number = try call.integer(index)
-        guard number > 0 else { throw CommandError("ERR COUNT must be > 0") }
+        guard number > 0, number <= .max / 16 else { throw CommandError("ERR COUNT must be > 0") }
         limit = Int(min(number, 10_000))
       default: throw .syntax
       }
