@@ -93,7 +93,10 @@ final class ChildProcess: Sendable {
     guard ending.end == nil else { return }
     kill(processID, signal)
     guard signal == SIGSTOP else { return }
-    for _ in 0..<2_000 where !hasStopped { usleep(1_000) }
+    for _ in 0..<2_000 {
+      if hasStopped { return }
+      usleep(1_000)
+    }
   }
 
   /// Whether every thread of the process has stopped.
