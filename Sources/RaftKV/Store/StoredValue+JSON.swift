@@ -26,6 +26,10 @@ extension StoredValue {
       ? inside : JSONDocument(text: text, members: []).decodedString(at: 0..<text.count)
   }
 
+  /// The maximum size of the six-byte escapes in one string, which is the most that a JSON client can put.
+  /// Counter-example to no limit: a bitmap of 32 MiB of zeros becomes 192 MiB of JSON, which takes seconds.
+  private static var escapedBytesMax: Int { 16 << 20 }
+
   /// The value as a JSON text; nil if it has no JSON form.
   var json: Bytes? {
     switch kind {
@@ -35,6 +39,8 @@ extension StoredValue {
       guard let text = String(validating: payload, as: UTF8.self) else { return nil }
       var writer = JSONWriter(capacity: payload.count + 2)
       guard payload.isPlainInJSON else {
+        let escapes = payload.count { $0 < 0x08 || $0 == 0x0B || (0x0E..<0x20).contains($0) }
+        guard 6 * escapes <= Self.escapedBytesMax else { return nil }
         writer.write(text)
         return writer.bytes
       }

@@ -239,8 +239,9 @@ struct HostileCommandTests {
     #expect(connection.isFinished)
   }
 
-  @Test("A collection whose JSON takes too long to write has none")
+  @Test("A value whose JSON takes too long to write has none")
   func hugeJSON() {
+    #expect(StoredValue(kind: .string, payload: Bytes(repeating: 0, count: 3 << 20)).json == nil)
     let bench = CommandBench()
     for kind in [StoredValue.Kind.json, .list] {
       let size = kind == .json ? 10 : 3 << 19
