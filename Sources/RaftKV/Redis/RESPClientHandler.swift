@@ -269,11 +269,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     facts.usage = { [self] in usage() }
     facts.waitingClients = port.redisClients.waiting.count
     facts.others = { [self] in
-      port.redisClients.all.filter { $0 !== self }.map { $0.description(at: status.address) }
+      port.redisClients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }
     }
     facts.end = { [self] id, isWaiting, isError in
       // This client is running the command, so it isn't waiting, and its state is in use.
-      guard let other = port.redisClients[id], other !== self || !isWaiting else { return false }
+      guard let other = port.redisClients[id], other !== self else { return false }
       return other.end(isWaiting: isWaiting, isError: isError)
     }
     return facts
@@ -297,7 +297,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       guard client.unblock(isError: isError) else { return false }
       connection.loop.async { [self] in pump() }
     } else {
-      connection.loop.async { [self] in connection.close("ended by another client") }
+      end(telling: [], "ended by another client")
     }
     return true
   }
