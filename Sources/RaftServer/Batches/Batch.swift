@@ -102,6 +102,8 @@ package struct BatchReader: Sendable {
 
   /// The source of the batch; nil for an entry of version 0.2, which held a single operation.
   let source: BatchSource?
+  /// The node that received the operations from its clients.
+  package var origin: NodeID? { source?.node }
   let number: UInt64
   /// The time in milliseconds since 1970, from the clock of the leader that appended the batch. It never
   /// decreases from one entry to the next.

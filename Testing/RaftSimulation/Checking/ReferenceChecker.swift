@@ -19,6 +19,10 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
 
   private(set) var applier: Applier<Machine>
   private var executed: [CommandID: (index: LogIndex, outcome: Bytes)] = [:]
+  /// The number of further copies of each command that the log may contain.
+  private var copiesLeft: [CommandID: Int] = [:]
+  private var configuration: Configuration?
+  private var revision: UInt64 = 0
   private var pendingReads: [Int: PendingRead] = [:]
   private var pendingOrder: [Int] = []
   /// The highest index that any answer so far depends on.
@@ -31,9 +35,12 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     while applier.last.index.rawValue < UInt64(committed.count) {
       let entry = committed[Int(applier.last.index.rawValue)]
       do throws(MalformedBytes) {
+        try checkOrigin(of: entry, report)
         try applier.begin(entry)
         while let (stamp, effect) = try applier.next() {
           note(effect, stamp, at: entry.id.index, report)
+          allow(-1, copiesOf: stamp, report)
+          checkRevision(after: effect, report)
           refreshReads()
         }
       } catch {
@@ -54,7 +61,37 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     executed[id] = (index, outcome.encoded())
   }
 
+  /// Checks that a batch comes from a member. A removed node tells its clients that their writes didn't run.
+  private mutating func checkOrigin(of entry: Entry<Bytes>, _ report: (String) -> Void) throws(MalformedBytes)
+  {
+    if case .configuration(let next) = entry.content { configuration = next }
+    guard case .payload(let batch) = entry.content, let origin = try BatchReader(batch).origin,
+      let configuration, configuration.member(origin) == nil
+    else { return }
+    report("entry \(entry.id) is a batch of \(origin), which is not a member")
+  }
+
+  /// Checks that every command that runs and every new session gets a revision of its own.
+  private mutating func checkRevision(after effect: Applier<Machine>.Effect, _ report: (String) -> Void) {
+    switch effect {
+    case .outcome, .opened:
+      if applier.revision.number <= revision { report("revision \(applier.revision.number) is used again") }
+      revision = applier.revision.number
+    default: break
+    }
+  }
+
   // MARK: - Writes
+
+  /// Changes the number of copies of a command that the log may still contain. Each attempt allows one,
+  /// unless it ends as not executed. A session hides surplus copies, but without one they would all run.
+  mutating func allow(_ count: Int, copiesOf stamp: SessionStamp, _ report: (String) -> Void) {
+    guard stamp.session != 0 else { return }
+    let id = CommandID(session: stamp.session, sequence: stamp.sequence)
+    let left = copiesLeft[id, default: 0] + count
+    copiesLeft[id] = left == 0 ? nil : left
+    if left < 0 { report("command \(id.sequence) of session \(id.session) is in the log once too often") }
+  }
 
   /// Checks the answer to a command.
   ///

@@ -19,8 +19,6 @@ struct SimulatedClient<Machine: StateMachine> {
     let floor: LogIndex
     /// The attempts that are still unanswered.
     var attempts: [(slot: Int, life: UInt64, ticket: UInt64)] = []
-    /// The tick of the last attempt.
-    var askedAt: UInt64 = 0
     var tries = 0
     /// The host of the last attempt.
     var lastSlot = 0

@@ -56,6 +56,8 @@ struct SimulatedNetwork {
   /// The connection that one host has dialed to another.
   struct Link {
     var isUp = false
+    /// The tick at which the connection was last established.
+    var upSince: UInt64 = 0
     /// A number that increases when the connection breaks. Frames of an earlier generation are lost.
     var generation: UInt32 = 0
     /// The time of the last arrival for each traffic class. Frames never arrive earlier than those sent

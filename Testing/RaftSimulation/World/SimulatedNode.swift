@@ -18,6 +18,7 @@ final class SimulatedNode<Machine: StateMachine> {
   /// The driver of a running process. It's a class, so that reading it copies nothing.
   final class Process {
     var driver: Driver<Machine>
+    var watch = ProcessWatch()
 
     init(_ driver: Driver<Machine>) { self.driver = driver }
   }

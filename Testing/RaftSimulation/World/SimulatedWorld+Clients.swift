@@ -53,7 +53,6 @@ extension SimulatedWorld {
     let node = nodes[slot]
     guard node.process != nil, node.pausedUntil <= now else { return comeBack(client, within: 20) }
     operation.tries += 1
-    operation.askedAt = now
     tellTime(slot)
     let limit = UInt64.random(in: 30...400, using: &clientRandom)
     let deadline = node.ticks(at: now) + Int(limit)
@@ -61,8 +60,10 @@ extension SimulatedWorld {
     switch operation.kind {
     case .open:
       ticket = node.process?.driver.submit(.openSession, session: .none, operation: [], deadline: deadline)
+      if let ticket { didAccept(ticket, .none, at: slot) }
     case .write(let command, let stamp):
       ticket = node.process?.driver.submit(.command, session: stamp, operation: command, deadline: deadline)
+      if let ticket { didAccept(ticket, stamp, at: slot) }
     case .read(let query): ticket = node.process?.driver.submit(query, deadline: deadline)
     }
     if let ticket { operation.attempts.append((slot, node.life, ticket)) }
@@ -93,6 +94,7 @@ extension SimulatedWorld {
 
   /// Handles the end of an attempt.
   func finish(_ completion: Completion<Machine>, at slot: Int) {
+    if case .write(let ticket, let result) = completion { judge(ticket, result, at: slot) }
     let life = nodes[slot].life
     let ticket: UInt64 =
       switch completion {
@@ -113,9 +115,6 @@ extension SimulatedWorld {
       return
     }
     clients[client].operation?.attempts.removeAll { $0 == (slot, life, ticket) }
-    if case .write(_, .failure(let error)) = completion, let operation = clients[client].operation {
-      judge(error, at: slot, since: operation.askedAt)
-    }
     switch completion {
     case .read(_, .success(let answer)): didRead(client, answer)
     case .write(_, .success(.outcome(let outcome))): didWrite(client, outcome)

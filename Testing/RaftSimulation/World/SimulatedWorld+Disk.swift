@@ -41,6 +41,7 @@ extension SimulatedWorld {
     if !entries.isEmpty, isCurrent(slot) {
       node.process?.driver.withNode { core in safety.inspectWrite(entries, of: core) }
     }
+    inspectTask(named: task.name, at: slot)
     switch task.name {
     case "compact": coverage.count(.logCompacted)
     case "discard": coverage.count(.snapshotDiscarded)

@@ -27,6 +27,7 @@ extension SimulatedWorld {
     lastMessage += 1
     let number = lastMessage
     noteSent(frame, number, from: from, to: to)
+    if frame.header.kind == .batch { keepBatch(frame, from: from, to: to) }
     let isMessage = frame.header.kind == .message
     let tag = keepsMessages && isMessage ? promisingTag(of: frame) : nil
     if let tag { keep(frame, tag: tag, from: from, to: to) }
@@ -165,6 +166,7 @@ extension SimulatedWorld {
       return scheduleDial(from, to, at: now + UInt64.random(in: 4...20, using: &networkRandom))
     }
     network.links[place].isUp = true
+    network.links[place].upSince = now
     network.links[place].hasHole = false
     for trafficClass in TrafficClass.allCases {
       wheel.schedule(

@@ -96,7 +96,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     clusterRandom = RandomSource(seed: ~plan.seed)
     schedule = plan.schedule ?? plan.profile.schedule(ticks: plan.ticks, seed: faultSeed)
     allowsLeases = Bool.random(using: &random)
-    options = Self.drawOptions(&random, electionTicks: plan.profile.electionTicks)
+    options = Self.drawOptions(&random, for: plan)
     // Each node has its own level. The world checks from outside that no node applies anything above its
     // level.
     var highest = options
@@ -119,9 +119,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   static var newLevel: UInt8 { 2 }
 
   /// Draws small limits, so that runs often reach them. Each run has different ones.
-  private static func drawOptions(
-    _ random: inout RandomSource, electionTicks: ClosedRange<Int>?
-  ) -> ReplicaOptions {
+  private static func drawOptions(_ random: inout RandomSource, for plan: SimulationPlan) -> ReplicaOptions {
     var options = ReplicaOptions()
     options.retainedEntries = Int.random(in: 0...30, using: &random)
     options.logEntriesMax = Int.random(in: 20...200, using: &random)
@@ -135,7 +133,10 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     options.raft.inflightMessagesMax = Bool.random(using: &random) ? 2 : 64
     options.settleMilliseconds = [0, 500, 2_000].randomElement(using: &random) ?? 0
     options.raft.writeOverdueTicks = Int.random(in: 60...300, using: &random)
-    guard let electionTicks else { return options }
+    if let bytes = plan.backlogBytesMax {
+      (options.raft.uncommittedBytesMax, options.raft.unappliedBytesMax) = (bytes, bytes)
+    }
+    guard let electionTicks = plan.profile.electionTicks else { return options }
     options.raft.electionTimeoutTicksMin = Int.random(in: electionTicks, using: &random)
     options.raft.electionTimeoutTicksMax =
       options.raft.electionTimeoutTicksMin + Int.random(in: 2...12, using: &random)
@@ -191,10 +192,14 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     strike()
     for event in wheel.advance() { take(event) }
     if now % 16 == 0 { operate() }
-    if now % 4 == 0 { watchForTrouble() }
+    if now % 4 == 0 {
+      watchForTrouble()
+      inspectWaitingWrites()
+    }
     if now % 64 == 0 {
       for node in nodes { node.process?.driver.withNode { $0.checkInvariants() } }
       inspectLeading()
+      inspectBacklogs()
     }
     for slot in nodes.indices where nodes[slot].isDirty { serve(slot) }
     if now % 2 == 0 { askDeposedLeaders() }
@@ -339,6 +344,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       if outbox.trafficClass == .bulk, Int.random(in: 0..<200, using: &networkRandom) == 0 {
         // The send buffer is full.
         driver?.driver.didLoseFrames()
+        hinder(slot)
         continue
       }
       if outbox.writer.count > 0, let target = nodes.firstIndex(where: { $0.id == outbox.peer }) {
@@ -364,6 +370,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       nodes[slot].isSuspect = nodes[slot].isUnsynced || nodes[slot].device.hasRot
     case .snapshotInstalled(let index):
       disturb()
+      hinder(slot)
       recorder.note(now, slot, .snapshot(text: "installed through \(index)"))
     case .roleChanged(let role, let term):
       recorder.note(now, slot, .role(name: role.rawValue, term: term.rawValue))
@@ -392,6 +399,8 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     node.hasNews = true
     guard isCurrent(slot) else { return }
     if now.isLeader { newest = now.configuration }
+    if now.term != before?.term { hinder(slot) }
+    if let before { offerVoidBatches(to: slot, before: before, after: now) }
     if isInMemory, !hasOtherMembers {
       let addresses = now.configuration.members.map(\.address)
       hasOtherMembers =

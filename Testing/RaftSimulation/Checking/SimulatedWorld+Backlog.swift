@@ -1,0 +1,46 @@
+import RaftCore
+import RaftServer
+
+// Checks on nodes that apply entries before their own disks have them.
+
+extension SimulatedWorld {
+  /// Checks that a node keeps the entries that it still has to write, and that a leader limits them.
+  /// Compaction is tried on a copy of the node, so the run itself isn't affected.
+  func inspectBacklogs() {
+    for node in nodes {
+      guard var core = node.process?.driver.node, core.durableIndex >= core.baseIndex,
+        core.appliedIndex > core.durableIndex
+      else { continue }
+      let unwritten = core.entries(after: core.durableIndex, through: core.lastEntry.index) ?? []
+      let sizes = unwritten.compactMap { entry -> Int? in
+        guard entry.id.term == core.term, case .payload = entry.content else { return nil }
+        return Int(entry.bytes)
+      }
+      // The last batch may exceed the limit.
+      let bytes = sizes.dropLast().reduce(0, +)
+      if core.isLeader, bytes > options.raft.uncommittedBytesMax + options.raft.unappliedBytesMax {
+        report("backlog", "\(node.address) accepts a batch while \(bytes) bytes wait for its disk")
+      }
+      if core.compact(through: core.appliedIndex) > core.durableIndex {
+        report("backlog", "\(node.address) can compact entries that it hasn't written")
+      }
+    }
+  }
+
+  /// Checks that log writes don't keep a node from storing its state. Otherwise, its log would grow for as
+  /// long as the load lasts.
+  func inspectTask(named name: String, at slot: Int) {
+    guard let process = nodes[slot].process, let applied = nodes[slot].glance?.appliedIndex else { return }
+    if name == "flush" || name == "save" { process.watch.storedAt = applied }
+    if name == "install" { process.watch.storedAt = nil }
+    let isDue = (process.watch.storedAt ?? applied).distance(to: applied) >= options.snapshotEntries
+    process.watch.overtakingWrites = name == "persist" && isDue ? process.watch.overtakingWrites + 1 : 0
+    if process.watch.overtakingWrites > Self.overtakingWritesMax {
+      report("backlog", "\(nodes[slot].address) keeps writing its log, and doesn't store its state")
+    }
+  }
+
+  /// The number of log writes that may overtake the state. The disk's queue holds up to three tasks, and the
+  /// state may have to wait for the previous flush, for the log, and for the end of an entry.
+  private static var overtakingWritesMax: Int { 12 }
+}
