@@ -38,10 +38,10 @@ for run in 1...numbers[1] {
   print("at seed \(run), \(profile.name), \(nodes) nodes")
   fflush(nil)
   var plan = SimulationPlan(seed: UInt64(run), profile: profile, nodes: nodes, ticks: run <= 24 ? 4_000 : 20_000)
-  // In every other round the clients are in a hurry, and in every third the leader has little room.
+  // In every other round the clients are in a hurry, and in every third they overload the cluster.
   let round = (run - 1) / worlds.count
   if round % 2 == 1 { plan.thinkTicksMax = 6 }
-  if round % 3 == 1 { plan.backlogBytesMax = 512 }
+  if round % 3 == 1 { (plan.isOverloaded, plan.clients) = (true, 16) }
   let report = RegisterSimulation(plan).run()
   if let violation = report.violations.first {
     print("caught by \(report.checker)\n\(violation)")

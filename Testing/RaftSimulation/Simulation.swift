@@ -16,8 +16,9 @@ public struct SimulationPlan: Hashable, Sendable {
   public var clients = 6
   /// The longest pause between two operations of a client, in ticks.
   public var thinkTicksMax: UInt64 = 40
-  /// The leader's limit for uncommitted bytes, and for unapplied ones; nil for the defaults of `RaftOptions`.
-  public var backlogBytesMax: Int?
+  /// Whether the cluster is short of resources. The first host's disk is slow, a leader has little room for
+  /// unapplied entries, and a new connection has no room for batches at first.
+  public var isOverloaded = false
   /// The number of ticks within which the healed part of the cluster must elect a leader, answer clients, and
   /// agree.
   public var recoveryTicks: UInt64 = 3_000

@@ -106,6 +106,14 @@ struct SessionTableTests {
     }
   }
 
+  @Test("a cluster that starts over does not reuse the IDs of sessions")
+  func startingOver() {
+    var (former, later) = (applier(), applier())
+    former.apply(entry(5, envelope(.openSession, time: 1_800_000_000_000)))
+    later.apply(entry(5, envelope(.openSession, time: 1_800_000_000_001)))
+    #expect(later.revision.number > former.revision.number)
+  }
+
   @Test("a late copy of an acknowledged command does not run")
   func lateCopy() {
     var applier = applier()

@@ -5,25 +5,29 @@ import RaftServer
 
 extension SimulatedWorld {
   /// Checks that a node keeps the entries that it still has to write, and that a leader limits them.
-  /// Compaction is tried on a copy of the node, so the run itself isn't affected.
+  /// Both are tried on a copy of the node, so the run itself isn't affected.
   func inspectBacklogs() {
     for node in nodes {
       guard var core = node.process?.driver.node, core.durableIndex >= core.baseIndex,
         core.appliedIndex > core.durableIndex
       else { continue }
-      let unwritten = core.entries(after: core.durableIndex, through: core.lastEntry.index) ?? []
-      let sizes = unwritten.compactMap { entry -> Int? in
-        guard entry.id.term == core.term, case .payload = entry.content else { return nil }
-        return Int(entry.bytes)
-      }
-      // The last batch may exceed the limit.
-      let bytes = sizes.dropLast().reduce(0, +)
-      if core.isLeader, bytes > options.raft.uncommittedBytesMax + options.raft.unappliedBytesMax {
+      let unwritten = core.entries(after: core.durableIndex, through: core.commitIndex) ?? []
+      let bytes = unwritten.reduce(0) { $0 + Int($1.bytes) }
+      if bytes > options.raft.unappliedBytesMax, (try? core.append([0], bytes: 1)) != nil {
         report("backlog", "\(node.address) accepts a batch while \(bytes) bytes wait for its disk")
       }
       if core.compact(through: core.appliedIndex) > core.durableIndex {
         report("backlog", "\(node.address) can compact entries that it hasn't written")
       }
+    }
+  }
+
+  /// Checks, on a copy of the node, that it releases no entries for applying while it installs a snapshot.
+  func inspectInstalling(at slot: Int) {
+    guard let process = nodes[slot].process, process.driver.withNode({ $0.isInstallDue }) else { return }
+    var core = process.driver.node
+    if core.takeCommitted(bytesMax: options.applyBytesMax, aheadOfDisk: true) != nil {
+      report("backlog", "\(nodes[slot].address) releases entries while it installs a snapshot")
     }
   }
 

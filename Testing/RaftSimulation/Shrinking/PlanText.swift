@@ -20,7 +20,7 @@ public enum PlanText {
       "loss \(plan.profile.lossPerMille)", "duplicates \(plan.profile.duplicatePerMille)",
       "delay \(plan.profile.delayTicksMax)", "disk \(plan.profile.diskTicksMax)",
     ]
-    if let bytes = plan.backlogBytesMax { lines.append("backlog \(bytes)") }
+    if plan.isOverloaded { lines.append("overloaded 1") }
     for fault in plan.faults { lines.append("fault \(fault.tick) \(fault.kind.rawValue) \(fault.choice)") }
     return lines.joined(separator: "\n") + "\n"
   }
@@ -75,7 +75,7 @@ public enum PlanText {
     case "ticks": plan.ticks = value
     case "clients": plan.clients = min(number, 1_000)
     case "think": plan.thinkTicksMax = value
-    case "backlog": plan.backlogBytesMax = max(number, 1)
+    case "overloaded": plan.isOverloaded = value > 0
     case "recovery": plan.recoveryTicks = value
     case "loss": plan.profile.lossPerMille = min(number, 1_000)
     case "duplicates": plan.profile.duplicatePerMille = min(number, 1_000)

@@ -55,7 +55,6 @@ extension SimulatedWorld {
     guard isCurrent(slot), node.term == leader.term, let last = node.glance?.appliedIndex else {
       return false
     }
-    // A task can remain from a longer stall than the latest one.
     let isStalled = node.tasks.last?.doneAt ?? 0 > now + UInt64(plan.profile.diskTicksMax)
     return max(node.pausedUntil, node.slowUntil) <= now && !isStalled
       && leader.configuration.member(node.id)?.address == node.address
@@ -108,7 +107,7 @@ extension SimulatedWorld {
           || node.device.isFull || node.glance?.configuration.isJoint == true
           || node.glance?.configuration.member(node.id)?.address != node.address
       }
-    if isTroubled { disturb() }
+    if isTroubled || isOverloaded { disturb() }
   }
 
   private func isWell(_ place: Int) -> Bool {

@@ -22,6 +22,7 @@ extension SimulatedWorld {
         note(result, at: slot)
         recorder.note(now, slot, .synced(text: name))
         node.process?.driver.didComplete(result)
+        inspectInstalling(at: slot)
         hasProgress = true
       } catch {
         didFail(slot, error)
@@ -52,6 +53,7 @@ extension SimulatedWorld {
       recorder.note(now, slot, .wrote(text: name))
     }
     var tick = now + UInt64.random(in: 0...UInt64(plan.profile.diskTicksMax), using: &diskRandom)
+    if isOverloaded, slot == 0 { tick += 20 }
     tick = max(tick, node.stalledUntil, node.tasks.last?.doneAt ?? 0)
     node.tasks.append(.init(task, doneAt: tick))
     if tick > now { wheel.schedule(.disk(slot, life: node.life), at: tick) }

@@ -34,6 +34,10 @@ extension SimulatedWorld {
     demandAgreement("a healed quorum")
     guard !isBroken else { return }
     reachable = Array(nodes.indices)
+    // Overlapping replacements and demotions can leave the operator wanting no voter, which is impossible.
+    if nodes.allSatisfy({ !$0.isWanted || $0.isDemoted }) {
+      for node in nodes { node.isDemoted = false }
+    }
     finishUpgrade()
     heal()
     demandAgreement("the healed cluster")

@@ -62,6 +62,16 @@ extension SimulatedWorld {
     wheel.schedule(event, at: tick)
   }
 
+  /// Returns whether a connection has no room for bulk frames. An overload spares the leader, so that its
+  /// snapshot can overtake the batches that a follower resends.
+  func isSendBufferFull(from: Int, to peer: NodeID) -> Bool {
+    if Int.random(in: 0..<200, using: &networkRandom) == 0 { return true }
+    guard isOverloaded, nodes[from].glance?.isLeader == false,
+      let to = nodes.firstIndex(where: { $0.id == peer })
+    else { return false }
+    return now < network.links[network.place(from, to)].upSince + 100
+  }
+
   private func noteSent(_ frame: Frame, _ number: UInt64, from: Int, to: Int) {
     guard recorder.isOn else { return }
     var text = "batch"

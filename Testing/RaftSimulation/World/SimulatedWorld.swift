@@ -133,9 +133,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     options.raft.inflightMessagesMax = Bool.random(using: &random) ? 2 : 64
     options.settleMilliseconds = [0, 500, 2_000].randomElement(using: &random) ?? 0
     options.raft.writeOverdueTicks = Int.random(in: 60...300, using: &random)
-    if let bytes = plan.backlogBytesMax {
-      (options.raft.uncommittedBytesMax, options.raft.unappliedBytesMax) = (bytes, bytes)
-    }
+    if plan.isOverloaded { options.raft.unappliedBytesMax = 512 }
     guard let electionTicks = plan.profile.electionTicks else { return options }
     options.raft.electionTimeoutTicksMin = Int.random(in: electionTicks, using: &random)
     options.raft.electionTimeoutTicksMax =
@@ -146,6 +144,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   }
 
   var isInMemory: Bool { plan.profile.isInMemory }
+  var isOverloaded: Bool { plan.isOverloaded && !isFinale }
 
   /// Sets up the hosts. Either all of them bootstrap the cluster, or the first few do and the others join it.
   private func found() {
@@ -341,8 +340,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   private func sendAll(_ slot: Int) {
     let driver = nodes[slot].process
     for outbox in driver?.driver.effects.takeOutboxes() ?? [] {
-      if outbox.trafficClass == .bulk, Int.random(in: 0..<200, using: &networkRandom) == 0 {
-        // The send buffer is full.
+      if outbox.trafficClass == .bulk, isSendBufferFull(from: slot, to: outbox.peer) {
         driver?.driver.didLoseFrames()
         hinder(slot)
         continue
