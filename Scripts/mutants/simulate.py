@@ -22,7 +22,7 @@ WORLDS = [
 ]
 STATES = 10_000_000
 
-# The arguments are the bug and the number of runs. The first runs are short.
+# The arguments are the bug, the first seed, and the last one.
 SIMULATE = r"""import Glibc
 import RaftCore
 import RaftSimulation
@@ -33,15 +33,16 @@ let worlds: [(SimulationProfile, Int)] = [
 ]
 let numbers = CommandLine.arguments.compactMap { Int($0) }
 plantedBug = numbers[0]
-for run in 1...numbers[1] {
-  let (profile, nodes) = worlds[(run - 1) % worlds.count]
-  print("at seed \(run), \(profile.name), \(nodes) nodes")
-  fflush(nil)
-  var plan = SimulationPlan(seed: UInt64(run), profile: profile, nodes: nodes, ticks: run <= 24 ? 4_000 : 20_000)
+for run in numbers[1]...numbers[2] {
   // In every other round the clients are in a hurry, and in every third they overload the cluster.
   let round = (run - 1) / worlds.count
-  if round % 2 == 1 { plan.thinkTicksMax = 6 }
-  if round % 3 == 1 { (plan.isOverloaded, plan.clients) = (true, 16) }
+  let isOverloaded = round % 3 == 1
+  let (profile, nodes) = isOverloaded && run % 2 == 0 ? (.rough, 5) : worlds[(run - 1) % worlds.count]
+  print("at seed \(run), \(profile.name), \(nodes) nodes\(isOverloaded ? ", overloaded" : "")")
+  fflush(nil)
+  var plan = SimulationPlan(seed: UInt64(run), profile: profile, nodes: nodes, ticks: round == 0 ? 4_000 : 20_000)
+  if round % 2 == 1 || isOverloaded { plan.thinkTicksMax = 6 }
+  if isOverloaded { (plan.isOverloaded, plan.clients, plan.ticks) = (true, 16, 4_000) }
   let report = RegisterSimulation(plan).run()
   if let violation = report.violations.first {
     print("caught by \(report.checker)\n\(violation)")
@@ -85,22 +86,27 @@ def run(program, *arguments):
     return rules[0] if rules else ending, places[-1] if places else "-"
 
 
-def search(bug, program, *arguments):
-    """Runs a program with a bug. A finding counts only if the same search finds nothing without the bug."""
-    caught = run(program, bug.number, *arguments)
-    if caught and (alarm := run(program, 0, *arguments)):
+def confirm(program, *arguments):
+    """Repeats a failed run without the bug. If it still fails, the bug wasn't the cause."""
+    if alarm := run(program, 0, *arguments):
         sys.exit(f"the unchanged code breaks a rule: {alarm[0]}, at {alarm[1]}")
-    return caught
 
 
 def try_bug(bug):
     """Returns the rule that caught a bug and the place where it did, or None."""
     if bug.excuse:
         return f"not simulated: {bug.excuse}", "-"
-    caught = search(bug, build_program("simulate", SIMULATE), SEEDS)
+    simulator = build_program("simulate", SIMULATE)
+    if caught := run(simulator, bug.number, 1, SEEDS):
+        seed = re.search(r"\d+", caught[1])[0]
+        confirm(simulator, seed, seed)
+        return caught
     for world in WORLDS if bug.path.startswith("RaftCore/") else []:
-        caught = caught or search(bug, build_program("explore", EXPLORE), STATES, world)
-    return caught
+        explorer = build_program("explore", EXPLORE)
+        if caught := run(explorer, bug.number, STATES, world):
+            confirm(explorer, STATES, world)
+            return caught
+    return None
 
 
 def main():
