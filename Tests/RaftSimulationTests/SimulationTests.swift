@@ -14,6 +14,13 @@ struct SimulationTests {
     }
   }
 
+  @Test("an overloaded cluster breaks no rule")
+  func overloaded() {
+    var plan = SimulationPlan(seed: 1, profile: .rough, nodes: 3, ticks: 1_000)
+    plan.isOverloaded = true
+    #expect(RegisterSimulation(plan).run().violations == [])
+  }
+
   @Test("equal seeds give equal runs, and different seeds different ones")
   func sameSeedSameRun() {
     let first = RegisterSimulation(SimulationPlan(seed: 42, nodes: 3, ticks: 1_000)).run()

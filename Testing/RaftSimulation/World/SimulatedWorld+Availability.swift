@@ -42,11 +42,21 @@ extension SimulatedWorld {
       let glance = nodes[leader].glance,
       nodes[leader].process?.driver.withNode({ $0.isTransferring }) == false
     else { return false }
-    let working = nodes.indices.filter { keepsUp($0, with: glance) && flows($0, leader) && flows(leader, $0) }
+    let receivers = snapshotReceivers(of: leader)
+    let working = nodes.indices.filter {
+      !receivers.contains(nodes[$0].id) && keepsUp($0, with: glance) && flows($0, leader) && flows(leader, $0)
+    }
     return working.contains(slot) && working.contains(leader)
       && [glance.configuration.voters, glance.configuration.outgoingVoters].allSatisfy { voters in
         voters.isEmpty || 2 * working.count { voters.contains(nodes[$0].id) } > voters.count
       }
+  }
+
+  /// Returns the nodes to which a leader is sending a snapshot. Such a node may have installed it already. If
+  /// its reply was lost, it gets no entries until the leader's next retry.
+  private func snapshotReceivers(of leader: Int) -> [NodeID] {
+    let peers = nodes[leader].process?.driver.withNode { $0.snapshotsInUse.isEmpty ? [] : $0.status.peers }
+    return (peers ?? []).filter { $0.replication != .probe && $0.replication != .pipeline }.map(\.id)
   }
 
   /// Returns whether a node is a member that works at full speed and lacks at most a few entries.
