@@ -1,5 +1,5 @@
-import RaftSystem
 import RaftCore
+import RaftSystem
 import Testing
 
 @Suite("The hardware checksum matches the core's")

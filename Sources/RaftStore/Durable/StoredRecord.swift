@@ -1,5 +1,5 @@
-import RaftSystem
 import RaftCore
+import RaftSystem
 
 /// The keys of a replica's records. A key consists of the Raft group (4 bytes, big-endian, always 0 so far),
 /// the table (1 byte), and a part that depends on the table.

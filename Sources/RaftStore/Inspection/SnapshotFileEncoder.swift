@@ -1,5 +1,5 @@
-import RaftSystem
 import RaftCore
+import RaftSystem
 
 /// Encodes a ``SnapshotFile``. It takes the content and returns the bytes of the file, independent of their
 /// destination.

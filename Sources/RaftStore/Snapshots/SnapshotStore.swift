@@ -1,5 +1,5 @@
-import RaftSystem
 import RaftCore
+import RaftSystem
 
 /// Storage for snapshots of a node's state machine, both those the node takes and the one it receives.
 ///

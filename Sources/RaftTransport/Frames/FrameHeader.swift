@@ -1,5 +1,5 @@
-import RaftSystem
 import RaftCore
+import RaftSystem
 
 /// The type of a frame's body. This module uses 1 to 15. The layers above define 16 to 255.
 public struct FrameKind: RawRepresentable, Hashable, Sendable {
