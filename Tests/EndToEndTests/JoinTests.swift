@@ -60,6 +60,22 @@ extension EndToEnd {
       }
     }
 
+    @Test("accept no write until they have joined")
+    func notReady() async throws {
+      try await withSteadyCluster { cluster in
+        let folder = try TemporaryFolder()
+        defer { folder.remove() }
+        let store = StoreChoice.ofThisRun
+        let node = try NodeProcess(
+          at: try Port(), peers: [cluster.nodes[0].address],
+          options: store == .memory ? ["--volume", folder.path] : store.options(volume: "\(folder.path)/new"))
+        defer { [node].kill() }
+        // A fourth node gets its vote ten seconds later at the earliest.
+        try node.awaitLeader()
+        #expect(try node.ask(Request.put("k", "1")).refusal?.code == "not_ready")
+      }
+    }
+
     @Test(
       "never bootstrap a second cluster, even if two nodes have only each other as peers"
     )

@@ -119,6 +119,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     isPumping = true
     // Stop serving the client until it reads its answers.
     while connection.pendingBytes < client.options.outputBytesMax {
+      // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
+      if waiter != nil, client.waiting == nil { noteWaiting() }
       client.isDataFull = replica.isDataFull
       client.users = port.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)

@@ -43,11 +43,8 @@ extension RESPConnection {
 
   /// Starts or continues the wait of a command that found nothing.
   mutating func wait(for call: KeyValueCall, _ reply: Reply) {
-    // The client has disconnected, and must not take an element.
-    guard !isInputOver else {
-      waiting = nil
-      return
-    }
+    // The client may have left, and must not take an element. If it still reads, it needs an answer.
+    guard !isInputOver else { return endWaiting() }
     if var waiting {
       guard !waiting.isOver else { return endWaiting() }
       waiting.isWoken = false

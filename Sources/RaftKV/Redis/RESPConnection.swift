@@ -145,7 +145,7 @@ package struct RESPConnection: Sendable {
   package mutating func inputEnded() {
     isInputOver = true
     // An element should go to a client that is still connected.
-    if !isUnderway { waiting = nil }
+    if !isUnderway, waiting != nil { endWaiting() }
   }
 
   /// Rejects the client with a message after all other answers, and closes the connection.
@@ -383,8 +383,9 @@ package struct RESPConnection: Sendable {
       let done = refused.map { max($0, 1) } ?? (isWrite ? calls.count : replies.count)
       for (call, reply) in zip(calls, replies).prefix(done) { writer.write(counted(reply, to: call)) }
       guard done < calls.count else { return }
+      // Writes that were already left over must still go through the log.
+      if isWrite || left.isEmpty { (leftPortion, isLeftWrite) = (isWrite ? done : .max, isWrite) }
       left.insert(contentsOf: calls.dropFirst(done), at: 0)
-      (leftPortion, isLeftWrite) = (isWrite ? done : .max, isWrite)
     case .transaction(let queued, let session):
       writer.write(queued, counted(replies, to: queued))
       self.session = session

@@ -237,6 +237,22 @@ struct HostileCommandTests {
     connection.inputEnded()
     connection.answer(.success(.replies([.nullArray])), count: 1)
     #expect(connection.isFinished)
+    #expect(connection.takeOutput() == Bytes("*-1\r\n".utf8))
+  }
+
+  @Test("A write after reads with large answers still goes through the log")
+  func writeAfterLargeReads() {
+    var connection = started("SET a 1\r\nGET a\r\nGET a\r\nSET b 1\r\n")
+    let refusal = Reply.error(CommandError.answersTooLong.text)
+    connection.answer(.success(.replies([.ok, refusal, refusal, refusal])), count: 4)
+    for count in [2, 1] {
+      _ = connection.next { RESPFacts() }
+      connection.answer(.success(.replies([.null])), count: count)
+    }
+    guard case .write? = connection.next({ RESPFacts() }) else {
+      Issue.record("the last step is no write")
+      return
+    }
   }
 
   @Test("A value whose JSON takes too long to write has none")

@@ -156,12 +156,17 @@ extension CommandInterpreter {
   {
     guard parts.count % 3 == 1, parts[0].count == StreamState.bytes else { throw damaged }
     let state = StreamState(parts[0])
+    guard state.added <= Int64.max else { throw damaged }
     stream.stream = state
     var previous = StreamID.zero
     for place in stride(from: 1, to: parts.count, by: 3) {
       let (key, value) = (parts[place + 1], parts[place + 2])
       guard let table = streamTables.first(where: { parts[place] == [$0.rawValue] }) else { throw damaged }
       guard table == .order else {
+        if table == .pending {
+          let group = StreamGroup(Bytes(key.dropFirst(8).dropLast(17)), [])
+          guard key == group.prefix + StreamID(Bytes(key.suffix(17))).place else { throw damaged }
+        }
         try store.setMember(stream.stored(table, key), to: value)
         continue
       }
