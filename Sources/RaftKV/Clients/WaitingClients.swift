@@ -30,14 +30,21 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
   /// A waiting client.
   final class Waiter {
     fileprivate let awaited: AwaitedKeys
-    fileprivate let wake: () -> Void
+    private let notify: () -> Void
     fileprivate var isWoken = false
     /// The key whose element it was last woken for.
     fileprivate var cause: Bytes?
     fileprivate var isOver = false
 
     fileprivate init(_ awaited: AwaitedKeys, _ wake: @escaping () -> Void) {
-      (self.awaited, self.wake) = (awaited, wake)
+      (self.awaited, notify) = (awaited, wake)
+    }
+
+    /// Wakes the client, unless it is already awake.
+    fileprivate func wake() {
+      guard !isWoken else { return }
+      isWoken = true
+      notify()
     }
   }
 
@@ -87,7 +94,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
       let place = Place(namespace: waiter.awaited.namespace, key: key)
       lines[place]?.removeAll { $0 === waiter }
       if lines[place]?.isEmpty == true { lines[place] = nil }
-      // A client with several keys may have taken from another one than it was woken for.
+      // A client with several keys may have been woken for one key and taken from another.
       let mayRemain = !isServed || waiter.awaited.keys.count > 1 && waiter.cause == key
       if waiter.isWoken, mayRemain { wakeFirst(at: place, waiter.awaited.kind) }
     }
@@ -95,10 +102,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
 
   /// Wakes all clients that wait for entries of a stream, because each of them can read the same entries.
   private func wakeAll(at place: Place) {
-    for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream && !waiter.isWoken {
-      waiter.isWoken = true
-      waiter.wake()
-    }
+    for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream { waiter.wake() }
   }
 
   /// Wakes the readers of consumer groups whose stream or group may be gone, so that they get an error.
@@ -112,10 +116,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     case .deleted, .expired: break
     }
     for place in places {
-      for waiter in lines[place] ?? [] where waiter.awaited.isForGroup && !waiter.isWoken {
-        waiter.isWoken = true
-        waiter.wake()
-      }
+      for waiter in lines[place] ?? [] where waiter.awaited.isForGroup { waiter.wake() }
     }
   }
 
@@ -123,16 +124,13 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     guard
       let waiter = lines[place]?.first(where: { !$0.isWoken && $0.awaited.kind == kind })
     else { return }
-    (waiter.isWoken, waiter.cause) = (true, place.key)
+    waiter.cause = place.key
     waiter.wake()
   }
 
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     guard let events else {
-      for waiter in lines.values.flatMap({ $0 }) where !waiter.isWoken {
-        waiter.isWoken = true
-        waiter.wake()
-      }
+      for waiter in lines.values.flatMap({ $0 }) { waiter.wake() }
       return
     }
     for event in events {

@@ -280,7 +280,7 @@ private func makeUnique<Value>(_ node: inout OrderedTree<Value>.Node) {
 
 /// Compares byte strings as unsigned bytes, with a prefix before any longer string. Returns a negative
 /// number, 0 or a positive number.
-func compare(_ left: Bytes, _ right: Bytes) -> Int {
+package func compare(_ left: Bytes, _ right: Bytes) -> Int {
   let order = left.withUnsafeBytes { left in
     right.withUnsafeBytes { right in
       guard let first = left.baseAddress, let second = right.baseAddress else { return 0 }
