@@ -5,8 +5,21 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-swift build --package-path Benchmarks --configuration release --product bench-core
-Benchmarks/.build/release/bench-core --check
-swift build --configuration release --product bench-sketches
-.build/release/bench-sketches --elements 1000000
-Scripts/simulate.sh 0
+case "${1:-}" in
+  build)
+    for product in "${@:2}"; do swift build --configuration release --product "$product"; done
+    ;;
+  allocations)
+    swift build --package-path Benchmarks --configuration release --product bench-core
+    Benchmarks/.build/release/bench-core --check
+    ;;
+  simulations)
+    swift build --configuration release --product bench-sketches
+    .build/release/bench-sketches --elements 1000000
+    Scripts/simulate.sh 0
+    ;;
+  *)
+    echo "usage: $0 build PRODUCT... | allocations | simulations" >&2
+    exit 64
+    ;;
+esac

@@ -24,7 +24,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
 LOGS = ROOT / ".build/tests"
-# No suite takes a third of this time, even on a busy machine.
+# Ends a suite that hangs. Those with a low priority get three times as long, because they wait for the others.
 SECONDS_MAX = 600
 
 # Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
@@ -33,6 +33,8 @@ CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "StyleTests")
 TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests")
 # These suites compile for minutes, and the others shouldn't wait for that.
 BUILDING_SUITES = ("ReadmeLongTests",)
+# `make test-long` tests the release builds of these programs. They are what people run, and need far less CPU time.
+OPTIMIZED = ("raftnode", "raftfuzz")
 LONG_SUITES = ("SoakTests", "TortureTests", "NewcomerTests", "FuzzTests")
 # Slow tests in other suites, which cover the same ground as faster ones. They also run with both stores.
 LONG_TESTS = """
@@ -58,26 +60,28 @@ LONG_TESTS = """
     UserAccessTests/switchedOff UserMachineTests/shrinking VolumeCommandTests/snapshot WatchTests/failover
     WatchTests/idleWatches WatchTests/scanAndWatch WatchTests/slowClient WorkMeterTests/loops WorkMeterTests/manyKeys
 """.split()
-# The longest suites start first, so that none of them runs alone at the end. The second soak starts when the first is
-# over.
-LAST = "SoakTests, memory"
-FIRST = ("SoakTests", "RaftSimulationTests", "NewcomerTests", "RedisComparisonTests", "RaftCoreTests",
-         "RaftKVTests", "RaftStoreTests", "RaftNodeTests", "RaftServerTests", "BrokenClusterTests", "ClientProgramTests",
-         "FuzzTests", "FailureTests", "RestartTests")
+# The longest suites start first, so that none of them runs alone at the end.
+FIRST = ("release builds", "simulations", "NewcomerTests", "RedisComparisonTests", "RaftSimulationTests", "Raft",
+         "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests", "BackupTests", "JoinTests",
+         "WatchTests", "FuzzTests", "FailureTests", "RestartTests")
+# The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
+PROCESSORS = os.cpu_count() or 1
+LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS + 1}
 
 
 class Job:
-    """A command that runs in parallel with others, and its result."""
+    """A command that runs in parallel with others, and its result. It waits for the job `after`."""
 
-    def __init__(self, name, command, environment=None, is_calm=False, seconds_max=SECONDS_MAX):
+    def __init__(self, name, command, environment=None, is_calm=False, seconds_max=SECONDS_MAX, after=None):
+        self.after = after
         self.name = name
         self.command = command
         self.environment = environment or {}
-        self.is_calm = is_calm
         is_building = any(suite in name for suite in BUILDING_SUITES)
-        self.is_timed = any(suite in name for suite in TIMED_SUITES)
-        self.niceness = 0 if self.is_timed else 15 if is_calm or is_building else 5
-        self.seconds_max = 3 * seconds_max if is_building else seconds_max
+        is_timed = any(suite in name for suite in TIMED_SUITES)
+        self.lane = "soak" if "SoakTests" in name else "timed" if is_timed else "calm" if is_calm else "other"
+        self.niceness = 0 if is_timed else 15 if is_calm or is_building else 5
+        self.seconds_max = 3 * seconds_max if is_calm or is_building else seconds_max
         self.log = LOGS / (re.sub(r"[^\w.-]+", "-", name) + ".log")
         self.status = None
         self.seconds = self.processor_seconds = 0.0
@@ -153,11 +157,14 @@ def all_tests():
     return listing.stdout.split("\n")[:-1]
 
 
-def test_jobs(tests, prefix, store=None, sockets=None):
-    """One job for each suite of these tests, with a store and a method of waiting for sockets."""
+def test_jobs(tests, prefix, store=None, sockets=None, release=None):
+    """One job for each suite of these tests, with a store and a method of waiting for sockets. `release` is the job
+    that builds the programs, if their release builds are to be tested."""
     environment = {"RAFTNODE_TEST_STORE": store} if store else {}
     if sockets:
         environment["RAFTNODE_SOCKETS"] = sockets
+    if release:
+        environment["RAFTNODE_TEST_RELEASE"] = " ".join(OPTIMIZED)
     suites = {}
     for test in tests:
         suites.setdefault(suite(test), []).append(test)
@@ -167,7 +174,7 @@ def test_jobs(tests, prefix, store=None, sockets=None):
         filters = "^(" + "|".join(re.escape(test) for test in members) + ")"
         command = prefix + [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", filters]
         label = ", ".join(filter(None, [name.replace("EndToEndTests.", ""), store, sockets]))
-        jobs.append(Job(label, command, environment, name in CALM_MODULES))
+        jobs.append(Job(label, command, environment, name in CALM_MODULES, after=release))
     return jobs
 
 
@@ -185,58 +192,50 @@ def plan(options):
         shells = [test for test in tests if re.match(r"RaftTransportTests|EndToEndTests\.EndToEnd/RestartTests", test)]
         return (test_jobs([test for test in tests if not is_long(test)], prefix)
                 + test_jobs([test for test in shells if not is_long(test)], prefix, sockets="dispatch"))
-    processes = [test for test in tests if test.startswith("EndToEndTests.EndToEnd/")]
+    processes = [test for test in tests if test.startswith("EndToEndTests.EndToEnd/")
+                 and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
+    release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
     return (
-        [Job("release builds", ["Scripts/test-release.sh"], is_calm=True, seconds_max=3_000),
-         Job("the format", ["make", "--no-print-directory", "lint"], is_calm=True)]
-        + test_jobs(processes, prefix, "database")
+        [release,
+         Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
+         Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]
+        + test_jobs(processes, prefix, "database", release=release)
         + test_jobs([test for test in processes if re.search("/(Soak|FailoverLong)Tests/", test) or is_long_of_its_suite(test)],
-                    prefix, "memory")
+                    prefix, "memory", release=release)
         + test_jobs([test for test in tests if is_long(test) and test not in processes], prefix))
 
 
 def run(jobs):
     """Runs all jobs, and reports each one when it ends."""
     def rank(job):
-        if job.name.endswith(LAST):
-            return len(FIRST) + 1
         return next((place for place, name in enumerate(FIRST) if name in job.name), len(FIRST))
 
-    processors = os.cpu_count() or 1
-    waiting = {calm: sorted((job for job in jobs if job.is_calm == calm), key=rank) for calm in (True, False)}
-    lock = threading.Lock()
-    timed = []
+    waiting = sorted(jobs, key=rank)
+    changed = threading.Condition()
 
-    def take(is_calm):
-        """Waits for the next job. Suites with deadlines never run in parallel, because each needs all available
-        resources."""
-        while True:
-            with lock:
-                queue = waiting[is_calm]
-                if not queue:
-                    return None
-                for job in queue:
-                    if not job.is_timed or not timed:
-                        queue.remove(job)
-                        if job.is_timed:
-                            timed.append(job)
+    def take(lane):
+        """Waits for the lane's next job, or returns None if there is none left."""
+        with changed:
+            while left := [job for job in waiting if job.lane == lane]:
+                for job in left:
+                    if not job.after or job.after.status is not None:
+                        waiting.remove(job)
                         return job
-            time.sleep(0.2)
+                changed.wait()
+        return None
 
-    def work(is_calm):
-        while job := take(is_calm):
+    def work(lane):
+        while job := take(lane):
             job.run()
-            with lock:
-                if job.is_timed:
-                    timed.remove(job)
+            with changed:
+                changed.notify_all()
                 passed, failed = job.counts
                 mark = "ok    " if failed == 0 else "FAILED"
                 print(f"{mark} {job.seconds:6.1f} s, processor {job.processor_seconds:5.1f} s  {job.name}: {passed} passed"
                       + f", {failed} failed" * (failed > 0), flush=True)
 
-    # Nodes mostly wait for each other, for disks and for clients.
-    workers = [threading.Thread(target=work, args=(is_calm,), daemon=True)
-               for is_calm, count in ((True, processors), (False, 2 * processors)) for _ in range(count)]
+    workers = [threading.Thread(target=work, args=(lane,), daemon=True)
+               for lane, count in LANES.items() for _ in range(count)]
     for worker in workers:
         worker.start()
     for worker in workers:

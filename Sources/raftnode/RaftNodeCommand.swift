@@ -11,11 +11,13 @@ struct RaftNodeCommand: ParsableCommand {
 
   static let configuration = CommandConfiguration(
     commandName: "raftnode", version: "raftnode \(versionNumber)",
-    subcommands: [RunCommand.self] + DescribedCommand.operatorCommands, defaultSubcommand: RunCommand.self)
+    subcommands: [Options.self] + DescribedCommand.operatorCommands, defaultSubcommand: Options.self)
 }
 
-/// Runs a node. This type only declares the command line. ``Launcher`` does the work.
-struct RunCommand: ParsableCommand {
+/// The command that runs a node. ``Launcher`` does the work.
+///
+/// The options are the command itself, because the parser would validate an option group several times.
+extension Options: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "run",
     abstract: "A node of a replicated, namespaced key-value store.",
@@ -25,12 +27,10 @@ struct RunCommand: ParsableCommand {
       """,
     discussion: DescribedCommand.overview)
 
-  @OptionGroup var options: Options
-
-  func validate() throws { _ = try LaunchPlan(options) }
+  func validate() throws { _ = try LaunchPlan(self) }
 
   func run() throws {
-    let launcher = Launcher(try LaunchPlan(options))
+    let launcher = Launcher(try LaunchPlan(self))
     // Tasks started by the main thread inherit its higher priority, which an ordinary user may not set.
     // libdispatch would complain about that on standard error.
     Task.detached(priority: .medium) { RaftSystem.exit(await launcher.run().rawValue) }
@@ -43,7 +43,7 @@ struct RunCommand: ParsableCommand {
 /// after `run`.
 struct DescribedCommand: DescribedProgram {
   static let configuration = CommandConfiguration(
-    commandName: RaftNodeCommand._commandName, abstract: RunCommand.configuration.abstract,
+    commandName: RaftNodeCommand._commandName, abstract: Options.configuration.abstract,
     version: RaftNodeCommand.configuration.version, subcommands: RaftNodeCommand.configuration.subcommands)
 
   @OptionGroup var options: Options

@@ -15,32 +15,39 @@ extension EndToEnd {
       return try #require(blocks.first { $0.contains(text) }, "the README has a block with \(text)")
     }
 
-    /// The README's package, in a new folder beside a clone.
+    /// The README's package, in a folder beside a clone. The folder is kept, so that the next run only
+    /// compiles what has changed.
     private struct Package {
-      let folder: TemporaryFolder
-      var path: String { "\(folder.path)/app" }
+      let path: String
 
       /// Dependencies come from this package's checkouts, because the test may have no network.
-      init(_ manifest: String) throws {
-        folder = try TemporaryFolder()
+      init(_ name: String, _ manifest: String) throws {
         let files = FileManager.default
-        let package = BuiltProduct.packageFolder
-        try files.createSymbolicLink(
-          atPath: "\(folder.path)/raftnode", withDestinationPath: package.path)
-        try files.createDirectory(atPath: "\(path)/Sources", withIntermediateDirectories: true)
-        try manifest.write(toFile: "\(path)/Package.swift", atomically: true, encoding: .utf8)
-        try files.createDirectory(atPath: "\(path)/.build", withIntermediateDirectories: true)
-        for name in ["repositories", "checkouts"] {
-          try files.copyItem(
-            atPath: package.appending(path: ".build/\(name)").path, toPath: "\(path)/.build/\(name)")
+        let package = BuiltProduct.packageFolder.path
+        let folder = "\(package)/.build/readme/\(name)"
+        path = "\(folder)/app"
+        if !files.contentsEqual(atPath: "\(package)/Package.resolved", andPath: "\(folder)/copied") {
+          try? files.removeItem(atPath: folder)
+          for name in ["Sources", ".build"] {
+            try files.createDirectory(atPath: "\(path)/\(name)", withIntermediateDirectories: true)
+          }
+          try files.createSymbolicLink(atPath: "\(folder)/raftnode", withDestinationPath: "../../..")
+          for name in [".build/repositories", ".build/checkouts", "Package.resolved"] {
+            try files.copyItem(atPath: "\(package)/\(name)", toPath: "\(path)/\(name)")
+          }
+          try files.copyItem(atPath: "\(package)/Package.resolved", toPath: "\(folder)/copied")
         }
-        try files.copyItem(
-          atPath: package.appending(path: "Package.resolved").path, toPath: "\(path)/Package.resolved")
+        try update("Package.swift", manifest)
+      }
+
+      private func update(_ name: String, _ text: String) throws {
+        guard (try? String(contentsOfFile: "\(path)/\(name)", encoding: .utf8)) != text else { return }
+        try text.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)
       }
 
       /// Builds a program, and returns its path.
       func build(_ program: String) throws -> String {
-        try program.write(toFile: "\(path)/Sources/main.swift", atomically: true, encoding: .utf8)
+        try update("Sources/main.swift", program)
         let build = try ChildProcess(
           "swift", ["build", "--package-path", path, "--disable-index-store", "-debug-info-format", "none"])
         #expect(
@@ -51,11 +58,12 @@ extension EndToEnd {
 
     @Test("builds beside a clone, and continues counting after a restart")
     func program() throws {
-      let package = try Package(try block(with: "import PackageDescription"))
-      defer { package.folder.remove() }
+      let package = try Package("default", try block(with: "import PackageDescription"))
+      let folder = try TemporaryFolder()
+      defer { folder.remove() }
       let executable = try package.build(try block(with: "StateMachine"))
       for count in 1...2 {
-        let run = try ChildProcess("env", ["-C", package.folder.path, executable])
+        let run = try ChildProcess("env", ["-C", folder.path, executable])
         #expect(try run.awaitEnd(within: 60) == .exited(0), "\(run.errors)")
         #expect(run.output == "\(count)\n\(count)\n")
       }
@@ -65,8 +73,9 @@ extension EndToEnd {
     func withoutDatabase() throws {
       let path = #".package(path: "../raftnode""#
       let manifest = try block(with: "import PackageDescription")
-      let package = try Package(manifest.replacing("\(path))", with: "\(path), traits: [])"))
-      defer { package.folder.remove() }
+      let package = try Package("no-traits", manifest.replacing("\(path))", with: "\(path), traits: [])"))
+      let folder = try TemporaryFolder()
+      defer { folder.remove() }
       // With an argument, the program stores its data on disk.
       let program = try block(with: "StateMachine").replacing(
         #".folder("counter")"#, with: #"CommandLine.arguments.count > 1 ? .folder("counter") : .memory()"#)
@@ -77,7 +86,7 @@ extension EndToEnd {
       let inMemory = try ChildProcess(executable, [])
       #expect(try inMemory.awaitEnd(within: 60) == .exited(0), "\(inMemory.errors)")
       #expect(inMemory.output == "1\n1\n")
-      let onDisk = try ChildProcess("env", ["-C", package.folder.path, executable, "disk"])
+      let onDisk = try ChildProcess("env", ["-C", folder.path, executable, "disk"])
       #expect(try onDisk.awaitEnd(within: 60) != .exited(0))
       #expect(onDisk.errors.contains("build it with the package trait RocksDB"), "\(onDisk.errors)")
     }

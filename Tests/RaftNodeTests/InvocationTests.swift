@@ -15,7 +15,7 @@ import Testing
 /// - Throws: ``Refusal`` if the command line has no plan.
 func plan(_ arguments: [String]) throws -> LaunchPlan {
   switch Invocation(arguments, of: RaftNodeCommand.self) {
-  case .run(let command as RunCommand): try LaunchPlan(command.options)
+  case .run(let options as Options): try LaunchPlan(options)
   case .refuse(let line): throw Refusal(line: line)
   case let other: throw Refusal(line: "\(other)")
   }

@@ -48,7 +48,10 @@ struct Answer: Sendable, CustomStringConvertible {
   var description: String { text.count > 500 ? "\(text.prefix(500))…" : text }
 
   init(_ text: String) throws {
-    self.text = text.trimmingCharacters(in: .whitespacesAndNewlines)
+    // `trimmingCharacters` would convert the whole text to UTF-16 and back.
+    var trimmed = text.drop(while: \.isWhitespace)
+    while trimmed.last?.isWhitespace == true { trimmed.removeLast() }
+    self.text = String(trimmed)
     guard let fields = try? JSONSerialization.jsonObject(with: Data(self.text.utf8)) as? [String: Any] else {
       throw NeverHappened("an answer is a JSON object; this came: '\(self.text.prefix(500))'")
     }

@@ -180,8 +180,13 @@ private enum FileActions {
 
 /// The products and sources of the package.
 enum BuiltProduct {
-  /// The path of a program that was built together with these tests.
+  /// The programs whose release builds are tested.
+  private static let optimized =
+    ProcessInfo.processInfo.environment["RAFTNODE_TEST_RELEASE"]?.components(separatedBy: " ") ?? []
+
+  /// The path of a program that was built together with these tests, or of its release build.
   static func path(_ name: String) throws -> String {
+    if optimized.contains(name) { return packageFolder.appending(path: ".build/release/\(name)").path }
     // The tests are either a separate program or a bundle in the build folder.
     var folder = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
     for _ in 0..<4 {

@@ -64,19 +64,21 @@ func monotonicNanoseconds() -> UInt64 {
   return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
 }
 
-/// Waits until `condition` returns a value, and checks it every few milliseconds.
+/// Waits until `condition` returns a value, and checks it every 5 to 50 milliseconds. A long wait checks
+/// less often, because each check takes CPU time from the nodes.
 ///
 /// - Throws: ``NeverHappened`` with `what` after `seconds`, or what `condition` throws.
 func eventually<Value>(
   _ what: @autoclosure () -> String, within seconds: Double = 30, _ condition: () throws -> Value?
 ) throws -> Value {
-  let deadline = monotonicNanoseconds() + UInt64(seconds * 1e9)
+  let start = monotonicNanoseconds()
+  let deadline = start + UInt64(seconds * 1e9)
   while true {
     if let value = try condition() { return value }
     guard monotonicNanoseconds() < deadline else {
       throw NeverHappened("within \(seconds) seconds it never happened that \(what())")
     }
-    usleep(5_000)
+    usleep(UInt32(min(50_000, 5_000 + (monotonicNanoseconds() - start) / 10_000)))
   }
 }
 

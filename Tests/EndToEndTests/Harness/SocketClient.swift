@@ -68,17 +68,18 @@ final class SocketClient: @unchecked Sendable {
 
   /// Calls `recv` once, as the documented client does. The result is empty at the end of the stream.
   func receive(_ limit: Int = 1_024) throws(SocketFailure) -> [UInt8] {
-    var buffer = [UInt8](repeating: 0, count: limit)
-    let count = recv(descriptor, &buffer, limit, 0)
+    let buffer = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: limit)
+    defer { buffer.deallocate() }
+    let count = recv(descriptor, buffer.baseAddress, limit, 0)
     guard count >= 0 else { throw SocketFailure("recv") }
-    return Array(buffer[..<count])
+    return Array(UnsafeBufferPointer(rebasing: buffer[..<count]))
   }
 
   /// The next line without its newline, or nil at the end of the stream.
   func receiveLine() throws(SocketFailure) -> String? {
     var searched = 0
     while true {
-      if let end = received[searched...].firstIndex(of: UInt8(ascii: "\n")) {
+      if let end = received.indexOfNewline(from: searched) {
         let line = String(decoding: received[..<end], as: UTF8.self)
         received.removeFirst(end + 1)
         return line
@@ -115,6 +116,19 @@ final class SocketClient: @unchecked Sendable {
   func resetWhenClosed() {
     var linger = linger(l_onoff: 1, l_linger: 0)
     setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &linger, socklen_t(MemoryLayout<Foundation.linger>.size))
+  }
+}
+
+extension [UInt8] {
+  /// The index of the first newline at or after `start`. In a debug build, `firstIndex(of:)` would be slower
+  /// than the node that sent the bytes.
+  func indexOfNewline(from start: Int) -> Int? {
+    withUnsafeBytes { bytes in
+      guard let base = bytes.baseAddress, let found = memchr(base + start, 10, bytes.count - start) else {
+        return nil
+      }
+      return UnsafeRawPointer(found) - base
+    }
   }
 }
 

@@ -79,7 +79,7 @@ final class RedisSocket: @unchecked Sendable {
     try need(end)
     var searched = start
     while true {
-      if let found = buffer[searched...].firstIndex(of: 10) {
+      if let found = buffer.indexOfNewline(from: searched) {
         end = found + 1
         break
       }
