@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-long lint format mutants mutants-simulated classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-long lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
 
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
@@ -46,6 +46,9 @@ mutants: ## Check that the tests catch protocol bugs, one at a time (takes half 
 
 mutants-simulated: ## Check that simulated clusters catch bugs in core, driver and store, one at a time (takes an hour)
 	@python3 Scripts/mutants/simulate.py $(BUGS)
+
+mutants-explored: ## Check that the explorer of requests catches bugs in the handling of batches (takes five minutes)
+	@python3 Scripts/mutants/simulate.py --requests $(BUGS)
 
 classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
 	@python3 Scripts/explore/classics.py

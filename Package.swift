@@ -102,7 +102,7 @@ let package = Package(
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer"),
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
-    library("Testing/RaftExplorer", "RaftCore"),
+    library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     program("Testing/raftsim", "RaftCore RaftServer RaftSystem RaftSimulation RaftExplorer ArgumentParser"),
     program("Testing/raftfuzz", "RaftCore RaftTransport RaftServer RaftKV RaftSystem ArgumentParser"),
 

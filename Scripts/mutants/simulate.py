@@ -2,7 +2,9 @@
 
 The bugs are those in mutants.txt and replica.txt. If no run reveals a bug in RaftCore, the explorer of small worlds
 searches for it. Prints a table as in Docs/mutants.md, and succeeds if every bug was caught, except for those marked as
-not simulated. Arguments are numbers of bugs in that table, or ranges such as 77-100. By default, it tries all."""
+not simulated. Arguments are numbers of bugs in that table, or ranges such as 77-100. By default, it tries all.
+
+With --requests, only the explorer of requests searches, and by default for the bugs in REQUEST_BUGS."""
 
 import functools
 import os
@@ -21,6 +23,8 @@ WORLDS = [
     "late-vote",
 ]
 STATES = 10_000_000
+# The bugs in the handling of batches.
+REQUEST_BUGS = ["80-87", "101-104"]
 
 # The arguments are the bug, the first seed, and the last one.
 SIMULATE = r"""import Glibc
@@ -69,6 +73,24 @@ if let violation = report.violation {
 }
 """
 
+# The arguments are the bug and, optionally, a single plan.
+REQUESTS = r"""import Glibc
+import RaftCore
+import RaftExplorer
+
+plantedBug = Int(CommandLine.arguments[1]) ?? 0
+for plan in RequestPlan.all where CommandLine.arguments.dropFirst(2).allSatisfy({ $0 == plan.name }) {
+  print("at \(plan.name)")
+  fflush(nil)
+  let report = try RequestExplorer(plan).run()
+  print(report)
+  if let violation = report.violation {
+    print("caught by \(violation.rule.prefix { $0 != ":" })")
+    exit(1)
+  }
+}
+"""
+
 
 @functools.cache
 def run(program, *arguments):
@@ -109,17 +131,27 @@ def try_bug(bug):
     return None
 
 
+def try_with_requests(bug):
+    """Like `try_bug`, but with the explorer of requests."""
+    explorer = build_program("requests", REQUESTS)
+    if caught := run(explorer, bug.number):
+        confirm(explorer, caught[1])
+    return caught
+
+
 def main():
+    arguments, search = sys.argv[1:], try_bug
+    if arguments[:1] == ["--requests"]:
+        arguments, search = arguments[1:] or REQUEST_BUGS, try_with_requests
     bugs = {bug.number: bug for bug in read_bugs()}
-    ranges = [argument.split("-") for argument in sys.argv[1:]]
+    ranges = [argument.split("-") for argument in arguments]
     wanted = [number for bounds in ranges for number in range(int(bounds[0]), int(bounds[-1]) + 1)]
     if not set(wanted) <= set(bugs):
         sys.exit(f"the bugs are numbered from 1 to {len(bugs)}")
-    build_program("simulate", SIMULATE)
     survivors = 0
     print("| bug | caught by | at |\n|---|---|---|", flush=True)
     for number in wanted or bugs:
-        caught = try_bug(bugs[number])
+        caught = search(bugs[number])
         survivors += caught is None
         print(f"| {number} {bugs[number].title} | {' | '.join(caught or ['NOT CAUGHT', '-'])} |", flush=True)
     print(f"\n{survivors} not caught")

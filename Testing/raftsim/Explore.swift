@@ -9,20 +9,31 @@ struct Explore: ParsableCommand {
     discussion: """
       What is explored has a name: \(ExplorationPlan.names.joined(separator: ", ")). 'quick' takes seconds; 'required' \
       takes minutes, and some gigabytes of memory.
+
+      'requests' explores the path from a request to its answer instead, with every timing of a few requests and \
+      faults. Its parts are \(RequestPlan.all.map(\.name).joined(separator: ", ")).
       """)
 
   @Argument(help: "What to explore.")
   var name = "quick"
 
   func validate() throws {
-    guard ExplorationPlan(named: name) != nil else {
-      throw ValidationError(
-        "there is no '\(name)'; there are \(ExplorationPlan.names.joined(separator: ", "))")
+    let names = ExplorationPlan.names + ["requests"] + RequestPlan.all.map(\.name)
+    guard names.contains(name) else {
+      throw ValidationError("there is no '\(name)'; there are \(names.joined(separator: ", "))")
+    }
+  }
+
+  private func exploreRequests() throws {
+    for plan in RequestPlan.all where name == "requests" || name == plan.name {
+      let report = try RequestExplorer(plan).run()
+      print("\(plan.name): \(report)")
+      if report.violation != nil || report.completeRuns == 0 { throw ExitCode(1) }
     }
   }
 
   func run() throws {
-    guard let plan = ExplorationPlan(named: name) else { return }
+    guard let plan = ExplorationPlan(named: name) else { return try exploreRequests() }
     let meter = Meter(label: "exploring")
     let clock = ContinuousClock()
     let start = clock.now

@@ -1,0 +1,201 @@
+import RaftCore
+import RaftServer
+import RaftStore
+import RaftTransport
+
+/// Three drivers with their disks, their network and their clients, as a value.
+struct DriverWorld {
+  struct Host {
+    var driver: Driver<Journal>
+    var store = MemoryLogStore()
+    var isIsolated = false
+    var isDiskStalled = false
+    var isDiskQueued = false
+    /// The errors that this node has a reason to return.
+    var excused: [ReplicaError] = []
+    /// A summary of the node's progress, which heartbeats alone don't change.
+    var progress: [UInt64] = []
+  }
+
+  /// Work that has begun, and finishes in one step.
+  enum Step {
+    case frame(Frame, from: Int, to: Int)
+    case disk(Int)
+  }
+
+  static let members = (1...3).map { Member(id: NodeID($0), address: "node:\($0)", store: .memory) }
+  /// The number of ticks within which a cluster without faults must answer.
+  private static let recoveryTicks: UInt64 = 500
+
+  let founding: RecoveredState<Bytes>
+  private(set) var options = ReplicaOptions()
+  var hosts: [Host] = []
+  var queue: [Step] = []
+  var delayed: [Step] = []
+  var rules = RequestRules()
+  /// The events so far, one per line.
+  var story: [String] = []
+  private(set) var steps = 0
+  private(set) var now: UInt64 = 0
+  /// The last tick in which the next event may happen.
+  var horizon: UInt64 = 0
+  /// The last tick in which an event happened or a node made progress.
+  var lastChange: UInt64 = 0
+  private var lastBoot: UInt64 = 0
+
+  /// Creates an idle cluster that has a leader.
+  init(_ plan: RequestPlan) throws {
+    founding = .founding(try Configuration(voters: Self.members))
+    if plan.events.contains(.flood) { options.logEntriesMax = 2 }
+    for node in Self.members.indices {
+      hosts.append(Host(driver: try startDriver(node, from: founding)))
+      try hosts[node].store.found(founding)
+    }
+    try settle()
+  }
+
+  private var moment: Moment { Moment(ticks: Ticks(now), wallMilliseconds: 1 << 40 + now * 10) }
+
+  mutating func startDriver(_ node: Int, from state: RecoveredState<Bytes>) throws -> Driver<Journal> {
+    lastBoot += 1
+    var driver = try Driver(
+      id: Self.members[node].id, boot: lastBoot, address: Self.members[node].address,
+      blank: Applier(Journal(), options: options), recovered: state, options: options, seed: lastBoot,
+      now: moment)
+    for peer in Self.members where peer.id != driver.id {
+      for trafficClass in TrafficClass.allCases { driver.linkUp(peer.id, trafficClass) }
+    }
+    return driver
+  }
+
+  /// The leader of the highest term.
+  var leader: Int? {
+    hosts.indices.filter { hosts[$0].driver.node.isLeader }
+      .max { hosts[$0].driver.node.term < hosts[$1].driver.node.term }
+  }
+
+  /// The members, according to the leader.
+  var memberNodes: [Int] {
+    guard let configuration = leader.map({ hosts[$0].driver.node.configuration }) else { return [] }
+    return hosts.indices.filter { configuration.member(Self.members[$0].id) != nil }
+  }
+
+  // MARK: - Steps
+
+  /// Gives a driver an input, carries out its effects, and checks the rules.
+  @discardableResult
+  mutating func turn<Value>(of node: Int, _ input: (inout Host) throws -> Value) throws -> Value {
+    hosts[node].driver.advance(to: moment)
+    let value = try input(&hosts[node])
+    while hosts[node].driver.flush() {}
+    if let failure = hosts[node].driver.failure { throw failure }
+    for outbox in hosts[node].driver.effects.takeOutboxes() {
+      var decoder = FrameDecoder(frameBytesMax: 1 << 20)
+      decoder.append(outbox.writer.bytes)
+      while let frame = try decoder.next() {
+        queue.append(.frame(frame, from: node, to: Int(outbox.peer.rawValue) - 1))
+      }
+    }
+    if !hosts[node].isDiskQueued, !hosts[node].isDiskStalled, hosts[node].driver.hasDiskTask() {
+      hosts[node].isDiskQueued = true
+      queue.append(.disk(node))
+    }
+    for case .snapshotInstalled in hosts[node].driver.effects.takeEvents() {
+      hosts[node].excused.append(.unknown(.snapshot))
+    }
+    if hosts[node].noteProgress() {
+      lastChange = now
+      try rules.check(hosts[node].driver.applier.machine.commands)
+    }
+    return value
+  }
+
+  /// Finishes the oldest step. If there is none, a tick passes.
+  mutating func step() throws {
+    steps += 1
+    switch queue.isEmpty ? nil : queue.removeFirst() {
+    case .frame(let frame, let from, let to):
+      guard !hosts[from].isIsolated, !hosts[to].isIsolated else { break }
+      try turn(of: to) { $0.driver.receive(frame, from: Self.members[from].id) }
+    case .disk(let node):
+      try turn(of: node) { host in
+        host.isDiskQueued = false
+        guard !host.isDiskStalled, let task = host.driver.takeDiskTask(isDetached: false) else { return }
+        host.driver.didComplete(try task.perform(on: &host.store))
+      }
+    case nil:
+      now += 1
+      // As in a real node, a driver sleeps until the time that it has asked for.
+      for node in hosts.indices where hosts[node].driver.nextDeadline <= Ticks(now) {
+        try turn(of: node) { _ in }
+      }
+    }
+    try checkAnswers()
+  }
+
+  mutating func checkAnswers() throws {
+    for node in hosts.indices where hosts[node].driver.hasEnded {
+      for completion in hosts[node].driver.takeCompletions() {
+        try rules.check(completion, at: node, excused: hosts[node].excused)
+      }
+    }
+  }
+
+  /// Runs until the next moment at which an event may happen. Returns false if there is none.
+  mutating func advanceToNextChoice() throws -> Bool {
+    guard !isAtHorizon else { return false }
+    repeat { try step() } while lastChange < now && !isAtHorizon
+    return true
+  }
+
+  private var isAtHorizon: Bool { queue.isEmpty && now >= horizon }
+
+  // MARK: - The end of a run
+
+  /// Lets the last event run its course, and ends all faults. Every member must then answer its requests, and
+  /// one more write.
+  mutating func recover() throws {
+    while !isAtHorizon { try step() }
+    story.append("tick \(now): all faults end")
+    for node in hosts.indices {
+      try turn(of: node) { ($0.isIsolated, $0.isDiskStalled) = (false, false) }
+    }
+    try settle()
+    story.append("tick \(now): any delayed batches arrive, and a client writes at each member")
+    queue += delayed
+    for node in memberNodes { try write(at: node) }
+    try settle()
+  }
+
+  private mutating func settle() throws {
+    let deadline = now + Self.recoveryTicks
+    while !queue.isEmpty || !isSettled {
+      guard now < deadline else {
+        throw RequestRules.Violation(
+          "availability: the cluster doesn't settle; pending requests: \(rules.pending.map(\.number))")
+      }
+      try step()
+    }
+  }
+
+  /// Whether every member has answered its requests, and applied the leader's whole log.
+  private var isSettled: Bool {
+    guard let last = leader.map({ hosts[$0].driver.node.lastEntry }) else { return false }
+    return memberNodes.allSatisfy { node in
+      !rules.pending.contains { $0.node == node } && hosts[node].driver.applier.last == last
+    }
+  }
+}
+
+extension DriverWorld.Host {
+  /// Returns whether the node has made progress since the last call.
+  fileprivate mutating func noteProgress() -> Bool {
+    let node = driver.node
+    let current = [
+      node.term.rawValue, node.leader?.rawValue ?? 0, node.lastEntry.index.rawValue,
+      node.appliedIndex.rawValue,
+    ]
+    defer { progress = current }
+    return current != progress
+  }
+}

@@ -1,0 +1,68 @@
+/// Runs a ``RequestPlan`` on three shipped drivers, with every choice of nodes and moments for its events.
+///
+/// Unlike ``Explorer``, it covers everything between a request and its answer: batches, their numbers,
+/// resending, and applying entries ahead of the disk. In return, it doesn't try every order of messages.
+/// Frames arrive and disk writes finish in the order in which they began, unless an event interferes.
+///
+/// An event may happen between any two of those steps, except during heartbeats that change nothing. After
+/// each event, a copy of the cluster recovers from all faults, and must answer every request.
+public struct RequestExplorer {
+  /// The results of an exploration.
+  public struct Report: Sendable, CustomStringConvertible {
+    /// The number of runs that were checked to their end.
+    public var runs = 0
+    /// The number of those runs in which all events of the plan happened.
+    public var completeRuns = 0
+    /// The broken rule, and the events that led to it.
+    public var violation: (rule: String, steps: [String])?
+
+    /// The numbers in one line, followed by the broken rule and the events that led to it, if any.
+    public var description: String {
+      guard let violation else {
+        return "\(runs) runs, \(completeRuns) with all events, and none breaks a rule"
+      }
+      let steps = violation.steps.enumerated().map { "\n  \($0 + 1). \($1)" }
+      return "broken in run \(runs): \(violation.rule)\(steps.joined())"
+    }
+  }
+
+  private let plan: RequestPlan
+
+  /// Creates an explorer for `plan`.
+  public init(_ plan: RequestPlan) { self.plan = plan }
+
+  /// Tries all runs, until one breaks a rule.
+  ///
+  /// - Throws: An error of the core or the store if the cluster can't start.
+  public func run() throws -> Report {
+    var report = Report()
+    explore(plan.events[...], from: try DriverWorld(plan), into: &report)
+    return report
+  }
+
+  private func explore(
+    _ events: ArraySlice<RequestPlan.Event>, from start: DriverWorld, into report: inout Report
+  ) {
+    var world = start
+    report.runs += 1
+    do {
+      try world.recover()
+      guard let event = events.first else {
+        report.completeRuns += 1
+        return
+      }
+      world = start
+      repeat {
+        let before = world
+        for target in before.targets(of: event) {
+          try world.perform(event, at: target)
+          explore(events.dropFirst(), from: world, into: &report)
+          guard report.violation == nil else { return }
+          world = before
+        }
+      } while try world.advanceToNextChoice()
+    } catch {
+      report.violation = ("\(error)", world.story)
+    }
+  }
+}

@@ -1,0 +1,51 @@
+import RaftServer
+import Testing
+
+@testable import RaftExplorer
+
+@Suite("Every timing of a few requests and faults")
+struct RequestExplorerTests {
+  @Test("a write runs once and is answered, whichever frame is lost")
+  func lostFrame() throws {
+    let report = try RequestExplorer(RequestPlan("short", .write, .loseFrame)).run()
+    #expect(report.violation == nil, "\(report)")
+    // At each of the three nodes, a write needs at least two appends and two replies.
+    #expect(report.completeRuns >= 12)
+  }
+
+  /// Returns the name of the rule that `events` break, after two writes have begun at the first node.
+  private func brokenRule(_ events: (inout RequestRules) throws -> Void) -> Substring? {
+    var rules = RequestRules()
+    rules.begin(1, at: 0, isHasty: true)
+    rules.begin(2, at: 0)
+    guard case .failure(let error) = Result(catching: { try events(&rules) }) else { return nil }
+    return "\(error)".prefix { $0 != ":" }
+  }
+
+  @Test("each broken promise is reported by its name")
+  func rules() {
+    func answers(_ completions: Completion<Journal>...) -> Substring? {
+      brokenRule { rules in
+        try rules.check([2, 1])
+        for completion in completions {
+          if case .read(let ticket, _) = completion { rules.begin(ticket, at: 0) }
+          try rules.check(completion, at: 0, excused: [])
+        }
+      }
+    }
+    let second = Completion<Journal>.write(ticket: 2, .success(.outcome(1)))
+    let found = [
+      answers(second, .read(ticket: 3, .success(1))), answers(second, .read(ticket: 3, .success(0))),
+      answers(second, second), answers(.write(ticket: 2, .success(.outcome(2)))),
+      answers(second, .write(ticket: 1, .success(.outcome(2)))),
+      answers(.write(ticket: 2, .failure(.unknown(.deadline)))),
+      answers(.write(ticket: 1, .failure(.notExecuted(.deadline)))), brokenRule { try $0.check([1, 1]) },
+      brokenRule { for journal in [[1], [2]] { try $0.check(journal) } },
+    ]
+    let expected: [Substring?] = [
+      nil, "current reads", "own outcome", "own outcome", "order of writes", "availability", "exactly once",
+      "exactly once", "state-machine safety",
+    ]
+    #expect(found == expected)
+  }
+}
