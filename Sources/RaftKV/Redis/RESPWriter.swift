@@ -18,7 +18,10 @@ struct RESPWriter: Sendable {
 
   /// Writes the answer to a request.
   mutating func write(_ reply: Reply) {
-    if isExpected { append(reply) }
+    guard isExpected else { return }
+    // Growing step by step would copy a long answer twice.
+    if bytes.isEmpty, case .array = reply { bytes.reserveCapacity(reply.bytes) }
+    append(reply)
   }
 
   /// Writes the answer to a transaction. It combines the answers of the connection with those of the data, in

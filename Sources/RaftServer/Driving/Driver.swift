@@ -171,6 +171,11 @@ package struct Driver<Machine: StateMachine>: Sendable {
     return core.answerable
   }
 
+  /// Takes back tickets from ``takeAnswerable()`` that the caller had no time for.
+  mutating func postpone(answerable tickets: ArraySlice<UInt64>) {
+    core.answerable.insert(contentsOf: tickets, at: 0)
+  }
+
   /// Starts a configuration change if this node leads.
   ///
   /// - Returns: The change's ticket. Exactly one completion with it will follow, which is

@@ -32,7 +32,7 @@ extension DriverCore {
   }
 
   /// The number of pending requests.
-  var requestCount: Int { writes.count + reads.count + memberChanges.count }
+  var requestCount: Int { writes.count + reads.count + answerable.count + memberChanges.count }
 
   // MARK: - On the node that received the request
 

@@ -233,10 +233,22 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       measurements.note(event)
       report(event)
     }
-    for ticket in running.driver.takeAnswerable() { readers.remove(ticket)?(nil) }
+    answerReads(running)
     for completion in running.driver.takeCompletions() { finish(completion) }
     noticeApplied()
     noticeReadiness()
+  }
+
+  /// Answers reads until others need their turn. Counter-example to answering all at once: 24 clients each ask
+  /// for 30 MB. For seconds, the node sends no heartbeat and acknowledges no write.
+  private func answerReads(_ running: Running<Machine>) {
+    var tickets = running.driver.takeAnswerable()[...]
+    guard !tickets.isEmpty else { return }
+    let end = loop.milliseconds + Self.applyMilliseconds
+    repeat { readers.remove(tickets.removeFirst())?(nil) } while !tickets.isEmpty && loop.milliseconds < end
+    guard !tickets.isEmpty else { return }
+    running.driver.postpone(answerable: tickets)
+    scheduleFlush()
   }
 
   /// Runs the driver's pending work. Returns whether more remains, or nil if the replica had to stop because
@@ -256,7 +268,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     return nil
   }
 
-  /// The maximum time to apply entries before clients and peers get their turn.
+  /// The maximum time to apply entries, or to answer reads, before clients and peers get their turn.
   private static var applyMilliseconds: UInt64 { 5 }
 
   func sendAll() {
