@@ -9,7 +9,7 @@ private func result(of script: String, units: Int = 128 << 20) -> String {
   do throws(LuaSyntaxError) {
     let script = try LuaScript(Bytes(script.utf8))
     let run = LuaRun(library, units: units, seed: 1)
-    run.define("ARGV", .table(LuaTable([.text("x"), .text("7")])))
+    run.define([(Bytes("ARGV".utf8), .table(LuaTable([.text("x"), .text("7")])))])
     do throws(LuaError) {
       return show(try run.execute(script))
     } catch {

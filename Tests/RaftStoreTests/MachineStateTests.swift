@@ -45,7 +45,15 @@ struct MachineStateTests {
     for step in 0..<3_000 {
       let changed = key(&random)
       switch Int.random(in: 0..<100, using: &random) {
-      case 0..<60:
+      case 0..<20:
+        guard model.get(changed) == nil else { break }
+        state.add([7], for: changed)
+        model.put([7], for: changed)
+      case 20..<30:
+        let former = state.exchange(nil, for: changed, returning: 0..<9)
+        #expect(former?.bytes == model.get(changed))
+        model.delete(changed)
+      case 30..<60:
         let value: Bytes = [UInt8.random(in: 0...255, using: &random)]
         state.put(value, for: changed)
         model.put(value, for: changed)
@@ -87,6 +95,16 @@ struct MachineStateTests {
       #expect(pairs { view.scan(from: [], to: nil, $0) } == pairs { model.scan(from: [], to: nil, $0) })
       #expect(view.get([3, 3]) == model.get([3, 3]))
     }
+  }
+
+  @Test("keys that come and go between two flushes leave nothing behind")
+  func passingKeys() {
+    let state = MachineState(Device(), generation: 1)
+    let keys: [Bytes] = (0..<1_000).map { Bytes("a key of a queue \($0)".utf8) }
+    for key in keys { state.add(key, for: key) }
+    let removed = keys.map { state.exchange(nil, for: $0, returning: 0..<99)?.bytes }
+    #expect(removed == keys)
+    #expect(state.recentBytes == 0 && state.isEmpty)
   }
 
   @Test("after a crash, the device has exactly the last state that was sealed and flushed")

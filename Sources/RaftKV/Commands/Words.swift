@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The words of a request in the format of the log, each with a 4-byte length before it.
 ///
@@ -30,12 +31,14 @@ public struct Words: Sendable {
 
   /// Creates the words of a request.
   public init(_ words: some Sequence<Bytes>) {
-    var (writer, count) = (ByteWriter(), 0)
-    for word in words {
-      writer.write(word)
-      count += 1
+    let words = Array(words)
+    let bytes = Bytes(upTo: words.reduce(0) { $0 + 4 + $1.count }) { filler in
+      for word in words {
+        filler.append(littleEndian: UInt32(word.count))
+        filler.append(word)
+      }
     }
-    self.init(writer.bytes[...], count: count)
+    self.init(bytes[...], count: words.count)
   }
 
   /// Returns the word at `index` without copying it.

@@ -106,7 +106,7 @@ extension StoredValue {
     case .json: return JSONParser.accepts(Bytes(bytes[header.length...]))
     case .bloomFilter: return BloomFilter(bytes, from: header.length) != nil
     case .hash, .set, .sortedSet, .list, .stream:
-      return StoredCollection.isReadable(bytes[header.length...], header.kind)
+      return StoredCollection.isReadable(bytes, from: header.length, header.kind)
     }
   }
 }

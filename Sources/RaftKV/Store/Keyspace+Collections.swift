@@ -11,11 +11,12 @@ extension Keyspace {
   mutating func collection(
     _ kind: StoredValue.Kind, _ key: Bytes, in namespace: Bytes
   ) throws(CommandError) -> StoredCollection? {
-    guard let found = try value(namespace: namespace, key: key, upTo: StoredCollection.payloadBytes) else {
+    guard let (header, part) = try find(namespace, key, upTo: StoredCollection.payloadBytes) else {
       return nil
     }
-    guard found.value.kind == kind,
-      let collection = StoredCollection(found.value, namespace: namespace, key: key)
+    guard header.kind == kind,
+      let collection = StoredCollection(
+        kind, part.bytes, from: header.length, expiry: header.expiry, namespace: namespace, key: key)
     else {
       throw .wrongType
     }
@@ -85,8 +86,10 @@ extension Keyspace {
   }
 
   /// Adds a member at a stored key that isn't in use.
-  mutating func addMember(_ stored: Bytes, _ value: Bytes) throws(CommandError) {
-    try meter.charge(WorkMeter.newMemberUnits + stored.count + value.count)
+  mutating func addMember(_ stored: Bytes, _ value: Bytes, units: Int = WorkMeter.newMemberUnits)
+    throws(CommandError)
+  {
+    try meter.charge(units + stored.count + value.count)
     beginUndo()
     backend.add(value, for: stored)
     counts.change(bytes: stored.count + value.count)

@@ -37,15 +37,13 @@ package struct Keyspace: Sendable {
   var mayHaveGarbage = true
   /// The pending changes of the running command.
   private var changes: [Change] = []
-  /// The state to restore if the running script fails, or the running command that changes members
+  /// The statistics to restore if the running script fails, or the running command that changes members
   /// immediately; nil if neither is running.
-  private var undo: Undo?
-
-  private struct Undo {
-    let counts: KeyspaceCounts
-    /// The changes to publish once it has finished.
-    var events: [KeyEvent] = []
-  }
+  private var undo: KeyspaceCounts?
+  /// The changes to publish once it has finished.
+  private var heldEvents: [KeyEvent] = []
+  /// The keys of blocks that were found recently.
+  var blockHints = BlockHints()
 
   /// A position in a running script, for undoing a part of it.
   struct Mark {
@@ -84,7 +82,7 @@ package struct Keyspace: Sendable {
     if case .expired = content { counts.expired &+= 1 } else { counts.changes &+= 1 }
     var event = KeyEvent(index: revision, namespace: namespace, key: key, content: content)
     (event.command, event.isNew) = (name ?? command, isNew)
-    if undo == nil { history.record(event) } else { undo?.events.append(event) }
+    if undo == nil { history.record(event) } else { heldEvents.append(event) }
   }
 }
 
@@ -146,7 +144,8 @@ extension Keyspace {
     return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key))?.bytes ?? []
   }
 
-  private mutating func find(
+  /// Returns the header of a value, and its stored form up to at least `length` bytes of payload.
+  mutating func find(
     _ namespace: Bytes, _ key: Bytes, upTo length: Int
   ) throws(CommandError) -> (header: StoredValue.Header, part: ValuePart)? {
     try meter.charge(WorkMeter.lookupUnits + key.count)
@@ -305,12 +304,12 @@ extension Keyspace {
   /// rejected. For a script, this includes the changes of all its commands.
   mutating func beginUndo() {
     guard undo == nil else { return }
-    undo = Undo(counts: counts)
+    undo = counts
     backend.beginRecording()
   }
 
   /// The current position in the running script.
-  var mark: Mark { Mark(changes: backend.recordedCount, counts: counts, events: undo?.events.count ?? 0) }
+  var mark: Mark { Mark(changes: backend.recordedCount, counts: counts, events: heldEvents.count) }
 
   /// Undoes all changes since a position, because a command of the script was rejected. The script continues.
   mutating func goBack(to mark: Mark) {
@@ -318,17 +317,18 @@ extension Keyspace {
     guard backend.recordedCount > mark.changes else { return }
     backend.undo(to: mark.changes)
     counts = mark.counts
-    undo?.events.removeSubrange(mark.events...)
+    heldEvents.removeSubrange(mark.events...)
   }
 
-  private mutating func endUndo(_ undo: Undo, isUndone: Bool) {
+  private mutating func endUndo(_ undo: KeyspaceCounts, isUndone: Bool) {
     self.undo = nil
     backend.endRecording(isUndone: isUndone)
     if isUndone {
-      counts = undo.counts
+      counts = undo
     } else {
-      for event in undo.events { history.record(event) }
+      for event in heldEvents { history.record(event) }
     }
+    heldEvents.removeAll(keepingCapacity: heldEvents.capacity < 64)
   }
 
   /// Charges for the old value of a key, which is kept in case the change is undone.
@@ -336,7 +336,7 @@ extension Keyspace {
     guard undo != nil else { return }
     try meter.charge(WorkMeter.lookupUnits)
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
-    if let former = backend.part(Self.glance, of: stored) { try meter.charge(former.total) }
+    if let former = backend.part(Self.former, of: stored) { try meter.charge(former.total) }
   }
 
   /// Removes keys one by one, because each removal may have to be undone.

@@ -11,8 +11,9 @@ package struct NodeBackend: Sendable {
   private var isBlank = false
   private var state: MachineState?
   private var view: MachineStateView?
-  /// The previous values of all pairs that have changed since recording began; nil if it isn't recording.
-  private var recording: [(key: Bytes, value: Bytes?)]?
+  /// The previous values of all pairs that have changed since recording began.
+  private var recording: [(key: Bytes, value: Bytes?)] = []
+  private var isRecording = false
 
   /// Creates an empty backend in memory.
   package init() {}
@@ -45,60 +46,51 @@ package struct NodeBackend: Sendable {
   }
 
   /// Starts recording changes.
-  mutating func beginRecording() {
-    recording = []
-    recording?.reserveCapacity(8)
-  }
+  mutating func beginRecording() { isRecording = true }
 
   /// The number of recorded changes.
-  var recordedCount: Int { recording?.count ?? 0 }
+  var recordedCount: Int { recording.count }
 
   /// Stops recording, and rolls all recorded changes back if `isUndone` is true.
   mutating func endRecording(isUndone: Bool) {
     if isUndone { undo(to: 0) }
-    recording = nil
+    isRecording = false
+    recording.removeAll(keepingCapacity: recording.capacity < 64)
   }
 
   /// Rolls back the recorded changes after the first `count` of them.
   mutating func undo(to count: Int) {
-    guard var changes = recording.take() else { return }
-    for (key, value) in changes[count...].reversed() {
+    guard isRecording else { return }
+    isRecording = false
+    while recording.count > count, let (key, value) = recording.popLast() {
       if let value { put(value, for: key) } else { delete(key) }
     }
-    // Copying the rest would take quadratic time in a script whose commands fail again and again.
-    changes.removeLast(changes.count - count)
-    recording = changes
+    isRecording = true
   }
 
   /// Sets the value of `key`, which must be absent.
   mutating func add(_ value: Bytes, for key: Bytes) {
-    recording?.append((key, nil))
-    if let state { state.put(value, for: key) } else { memory.put(value, for: key) }
+    if isRecording { recording.append((key, nil)) }
+    if let state { state.add(value, for: key) } else { memory.put(value, for: key) }
   }
 
   /// Sets or removes the value of `key`, and returns the previous value.
   mutating func replace(_ value: Bytes?, for key: Bytes) -> Bytes? {
     let former: Bytes?
-    if let value {
-      let all = 0..<Int.max
-      let part =
-        state == nil
-        ? memory.exchange(value, for: key, returning: all) : state?.exchange(value, for: key, returning: all)
-      former = part?.bytes
+    if let state {
+      former = state.exchange(value, for: key, returning: 0..<Int.max)?.bytes
+    } else if let value {
+      former = memory.exchange(value, for: key, returning: 0..<Int.max)?.bytes
     } else {
       former = get(key)
-      if former != nil {
-        if let state { state.delete(key) } else { memory.delete(key) }
-      }
+      if former != nil { memory.delete(key) }
     }
-    recording?.append((key, former))
+    if isRecording { recording.append((key, former)) }
     return former
   }
 
   private mutating func record(_ key: Bytes) {
-    guard recording != nil else { return }
-    let value = get(key)
-    recording?.append((key, value))
+    if isRecording { recording.append((key, get(key))) }
   }
 
   /// Sets the value of `key`.
@@ -110,7 +102,7 @@ package struct NodeBackend: Sendable {
   /// Sets the value of `key`, and returns the bytes in `range` of the previous value, or nil if there was
   /// none.
   package mutating func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
-    if recording != nil { return replace(value, for: key).map { ValuePart(range, of: $0) } }
+    if isRecording { return replace(value, for: key).map { ValuePart(range, of: $0) } }
     if let state { return state.exchange(value, for: key, returning: range) }
     return memory.exchange(value, for: key, returning: range)
   }
@@ -131,13 +123,13 @@ package struct NodeBackend: Sendable {
 
   /// Removes all keys with `lower <= key < upper`, however many there are.
   package mutating func delete(from lower: Bytes, to upper: Bytes) {
-    if recording != nil {
+    if isRecording {
       var former: [(key: Bytes, value: Bytes?)] = []
       scan(from: lower, to: upper) { key, value in
         former.append((key, value))
         return true
       }
-      recording? += former
+      recording += former
     }
     if let state { state.delete(from: lower, to: upper) } else { memory.delete(from: lower, to: upper) }
   }

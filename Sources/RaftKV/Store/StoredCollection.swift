@@ -49,16 +49,21 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Reads the value of a key, or returns nil if it isn't a collection.
   init?(_ value: StoredValue, namespace: Bytes, key: Bytes) {
-    guard value.kind.isCollection, Self.isReadable(value.payload[...], value.kind) else { return nil }
-    let payload = value.payload
-    self.init(value.kind, id: payload.littleEndian(at: 0), namespace: namespace, key: key)
-    count = Int(payload.littleEndian(at: 8))
-    first = Int64(bitPattern: payload.littleEndian(at: 16))
-    isLarge = payload[24] & 1 != 0
-    isOfIntegers = payload[24] & 2 != 0
-    hasBlocks = payload[24] & 4 != 0
-    details = Bytes(payload[25...])
-    expiry = value.expiry
+    self.init(value.kind, value.payload, from: 0, expiry: value.expiry, namespace: namespace, key: key)
+  }
+
+  /// Reads the payload that begins at `start`, or returns nil if it isn't that of a collection.
+  init?(
+    _ kind: StoredValue.Kind, _ bytes: Bytes, from start: Int, expiry: UInt64?, namespace: Bytes, key: Bytes
+  ) {
+    guard kind.isCollection, Self.isReadable(bytes, from: start, kind) else { return nil }
+    self.init(kind, id: bytes.littleEndian(at: start), namespace: namespace, key: key)
+    count = Int(bytes.littleEndian(at: start + 8))
+    first = Int64(bitPattern: bytes.littleEndian(at: start + 16))
+    let flags = bytes[start + 24]
+    (isLarge, isOfIntegers, hasBlocks) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
+    if kind == .stream { details = Bytes(bytes[(start + 25)...]) }
+    self.expiry = expiry
   }
 
   var payload: Bytes {
@@ -73,11 +78,10 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Whether bytes are a valid payload of a collection. The payload in a snapshot can come from an untrusted
   /// source.
-  static func isReadable(_ payload: ArraySlice<UInt8>, _ kind: StoredValue.Kind) -> Bool {
-    let payload = Bytes(payload)
-    guard payload.count == payloadBytes(of: kind), payload[24] < 8 else { return false }
-    let first = Int64(bitPattern: payload.littleEndian(at: 16))
-    return payload.littleEndian(at: 0) < numberMax && payload.littleEndian(at: 8) < numberMax / 2
+  static func isReadable(_ bytes: Bytes, from start: Int, _ kind: StoredValue.Kind) -> Bool {
+    guard bytes.count - start == payloadBytes(of: kind), bytes[start + 24] < 8 else { return false }
+    let first = Int64(bitPattern: bytes.littleEndian(at: start + 16))
+    return bytes.littleEndian(at: start) < numberMax && bytes.littleEndian(at: start + 8) < numberMax / 2
       && abs(first / 2) < Int64(numberMax / 4)
   }
 
@@ -152,7 +156,11 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Returns the stored key of a list element.
   func stored(position: Int64) -> Bytes {
-    stored(.members, Bytes(upTo: 8) { $0.append(bigEndian: UInt64(bitPattern: position) ^ 1 << 63) })
+    Bytes(upTo: restOffset + 8) {
+      $0.append(prefix)
+      $0.append(Table.members.rawValue)
+      $0.append(bigEndian: UInt64(bitPattern: position) ^ 1 << 63)
+    }
   }
 }
 

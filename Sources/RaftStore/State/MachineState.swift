@@ -18,8 +18,9 @@ public final class MachineState: @unchecked Sendable {
   /// The generation, which identifies this state among the node's states.
   public let generation: UInt64
   private let device: any StateDevice
-  /// Recent changes that are not being written to the device yet.
-  private var recent = StateChanges()
+  /// Recent changes that are not being written to the device yet. No caller's code runs during a change, so
+  /// accesses need no checks for overlap.
+  @exclusivity(unchecked) private var recent = StateChanges()
   /// The changes being written to the device, or nil if there are none.
   private var sealed: StateChanges?
   /// The changes written to the device last. They are kept because recently changed keys are often read
@@ -61,11 +62,17 @@ public final class MachineState: @unchecked Sendable {
     return partBelow(range, of: stored)
   }
 
-  /// Sets the value of `key`. Returns the bytes in `range` of the previous value, or nil if there was none.
-  public func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
-    let stored = StateKey.machine(key)
-    if let former = recent.set(value, for: stored) { return former.map { ValuePart(range, of: $0) } }
-    return partBelow(range, of: stored)
+  /// Sets the value of `key`, which must have none. If it's removed again soon, the device never sees it.
+  package func add(_ value: Bytes, for key: Bytes) { recent.set(value, for: .machine(key), isNew: true) }
+
+  /// Sets the value of `key`, or removes it if `value` is nil. Returns the bytes in `range` of the previous
+  /// value, or nil if there was none.
+  public func exchange(_ value: Bytes?, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
+    let key = StateKey.machine(key)
+    if let former = recent.update(value, for: key) { return former.map { ValuePart(range, of: $0) } }
+    let former = recent.hides(key) ? nil : partBelow(range, of: key)
+    if value != nil || former != nil { recent.insert(value, for: key, isNew: former == nil) }
+    return former
   }
 
   /// Removes `key` if it exists.
@@ -74,7 +81,7 @@ public final class MachineState: @unchecked Sendable {
   /// Removes all keys with `lower <= key < upper`. The cost does not depend on how many of them are on the
   /// device.
   public func delete(from lower: Bytes, to upper: Bytes) {
-    recent.remove(from: StateKey.machine(lower), to: StateKey.machine(upper))
+    recent.remove(from: StateKey.machine(lower).stored, to: StateKey.machine(upper).stored)
   }
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
@@ -89,7 +96,7 @@ public final class MachineState: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     scanStored(
-      from: StateKey.machine(lower), to: upper.map(StateKey.machine) ?? StateKey.machineEnd, upTo: length
+      from: StateKey.machine(lower).stored, to: StateKey.machineEnd(upper), upTo: length
     ) { visit(StateKey.content(of: $0), $1) }
   }
 
@@ -122,7 +129,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Visits the owner's pairs with `lower <= key < upper` in ascending order.
   package func scanOwn(from lower: Bytes, to upper: Bytes, _ visit: (Bytes, Bytes) -> Bool) {
-    scanStored(from: StateKey.own(lower), to: StateKey.own(upper), upTo: .max) {
+    scanStored(from: StateKey.own(lower).stored, to: StateKey.own(upper).stored, upTo: .max) {
       visit(StateKey.content(of: $0), $1.bytes)
     }
   }
@@ -227,20 +234,20 @@ public final class MachineState: @unchecked Sendable {
     return sealed.map { [recent, $0] } ?? [recent]
   }
 
-  private func value(of key: Bytes) -> Bytes? {
+  private func value(of key: StateKey) -> Bytes? {
     recent[key] ?? valueBelow(key)
   }
 
   /// Returns the value that a key had before the recent changes.
-  private func valueBelow(_ key: Bytes) -> Bytes? {
+  private func valueBelow(_ key: StateKey) -> Bytes? {
     if let change = sealed?[key] ?? written?[key] { return change }
-    return attempt { device throws(StoreError) in try device.get(key) } ?? nil
+    return attempt { device throws(StoreError) in try device.get(key.stored) } ?? nil
   }
 
   /// Returns part of the value that a key had before the recent changes.
-  private func partBelow(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
+  private func partBelow(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
     if let change = sealed?[key] ?? written?[key] { return change.map { ValuePart(range, of: $0) } }
-    return attempt { device throws(StoreError) in try device.part(range, of: key) } ?? nil
+    return attempt { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
   }
 
   private func scanStored(
@@ -291,7 +298,7 @@ public final class MachineStateView: @unchecked Sendable {
       if let change = layer[key] { return change.map { ValuePart(range, of: $0) } }
     }
     do throws(StoreError) {
-      return try view.part(range, of: key)
+      return try view.part(range, of: key.stored)
     } catch {
       failure = error
       return nil
@@ -308,39 +315,13 @@ public final class MachineStateView: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     guard failure == nil else { return }
-    let (lower, upper) = (StateKey.machine(lower), upper.map(StateKey.machine) ?? StateKey.machineEnd)
+    let (lower, upper) = (StateKey.machine(lower).stored, StateKey.machineEnd(upper))
     do throws(StoreError) {
       try LayeredScan.run(layers, over: view, from: lower, to: upper, upTo: length) {
         visit(StateKey.content(of: $0), $1)
       }
     } catch {
       failure = error
-    }
-  }
-}
-
-/// The keys of a state on its device. Each is a byte for its owner, followed by the owner's key.
-enum StateKey {
-  private static let ownMark: UInt8 = 0
-  private static let machineMark: UInt8 = 1
-
-  static func own(_ key: Bytes) -> Bytes { marked(key, ownMark) }
-
-  static func machine(_ key: Bytes) -> Bytes { marked(key, machineMark) }
-
-  /// The first key after all keys of the state machine.
-  static let machineEnd: Bytes = [machineMark + 1]
-
-  /// The key of the state machine's numbers. Scans of the machine's keys or the owner's keys never reach it.
-  static let counts: Bytes = [machineMark + 1]
-
-  /// Returns the owner's key.
-  static func content(of stored: Bytes) -> Bytes { Bytes(stored.dropFirst()) }
-
-  private static func marked(_ key: Bytes, _ mark: UInt8) -> Bytes {
-    Bytes(upTo: key.count + 1) {
-      $0.append(mark)
-      $0.append(key)
     }
   }
 }

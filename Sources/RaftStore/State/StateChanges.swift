@@ -5,14 +5,24 @@ import RaftCore
 /// Keys are found by hash, because nearly all operations on a state look up or set a single key. The keys are
 /// sorted only when a scan needs them in order.
 struct StateChanges: Sendable {
-  /// Keys and their new values, in the order of each key's first change.
-  private var pairs: [(key: Bytes, value: Bytes?)] = []
-  /// The position of each key in ``pairs``. Never iterate over it, because its order differs in every
-  /// process.
-  private var places: [HashedKey: Int] = [:]
-  /// The positions of the first ``orderedCount`` pairs, by key.
+  private struct Pair {
+    /// The key on the device; empty if the pair is unused.
+    var key: Bytes = []
+    var value: Bytes?
+    var hash: UInt32 = 0
+    /// Whether the key is known to be absent without this change.
+    var isNew = false
+    /// Whether the position is in ``unordered``. If not, a used pair is in ``order``.
+    var isUnordered = false
+  }
+
+  private var pairs: [Pair] = []
+  private var index = KeyIndex()
+  /// The positions of unused pairs.
+  private var unused: [Int] = []
+  /// The positions of the pairs by key, and those that have been used since the keys were last sorted.
   private var order = OrderedTree<Int>()
-  private var orderedCount = 0
+  private var unordered: [Int] = []
   /// Ranges that were removed as a whole, before the changes to their keys in ``pairs``.
   private(set) var removed = KeyRanges()
   /// The approximate memory used by the changes, in bytes.
@@ -21,33 +31,53 @@ struct StateChanges: Sendable {
   /// The size of a pair without its bytes: two arrays and its positions.
   private static let pairBytes = 144
 
-  /// A key that is hashed and compared as a whole, not byte by byte.
-  private struct HashedKey: Hashable, Sendable {
-    let bytes: Bytes
+  var isEmpty: Bool { index.count == 0 && removed.isEmpty }
 
-    func hash(into hasher: inout Hasher) { bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
-
-    static func == (one: Self, other: Self) -> Bool { compare(one.bytes, other.bytes) == 0 }
-  }
-
-  var isEmpty: Bool { pairs.isEmpty && removed.isEmpty }
+  @inline(__always)
+  private func place(of key: StateKey) -> Int? { index.place(key.hash) { key.matches(pairs[$0].key) } }
 
   /// Records a change, replacing an earlier one to the same key.
   ///
-  /// - Returns: The earlier change, or nil if there was none. The inner value is nil if that change removed
-  ///   the key.
-  @discardableResult
-  mutating func set(_ value: Bytes?, for key: Bytes) -> Bytes?? {
-    if let place = places[HashedKey(bytes: key)] {
-      let former = pairs[place].value
-      bytes += (value?.count ?? 0) - (former?.count ?? 0)
-      pairs[place].value = value
-      return .some(former)
+  /// - Parameter isNew: Whether the key is certain to have no value now.
+  mutating func set(_ value: Bytes?, for key: StateKey, isNew: Bool = false) {
+    if case .none = update(value, for: key) { insert(value, for: key, isNew: isNew) }
+  }
+
+  /// Replaces the change to a key, and returns it. If there is none, does nothing and returns nil.
+  ///
+  /// Removing a new key leaves no trace. Counter-example to recording that removal: every element that passes
+  /// through a queue takes memory, is written to the device as a tombstone, and slows down later scans.
+  mutating func update(_ value: Bytes?, for key: StateKey) -> Bytes?? {
+    guard let place = place(of: key) else { return nil }
+    let former = exchange(&pairs[place].value, with: value)
+    bytes += (value?.count ?? 0) - (former?.count ?? 0)
+    if case .none = value, pairs[place].isNew {
+      if !pairs[place].isUnordered { order.remove(pairs[place].key) }
+      forget(place)
     }
-    bytes += key.count + (value?.count ?? 0) + Self.pairBytes
-    places[HashedKey(bytes: key)] = pairs.count
-    pairs.append((key, value))
-    return removed.contains(key) ? .some(nil) : nil
+    return .some(former)
+  }
+
+  /// Records the first change to a key.
+  mutating func insert(_ value: Bytes?, for key: StateKey, isNew: Bool) {
+    let place = unused.popLast() ?? pairs.count
+    if place == pairs.count { pairs.append(Pair()) }
+    if !pairs[place].isUnordered { unordered.append(place) }
+    pairs[place] = Pair(key: key.stored, value: value, hash: key.hash, isNew: isNew, isUnordered: true)
+    bytes += size(of: place)
+    index.insert(place, key.hash)
+  }
+
+  /// Drops a change that isn't in ``order``.
+  private mutating func forget(_ place: Int) {
+    bytes -= size(of: place)
+    index.remove(place, pairs[place].hash)
+    (pairs[place].key, pairs[place].value) = ([], nil)
+    unused.append(place)
+  }
+
+  private func size(of place: Int) -> Int {
+    pairs[place].key.count + (pairs[place].value?.count ?? 0) + Self.pairBytes
   }
 
   /// Records the removal of all keys with `lower <= key < upper`.
@@ -56,46 +86,53 @@ struct StateChanges: Sendable {
   ///   does not matter.
   mutating func remove(from lower: Bytes, to upper: Bytes) {
     arrange()
+    var places: [Int] = []
     order.scan(from: lower, to: upper) { key, place in
-      // The pair remains as a removal before all later changes to its key, but lookups no longer find it.
-      places[HashedKey(bytes: key)] = nil
-      bytes -= pairs[place].value?.count ?? 0
-      pairs[place].value = nil
+      places.append(place)
+      // The tree frees its keys only gradually.
+      bytes += key.count
       return true
     }
     order.remove(from: lower, to: upper)
+    for place in places { forget(place) }
     removed.insert(from: lower, to: upper)
     bytes += lower.count + upper.count + Self.pairBytes
   }
 
   /// The change to `key`, or nil if there is none. The inner value is nil if the key was removed.
-  subscript(key: Bytes) -> Bytes?? {
-    if !pairs.isEmpty, let place = places[HashedKey(bytes: key)] { return .some(pairs[place].value) }
-    return removed.contains(key) ? .some(nil) : nil
+  subscript(key: StateKey) -> Bytes?? {
+    @inline(__always) get {
+      if let place = place(of: key) { return .some(pairs[place].value) }
+      return hides(key) ? .some(nil) : nil
+    }
   }
+
+  /// Returns whether a removed range contains the key.
+  @inline(__always)
+  func hides(_ key: StateKey) -> Bool { !removed.isEmpty && removed.contains(key.stored) }
 
   /// All changes as one batch.
   var batch: WriteBatch {
     var batch = WriteBatch()
     for range in removed.all { batch.deleteRange(from: range.lower, to: range.upper) }
-    for (key, value) in pairs {
-      if let value { batch.put(value, for: key) } else { batch.delete(key) }
+    for pair in pairs where !pair.key.isEmpty {
+      if let value = pair.value { batch.put(value, for: pair.key) } else { batch.delete(pair.key) }
     }
     return batch
   }
 
   /// Sorts the keys, as required before ``scan(from:to:_:)``.
   mutating func arrange() {
-    while orderedCount < pairs.count {
-      order.insert(orderedCount, for: pairs[orderedCount].key)
-      orderedCount += 1
+    for place in exchange(&unordered, with: []) {
+      pairs[place].isUnordered = false
+      if !pairs[place].key.isEmpty { order.insert(place, for: pairs[place].key) }
     }
   }
 
   /// Visits the changes to keys with `lower <= key < upper` in ascending order, until `visit` returns false.
   /// Call ``arrange()`` first.
   func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes?) -> Bool) {
-    precondition(orderedCount == pairs.count, "changes are arranged before they are gone through")
+    precondition(unordered.isEmpty, "changes are arranged before they are gone through")
     order.scan(from: lower, to: upper) { key, place in visit(key, pairs[place].value) }
   }
 }

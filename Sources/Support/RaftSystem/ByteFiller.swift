@@ -28,7 +28,7 @@ import RaftCore
     withUnsafeBytes(of: value.bigEndian) { append(raw: $0) }
   }
 
-  @inlinable mutating func append(raw bytes: UnsafeRawBufferPointer) {
+  @inlinable @inline(__always) mutating func append(raw bytes: UnsafeRawBufferPointer) {
     precondition(bytes.count <= buffer.count - count, "the capacity covers all bytes")
     guard let target = buffer.baseAddress, let source = bytes.baseAddress else { return }
     (target + count).copyMemory(from: source, byteCount: bytes.count)
@@ -39,8 +39,12 @@ import RaftCore
 extension Array where Element == UInt8 {
   /// Creates an array of at most `capacity` bytes.
   @inlinable package init(upTo capacity: Int, _ fill: (inout ByteFiller) -> Void) {
-    // Faster than `init(unsafeUninitializedCapacity:)`, which looks up the array's type at run time.
+    #if DEBUG
     self.init(repeating: 0, count: capacity)
+    #else
+    // With optimization, this takes half the time. The other initializers look up the array's type at run time.
+    self.init(repeatElement(0, count: capacity))
+    #endif
     let filled = withUnsafeMutableBytes {
       var filler = ByteFiller($0)
       fill(&filler)

@@ -20,7 +20,8 @@ extension Keyspace {
   mutating func push(_ element: Bytes, _ end: ListEnd, of list: inout StoredCollection) throws(CommandError) {
     if end == .left { list.first -= 1 }
     list.count += 1
-    try set(element, at: end == .left ? 0 : list.count - 1, of: list)
+    let position = list.first &+ Int64(end == .left ? 0 : list.count - 1)
+    try addMember(list.stored(position: position), element, units: WorkMeter.memberUnits)
   }
 
   /// Removes elements from an end, outermost first.

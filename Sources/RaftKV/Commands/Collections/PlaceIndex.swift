@@ -27,29 +27,6 @@ extension Keyspace {
   private static var blockMax: Int { 512 }
   /// The cost of visiting a recently added member, in units of work.
   private static var recentUnits: Int { 256 }
-  /// The end of all places, because none starts with these bytes.
-  private static var placesEnd: Bytes { [0xFF, 0xFF] }
-
-  private struct Block {
-    var end: Bytes
-    var start: Bytes
-    var count: Int
-
-    init(end: Bytes, start: Bytes, count: Int) { (self.end, self.start, self.count) = (end, start, count) }
-
-    init?(_ key: ArraySlice<UInt8>, _ value: Bytes) {
-      guard value.count >= 8 else { return nil }
-      end = Bytes(key)
-      count = Int(truncatingIfNeeded: value.littleEndian(at: 0) & 0xFFFF_FFFF)
-      start = Bytes(value[8...])
-    }
-
-    var value: Bytes {
-      var value: Bytes = []
-      value.append(littleEndian: UInt64(max(count, 0)))
-      return value + start
-    }
-  }
 
   // MARK: - Changing
 
@@ -69,44 +46,56 @@ extension Keyspace {
     guard set.hasBlocks else { return }
     try uncountPlace(place, in: set)
     // An empty stream still exists, and needs its last block for new entries.
-    if set.count <= 0, set.kind != .stream { try removeMember(set.stored(.blocks, Self.placesEnd)) }
+    if set.count <= 0, set.kind != .stream { try removeMember(set.stored(.blocks, PlaceBlock.lastEnd)) }
   }
 
   /// Extends the last block back to a place that has no records after it. Records added at the end aren't
   /// counted, so they must not fall into another block.
   mutating func extendLastBlock(to place: Bytes, in set: StoredCollection) throws(CommandError) {
-    guard set.hasBlocks, let found = try block(of: place, in: set), found.end != Self.placesEnd else {
+    guard set.hasBlocks, let found = try block(of: place, in: set), !found.isLast else {
       return
     }
-    try removeMember(set.stored(.blocks, found.end))
-    try put(Block(end: Self.placesEnd, start: found.start, count: 0), in: set)
+    try removeMember(found.key)
+    try put(PlaceBlock(end: PlaceBlock.lastEnd, start: found.start, count: 0, in: set))
   }
 
   private mutating func uncountPlace(_ place: Bytes, in set: StoredCollection) throws(CommandError) {
-    guard var block = try block(of: place, in: set), block.end != Self.placesEnd else { return }
+    guard var block = try block(of: place, in: set), !block.isLast else { return }
     block.count -= 1
-    guard block.count <= 0 else { return try put(block, in: set) }
-    try removeMember(set.stored(.blocks, block.end))
+    guard block.count <= 0 else { return try put(block) }
+    try removeMember(block.key)
     guard var next = try self.block(of: block.end + [0], in: set) else { return }
     next.start = block.start
-    try put(next, in: set)
+    try put(next)
     // A capped collection keeps its count, so adding alone would never split its last block.
-    if let last = try self.block(of: Self.placesEnd, in: set) { try splitLast(last, in: set) }
+    if let last = try self.block(of: PlaceBlock.lastEnd, in: set) { try splitLast(last, in: set) }
   }
 
   // MARK: - Blocks
 
-  private mutating func block(of place: Bytes, in set: StoredCollection) throws(CommandError) -> Block? {
-    var found: Block?
+  /// Returns the block that contains a place. The result and its cost don't depend on hints.
+  private mutating func block(of place: Bytes, in set: StoredCollection) throws(CommandError) -> PlaceBlock? {
+    let sought = set.stored(.blocks, place)
+    let usesHints = set.kind == .sortedSet
+    if usesHints, let key = blockHints.key(for: sought, tableBytes: set.restOffset),
+      let value = backend.get(key),
+      let block = PlaceBlock(key: key, value: value, in: set), block.starts(before: place)
+    {
+      try meter.charge(WorkMeter.lookupUnits)
+      try meter.charge(WorkMeter.visitUnits + key.count + value.count)
+      return block
+    }
+    var found: PlaceBlock?
     try visit(.blocks, of: set, from: place) { key, value in
-      found = Block(key, value)
+      found = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set)
       return false
     }
+    if usesHints, let found { blockHints.note(found.key, for: sought) }
     return found
   }
 
-  private mutating func put(_ block: Block, in set: StoredCollection) throws(CommandError) {
-    try setMember(set.stored(.blocks, block.end), to: block.value)
+  private mutating func put(_ block: PlaceBlock) throws(CommandError) {
+    try setMember(block.key, to: block.value)
   }
 
   private mutating func countPlace(_ place: Bytes, isLast: Bool, in set: inout StoredCollection)
@@ -115,23 +104,23 @@ extension Keyspace {
     if !set.hasBlocks {
       guard set.count > Self.blockMax else { return }
       set.hasBlocks = true
-      return try splitLast(Block(end: Self.placesEnd, start: [], count: 0), in: set)
+      return try splitLast(PlaceBlock(end: PlaceBlock.lastEnd, start: [], count: 0, in: set), in: set)
     }
     // Most members are added at the end. The size of the last block isn't stored, and is counted only from
     // time to time.
     let isDue = set.count % (Self.blockMax / 2) == 0
     guard !isLast || isDue, var block = try block(of: place, in: set) else { return }
-    guard block.end != Self.placesEnd else {
+    guard !block.isLast else {
       if isDue { try splitLast(block, in: set) }
       return
     }
     block.count += 1
-    if block.count > Self.blockMax { try split(block, in: set) } else { try put(block, in: set) }
+    if block.count > Self.blockMax { try split(block, in: set) } else { try put(block) }
   }
 
-  private mutating func splitLast(_ block: Block, in set: StoredCollection) throws(CommandError) {
+  private mutating func splitLast(_ block: PlaceBlock, in set: StoredCollection) throws(CommandError) {
     var count = 0
-    let end = set.stored(.order, Self.placesEnd)
+    let end = set.stored(.order, PlaceBlock.lastEnd)
     backend.scan(from: set.stored(.order, Self.behind(block.start)), to: end, upTo: 0) { _, _ in
       count += 1
       // A longer block is split in several steps, so that each of them fits the budget.
@@ -139,10 +128,12 @@ extension Keyspace {
     }
     // The members were added recently, so they are in memory.
     try meter.charge(count * Self.recentUnits)
-    if count > Self.blockMax { try split(Block(end: block.end, start: block.start, count: count), in: set) }
+    if count > Self.blockMax {
+      try split(PlaceBlock(end: block.end, start: block.start, count: count, in: set), in: set)
+    }
   }
 
-  private mutating func split(_ block: Block, in set: StoredCollection) throws(CommandError) {
+  private mutating func split(_ block: PlaceBlock, in set: StoredCollection) throws(CommandError) {
     var (middle, count) = (Bytes?.none, 0)
     try visit(.order, of: set, from: Self.behind(block.start), valueBytes: 0) { place, _ in
       count += 1
@@ -150,9 +141,9 @@ extension Keyspace {
       middle = Bytes(place)
       return false
     }
-    guard let middle else { return try put(block, in: set) }
-    try put(Block(end: middle, start: block.start, count: count), in: set)
-    try put(Block(end: block.end, start: middle, count: block.count - count), in: set)
+    guard let middle else { return try put(block) }
+    try put(PlaceBlock(end: middle, start: block.start, count: count, in: set))
+    try put(PlaceBlock(end: block.end, start: middle, count: block.count - count, in: set))
   }
 
   /// Returns the first possible place after another one, which is the same place with a byte 0 at its end.
@@ -166,7 +157,9 @@ extension Keyspace {
     var (rank, start) = (0, Bytes())
     if set.hasBlocks {
       try visit(.blocks, of: set) { key, value in
-        guard let block = Block(key, value), block.end.lexicographicallyPrecedes(place) else { return false }
+        guard let block = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set),
+          block.end.lexicographicallyPrecedes(place)
+        else { return false }
         rank += block.count
         start = Self.behind(block.end)
         return true
@@ -193,7 +186,7 @@ extension Keyspace {
     var (rank, start) = (0, Bytes())
     if set.hasBlocks {
       try visit(.blocks, of: set) { key, value in
-        guard let block = Block(key, value), block.end != Self.placesEnd,
+        guard let block = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set), !block.isLast,
           rank + block.count <= range.lowerBound
         else { return false }
         rank += block.count

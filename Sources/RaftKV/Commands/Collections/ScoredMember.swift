@@ -1,5 +1,6 @@
 import RaftCore
 import RaftScript
+import RaftSystem
 
 /// A member of a sorted set.
 struct ScoredMember: Hashable {
@@ -8,16 +9,17 @@ struct ScoredMember: Hashable {
 
   /// Returns the common prefix of the places of all members with a score. These prefixes sort like the
   /// scores.
-  static func place(of score: Double) -> Bytes {
-    // Both zeros have the same place.
-    let bits = (score == 0 ? 0 : score).bitPattern
-    var bytes: Bytes = []
-    bytes.append(bigEndian: bits >> 63 == 0 ? bits | 1 << 63 : ~bits)
-    return bytes
-  }
+  static func place(of score: Double) -> Bytes { ScoredMember([], score).place }
 
   /// The place among all members, which are ordered by score, and then by their bytes.
-  var place: Bytes { Self.place(of: score) + member }
+  var place: Bytes {
+    // Both zeros have the same place.
+    let bits = (score == 0 ? 0 : score).bitPattern
+    return Bytes(upTo: 8 + member.count) {
+      $0.append(bigEndian: bits >> 63 == 0 ? bits | 1 << 63 : ~bits)
+      $0.append(member)
+    }
+  }
 
   init(_ member: Bytes, _ score: Double) { (self.member, self.score) = (member, score) }
 
@@ -28,7 +30,7 @@ struct ScoredMember: Hashable {
   /// Creates a member from its ``place`` and ``mark``.
   init(_ record: PlacedRecord) {
     let (place, mark) = (record.place, record.value)
-    let bits = place.count < 8 ? 1 << 63 : Bytes(place.prefix(8)).bigEndian(at: 0)
+    let bits = place.count < 8 ? 1 << 63 : place.bigEndian(at: 0)
     score = mark.isEmpty ? Double(bitPattern: bits >> 63 == 0 ? ~bits : bits & ~(1 << 63)) : -0.0
     member = Bytes(place.dropFirst(8))
   }
@@ -56,8 +58,7 @@ extension Keyspace {
     } else {
       set.count += 1
     }
-    var value: Bytes = []
-    value.append(littleEndian: member.score.bitPattern)
+    let value = Bytes(upTo: 8) { $0.append(littleEndian: member.score.bitPattern) }
     try setMember(set.stored(member: member.member), to: value)
     try add(PlacedRecord(place: member.place, value: member.mark), to: &set)
     if member.member.count > 64 || set.count > 128 { set.isLarge = true }
@@ -94,6 +95,10 @@ enum ScoreText {
 
   /// Parses a score, or returns nil if the text is invalid.
   static func parse(_ text: ArraySlice<UInt8>) -> Double? {
+    // Most scores are small integers, which convert exactly.
+    if (1...15).contains(text.count), text.allSatisfy({ $0 &- 0x30 < 10 }) {
+      return Double(text.reduce(0) { 10 * $0 + Int($1 - 0x30) })
+    }
     guard text.count <= longest, let first = text.first, first > 0x20, let last = text.last, last > 0x20,
       let score = LuaNumber.parse(Bytes(text)), !score.isNaN
     else { return nil }

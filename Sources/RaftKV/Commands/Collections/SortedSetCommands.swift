@@ -53,7 +53,8 @@ extension CommandInterpreter {
     var first = 2
 
     init(_ call: CommandCall) throws(CommandError) {
-      words: while first < call.count {
+      // Options begin with a letter.
+      words: while first < call.count, call.arguments.slice(first).first ?? 0 >= UInt8(ascii: "A") {
         switch call.option(first) {
         case "NX": onlyNew = true
         case "XX": onlyPresent = true

@@ -103,10 +103,13 @@ extension CommandInterpreter {
     let library = try compile(try FunctionLibrary(text).body, &store)
     store.beginUndo()
     let arguments = call.arguments.dropFirst(3).map { LuaValue.string($0) }
-    let host = ScriptHost(namespace: call.namespace, isReadOnly: isReadOnly || !call.info.isWrite)
-    return try host.run(
-      call[1], of: library, keys: Array(arguments.prefix(Int(count))),
-      arguments: Array(arguments.dropFirst(Int(count))), on: &store)
+    return try ScriptHost.lend(
+      &store, namespace: call.namespace, isReadOnly: isReadOnly || !call.info.isWrite
+    ) { host throws(CommandError) in
+      try host.run(
+        call[1], of: library, keys: Array(arguments.prefix(Int(count))),
+        arguments: Array(arguments.dropFirst(Int(count))))
+    }
   }
 
   // MARK: - Storing
@@ -212,14 +215,17 @@ extension CommandInterpreter {
       throw CommandError("ERR Library '\(String(decoding: library.name, as: UTF8.self))' already exists")
     }
     _ = try remove(library: library.name, &store)
-    let host = ScriptHost(namespace: call.namespace, isReadOnly: true)
-    if case .error(let text) = try host.load(compiled, on: &store) {
+    let (reply, registered) = try ScriptHost.lend(&store, namespace: call.namespace, isReadOnly: true) {
+      host throws(CommandError) in
+      (try host.load(compiled), host.registered)
+    }
+    if case .error(let text) = reply {
       let reason = text.utf8.starts(with: "ERR ".utf8) ? String(text.dropFirst(4)) : text
       throw CommandError(
         "ERR Error registering functions: \(reason)")
     }
-    guard !host.registered.isEmpty else { throw CommandError("ERR No functions registered") }
-    guard try countFunctions(&store) + host.registered.count <= functionsMax else {
+    guard !registered.isEmpty else { throw CommandError("ERR No functions registered") }
+    guard try countFunctions(&store) + registered.count <= functionsMax else {
       throw CommandError("ERR all libraries together may have \(functionsMax) functions")
     }
     var bytes = text.count
@@ -230,8 +236,8 @@ extension CommandInterpreter {
     guard bytes <= libraryBytesMax else {
       throw CommandError("ERR all libraries together may have \(libraryBytesMax) bytes")
     }
-    try store.meter.charge(text.count + (host.registered.count + 1) * WorkMeter.changeUnits)
-    for function in host.registered {
+    try store.meter.charge(text.count + (registered.count + 1) * WorkMeter.changeUnits)
+    for function in registered {
       let key = KeyLayout.functions.lower + function.name
       guard store.backend.part(0..<0, of: key) == nil else {
         throw CommandError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")

@@ -9,13 +9,17 @@ extension CommandInterpreter {
       run: { call, store throws(CommandError) in try evaluate(call[1], call, &store) }),
     CommandInfo(
       "evalsha", -3, "write denyoom noscript stale @scripting", keys: .counted,
-      run: { call, store throws(CommandError) in try evaluate(try known(call, &store), call, &store) }),
+      run: { call, store throws(CommandError) in
+        try evaluate(try known(call, &store), isStored: true, call, &store)
+      }),
     CommandInfo(
       "eval_ro", -3, "readonly noscript stale @scripting", keys: .counted,
       run: { call, store throws(CommandError) in try evaluate(call[1], call, &store) }),
     CommandInfo(
       "evalsha_ro", -3, "readonly noscript stale @scripting", keys: .counted,
-      run: { call, store throws(CommandError) in try evaluate(try known(call, &store), call, &store) }),
+      run: { call, store throws(CommandError) in
+        try evaluate(try known(call, &store), isStored: true, call, &store)
+      }),
     CommandInfo(
       "script", -2, "write noscript @scripting",
       subcommands: [
@@ -37,7 +41,7 @@ extension CommandInterpreter {
   }
 
   private static func evaluate(
-    _ text: Bytes, _ call: CommandCall, _ store: inout Store
+    _ text: Bytes, isStored: Bool = false, _ call: CommandCall, _ store: inout Store
   ) throws(CommandError) -> Reply {
     let count = try call.integer(2)
     guard count <= Int64(call.count - 3) else {
@@ -47,12 +51,13 @@ extension CommandInterpreter {
     let header = try ScriptHeader(text)
     let compiled = try compile(text, &store)
     store.beginUndo()
-    if call.info.isWrite { try store.keep(script: text, named: compiled.digest) }
-    let arguments = call.arguments.dropFirst(3).map { LuaValue.string($0) }
-    let host = ScriptHost(namespace: call.namespace, isReadOnly: header.isReadOnly || !call.info.isWrite)
-    return try host.run(
-      compiled, keys: Array(arguments.prefix(Int(count))), arguments: Array(arguments.dropFirst(Int(count))),
-      on: &store)
+    if call.info.isWrite { try store.keep(script: text, named: compiled.digest, isStored: isStored) }
+    func values(_ range: Range<Int>) -> [LuaValue] { range.map { .string(call[$0]) } }
+    let isReadOnly = header.isReadOnly || !call.info.isWrite
+    return try ScriptHost.lend(&store, namespace: call.namespace, isReadOnly: isReadOnly) {
+      host throws(CommandError) in
+      try host.run(compiled, keys: values(3..<3 + Int(count)), arguments: values(3 + Int(count)..<call.count))
+    }
   }
 
   /// Compiles a script. The cost is the same whether or not this node has it in its cache, because other

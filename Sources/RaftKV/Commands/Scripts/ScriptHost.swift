@@ -3,9 +3,9 @@ import RaftScript
 
 /// The connection between a running script and the store.
 final class ScriptHost {
-  /// The placeholder for the store while no script runs.
-  private static let idle = Keyspace()
-  private var keyspace = ScriptHost.idle
+  private static let keysName = Bytes("KEYS".utf8)
+  private static let argumentsName = Bytes("ARGV".utf8)
+  private let store: UnsafeMutablePointer<Keyspace>
   private var namespace: Bytes
   private let isReadOnly: Bool
   /// The protocol version that determines the types of replies.
@@ -17,31 +17,47 @@ final class ScriptHost {
   /// Whether a library is being loaded. It can't run commands then.
   private var isLoading = false
 
-  init(namespace: Bytes, isReadOnly: Bool) {
-    self.namespace = namespace
-    self.isReadOnly = isReadOnly
+  private var keyspace: Keyspace {
+    unsafeAddress { UnsafePointer(store) }
+    unsafeMutableAddress { store }
+  }
+
+  private init(_ store: UnsafeMutablePointer<Keyspace>, namespace: Bytes, isReadOnly: Bool) {
+    (self.store, self.namespace, self.isReadOnly) = (store, namespace, isReadOnly)
+  }
+
+  /// Lends the store to a host, which must not outlive `body`. With a copy of the store, every change would
+  /// duplicate the storage that it touches.
+  static func lend<Value>(
+    _ store: inout Keyspace, namespace: Bytes, isReadOnly: Bool,
+    to body: (ScriptHost) throws(CommandError) -> Value
+  ) throws(CommandError) -> Value {
+    try withUnsafeMutablePointer(to: &store) { store throws(CommandError) in
+      try body(ScriptHost(store, namespace: namespace, isReadOnly: isReadOnly))
+    }
   }
 
   /// Runs a script.
   ///
   /// - Throws: An error if the script takes too much work. Its changes are undone in that case.
   func run(
-    _ compiled: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue], on store: inout Keyspace
+    _ compiled: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue]
   ) throws(CommandError) -> Reply {
-    try run(named: "\(String(decoding: compiled.digest, as: UTF8.self)), on @user_script", on: &store) {
+    try run(named: "\(String(decoding: compiled.digest, as: UTF8.self)), on @user_script") {
       (run, version) throws(LuaError) in
-      run.define("KEYS", .table(try run.makeTable(keys)))
-      run.define("ARGV", .table(try run.makeTable(arguments)))
+      run.define([
+        (Self.keysName, .table(try run.makeTable(keys))),
+        (Self.argumentsName, .table(try run.makeTable(arguments))),
+      ])
       return try run.reply(try run.execute(compiled.script), version: version())
     }
   }
 
   /// Runs a function of a library.
   func run(
-    _ function: Bytes, of library: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue],
-    on store: inout Keyspace
+    _ function: Bytes, of library: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue]
   ) throws(CommandError) -> Reply {
-    try run(named: "\(String(decoding: function, as: UTF8.self)), on @user_function", on: &store) {
+    try run(named: "\(String(decoding: function, as: UTF8.self)), on @user_function") {
       (run, version) throws(LuaError) in
       try load(library, run)
       guard let found = registered.first(where: { $0.name == function }) else { return .null }
@@ -51,8 +67,8 @@ final class ScriptHost {
   }
 
   /// Loads a library to collect the functions that it registers.
-  func load(_ library: CompiledScripts.Script, on store: inout Keyspace) throws(CommandError) -> Reply {
-    try run(named: "library, on @user_function", on: &store) { (run, _) throws(LuaError) in
+  func load(_ library: CompiledScripts.Script) throws(CommandError) -> Reply {
+    try run(named: "library, on @user_function") { (run, _) throws(LuaError) in
       try load(library, run)
       return .ok
     }
@@ -65,12 +81,9 @@ final class ScriptHost {
   }
 
   private func run(
-    named place: @autoclosure () -> String, on store: inout Keyspace,
+    named place: @autoclosure () -> String,
     _ body: (LuaRun, () -> Int) throws(LuaError) -> Reply
   ) throws(CommandError) -> Reply {
-    // Moving avoids a copy. After a copy, every change would duplicate the storage that it touches.
-    swap(&keyspace, &store)
-    defer { swap(&keyspace, &store) }
     let run = LuaRun(
       ScriptLibrary.shared, units: keyspace.meter.unitsLeft, seed: keyspace.revision ^ keyspace.time,
       host: self)

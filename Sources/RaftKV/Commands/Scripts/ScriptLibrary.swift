@@ -62,6 +62,7 @@ enum ScriptLibrary {
       return (.error("ERR Please specify at least one argument for this redis lib call"), 2)
     }
     var words: [Bytes] = []
+    words.reserveCapacity(arguments.count)
     for argument in arguments {
       switch argument {
       case .string(let bytes): words.append(bytes)

@@ -2,6 +2,7 @@ import COpenSSL
 import RaftCore
 import RaftScript
 import RaftStore
+import RaftSystem
 import Synchronization
 
 /// A cache of the scripts that this node has compiled. It may drop scripts at any time.
@@ -58,7 +59,13 @@ extension KeyLayout {
     key == scriptKey(CompiledScripts.digest(of: value))
   }
 
-  fileprivate static func scriptKey(_ digest: some Sequence<UInt8>) -> Bytes { scripts.lower + digest }
+  /// Returns the stored key for a digest, whose letters may have either case.
+  fileprivate static func scriptKey(_ digest: some Collection<UInt8>) -> Bytes {
+    Bytes(upTo: scripts.lower.count + digest.count) { key in
+      key.append(scripts.lower)
+      for digit in digest { key.append(digit &- 0x41 < 6 ? digit + 0x20 : digit) }
+    }
+  }
 }
 
 extension Keyspace {
@@ -71,13 +78,14 @@ extension Keyspace {
   /// Returns the text of a script, or nil if it's unknown.
   func script(named digest: ArraySlice<UInt8>) -> Bytes? {
     guard digest.count == 40 else { return nil }
-    return backend.get(KeyLayout.scriptKey(digest.map { (0x41...0x46).contains($0) ? $0 + 0x20 : $0 }))
+    return backend.get(KeyLayout.scriptKey(digest))
   }
 
   /// Stores a script, so that any node can run it by its digest.
-  mutating func keep(script text: Bytes, named digest: Bytes) throws(CommandError) {
-    let key = KeyLayout.scriptKey(digest)
+  mutating func keep(script text: Bytes, named digest: Bytes, isStored: Bool = false) throws(CommandError) {
     try meter.charge(WorkMeter.lookupUnits)
+    guard !isStored else { return }
+    let key = KeyLayout.scriptKey(digest)
     guard backend.part(0..<1, of: key) == nil else { return }
     try meter.charge(WorkMeter.changeUnits + Self.scriptsMax * WorkMeter.visitUnits + text.count)
     var (count, bytes) = (0, text.count)

@@ -21,15 +21,17 @@ enum Work {
 /// All work is charged before it is done, and the total depends only on the script and its input. If a run
 /// uses up its budget, it therefore ends at the same point on all machines. It also ends soon, and the budget
 /// bounds its memory.
+///
+/// No code of a script runs while a property of a run or a table changes, so accesses need no checks for overlap.
 package final class LuaRun {
   /// The remaining budget.
-  package var unitsLeft: Int
+  @exclusivity(unchecked) package var unitsLeft: Int
   /// The object that the host's own functions need.
   package let host: AnyObject?
   /// The current line, for messages.
-  package var line = 1
+  @exclusivity(unchecked) package var line = 1
   /// The library function that is running, for messages.
-  private(set) var functionName = "?"
+  @exclusivity(unchecked) private(set) var functionName = "?"
   /// The script's settings for ``LuaJSON``.
   var json = LuaJSON.Settings()
   /// The state of the random numbers in ``LuaMath``.
@@ -37,15 +39,15 @@ package final class LuaRun {
 
   private let library: LuaLibrary
   /// Named values that only this run can access.
-  private var globals: [(name: Bytes, value: LuaValue)] = []
+  @exclusivity(unchecked) private var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
   private(set) var callers: [Int] = []
-  private var levels = 0
-  private var objectCount = 0
+  @exclusivity(unchecked) private var levels = 0
+  @exclusivity(unchecked) private var objectCount = 0
   // All objects that may refer to themselves. They are taken apart when the run ends. Counter-example to
   // relying on reference counting: a local function that calls itself is never freed.
-  private var tables: [LuaTable] = []
-  private var cells: [LuaCell] = []
+  @exclusivity(unchecked) private var tables: [LuaTable] = []
+  @exclusivity(unchecked) private var cells: [LuaCell] = []
 
   /// The maximum total nesting depth of all running functions. It keeps the run within its thread's stack.
   private static let levelsMax = 2_000
@@ -64,6 +66,7 @@ package final class LuaRun {
     unitsLeft = units
     random = seed
     self.host = host
+    tables.reserveCapacity(8)
   }
 
   deinit {
@@ -73,8 +76,8 @@ package final class LuaRun {
     for table in tables { table.removeAll() }
   }
 
-  /// Makes a value available to the script by name.
-  package func define(_ name: String, _ value: LuaValue) { globals.append((Bytes(name.utf8), value)) }
+  /// Makes these values available to the script by name.
+  package func define(_ values: [(name: Bytes, value: LuaValue)]) { globals = values }
 
   /// Runs a script, and returns the first of its results.
   package func execute(_ script: LuaScript) throws(LuaError) -> LuaValue {

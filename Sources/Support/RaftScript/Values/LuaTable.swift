@@ -6,23 +6,23 @@ import RaftCore
 /// a hash table: two replicas store the first key that `pairs` gives them, and differ forever.
 package final class LuaTable: @unchecked Sendable {
   /// The values at 1, 2, 3 and so on. The last one is never nil.
-  private(set) var array: [LuaValue] = []
+  @exclusivity(unchecked) private(set) var array: [LuaValue] = []
   /// All other pairs. Because a loop may be at a removed pair, that pair stays with nil as its value until
   /// others are added.
-  private var entries: [(key: LuaValue, value: LuaValue)] = []
+  @exclusivity(unchecked) private var entries: [(key: LuaValue, value: LuaValue)] = []
   /// The position of each entry, once there are too many for a linear search.
-  private var places: [Key: Int] = [:]
-  private var removedCount = 0
+  @exclusivity(unchecked) private var places: [Key: Int] = [:]
+  @exclusivity(unchecked) private var removedCount = 0
   /// The bytes of long keys that were hashed again, and that the run has not been charged for yet.
-  var rehashedBytes = 0
+  @exclusivity(unchecked) var rehashedBytes = 0
   private static let searchedCount = 8
 
   /// The metatable, which defines the table's behavior.
-  package var metatable: LuaTable?
+  @exclusivity(unchecked) package var metatable: LuaTable?
   /// Whether the table is read-only for scripts.
   package private(set) var isReadOnly = false
   /// The table's number within its run, in order of creation.
-  var number = 0
+  @exclusivity(unchecked) var number = 0
 
   private enum Key: Hashable {
     case boolean(Bool)
@@ -30,6 +30,16 @@ package final class LuaTable: @unchecked Sendable {
     case string(Bytes)
     case object(ObjectIdentifier)
     case null
+
+    func hash(into hasher: inout Hasher) {
+      switch self {
+      case .number(let number): hasher.combine(number)
+      // Much faster than hashing each byte separately.
+      case .string(let bytes): bytes.withUnsafeBytes { hasher.combine(bytes: $0) }
+      case .object(let object): hasher.combine(object)
+      case .boolean, .null: break
+      }
+    }
   }
 
   /// Creates an empty table.

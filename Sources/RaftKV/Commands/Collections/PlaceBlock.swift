@@ -1,0 +1,85 @@
+import RaftCore
+import RaftStore
+import RaftSystem
+
+/// The record of a block, which counts the members after ``start`` and up to ``end``.
+struct PlaceBlock {
+  /// The stored key, which ends with ``end``.
+  let key: Bytes
+  /// The count in 8 bytes, followed by ``start``.
+  private(set) var value: Bytes
+  private let endOffset: Int
+
+  init(end: Bytes, start: Bytes, count: Int, in set: StoredCollection) {
+    (key, value, endOffset) = (set.stored(.blocks, end), Self.value(count, start[...]), set.restOffset)
+  }
+
+  init?(key: Bytes, value: Bytes, in set: StoredCollection) {
+    guard value.count >= 8 else { return nil }
+    (self.key, self.value, endOffset) = (key, value, set.restOffset)
+  }
+
+  private static func value(_ count: Int, _ start: ArraySlice<UInt8>) -> Bytes {
+    Bytes(upTo: 8 + start.count) {
+      $0.append(littleEndian: UInt64(max(count, 0)))
+      $0.append(start)
+    }
+  }
+
+  /// The end of the last block, because no place starts with these bytes.
+  static var lastEnd: Bytes { [0xFF, 0xFF] }
+
+  var isLast: Bool { key.count == endOffset + 2 && key[endOffset] == 0xFF && key[endOffset + 1] == 0xFF }
+  var end: Bytes { Bytes(key[endOffset...]) }
+
+  /// The end of the previous block; empty if there is none.
+  var start: Bytes {
+    get { Bytes(value[8...]) }
+    set { value = Self.value(count, newValue[...]) }
+  }
+
+  var count: Int {
+    get { Int(value.littleEndian(at: 0) & 0xFFFF_FFFF) }
+    set { value = Self.value(newValue, value[8...]) }
+  }
+
+  func starts(before place: Bytes) -> Bool { value[8...].lexicographicallyPrecedes(place) }
+}
+
+/// The stored keys of blocks that this replica has found recently. With them, a lookup replaces a scan, which
+/// costs several times as much.
+///
+/// A hint may be out of date, and other replicas have other hints. It only counts once the block's record
+/// confirms it.
+struct BlockHints: Sendable {
+  private static let countMax = 8_192
+  private static let keyBytesMax = 256
+
+  /// The keys, in order.
+  private var keys: [Bytes] = []
+
+  /// Returns the first key of the same table that isn't less than `sought`.
+  func key(for sought: Bytes, tableBytes: Int) -> Bytes? {
+    let position = position(of: sought)
+    guard position < keys.count, keys[position].count > tableBytes,
+      memcmp(keys[position], sought, tableBytes) == 0
+    else { return nil }
+    return keys[position]
+  }
+
+  /// Records the block that a scan from `sought` has found, and forgets those that it has shown to be gone.
+  mutating func note(_ key: Bytes, for sought: Bytes) {
+    guard key.count <= Self.keyBytesMax else { return }
+    if keys.count >= Self.countMax { keys = [] }
+    keys.replaceSubrange(position(of: sought)..<position(of: key + [0]), with: CollectionOfOne(key))
+  }
+
+  private func position(of key: Bytes) -> Int {
+    var (low, high) = (0, keys.count)
+    while low < high {
+      let middle = (low + high) / 2
+      if compare(keys[middle], key) < 0 { low = middle + 1 } else { high = middle }
+    }
+    return low
+  }
+}
