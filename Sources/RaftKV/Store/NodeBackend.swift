@@ -70,6 +70,7 @@ package struct NodeBackend: Sendable {
 
   /// Sets the value of `key`, which must be absent.
   mutating func add(_ value: Bytes, for key: Bytes) {
+    assert(get(key) == nil, "otherwise, removing the key could bring back its former value")
     if isRecording { recording.append((key, nil)) }
     if let state { state.add(value, for: key) } else { memory.put(value, for: key) }
   }

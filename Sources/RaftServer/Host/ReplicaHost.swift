@@ -144,10 +144,14 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     beginInput(running)
     let ticket = running.driver.submitRead(deadline: running.driver.deadline(in: milliseconds))
     let begin = loop.nanoseconds
+    let patience = milliseconds ?? options.requestMilliseconds
     readers.add(
       { [loop, measurements] error in
         if let error { return handler(.failure(error)) }
-        measurements.metrics.readDurations.record(loop.nanoseconds &- begin)
+        // The driver no longer watches the deadline of a read that only waits for other reads.
+        let waited = loop.nanoseconds &- begin
+        guard waited / 1_000_000 <= patience else { return handler(.failure(.notExecuted(.deadline))) }
+        measurements.metrics.readDurations.record(waited)
         handler(running.driver.ask(query))
       }, under: ticket)
   }
