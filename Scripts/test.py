@@ -66,7 +66,7 @@ FIRST = ("release builds", "simulations", "NewcomerTests", "RedisComparisonTests
          "WatchTests", "FuzzTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
 PROCESSORS = os.cpu_count() or 1
-LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS + 1}
+LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS}
 
 
 class Job:

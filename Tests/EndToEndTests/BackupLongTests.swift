@@ -30,7 +30,7 @@ extension EndToEnd {
         faults: [
           "cut:partNumber=1&", "503:partNumber=2&", "error:POST", "lose:partNumber=3&", "slow:partNumber",
         ])
-      try await withCluster(of: 5, environment: store.environment) { cluster in
+      try await withCluster(of: 5, ["--election-timeout", "1"], environment: store.environment) { cluster in
         for key in Self.keys { try cluster.nodes[0].insist(on: Request.put(key, Self.value(of: key))) }
         let leader = try cluster.awaitLeader().node
         #expect(

@@ -27,7 +27,7 @@ extension EndToEnd {
       arguments: ObjectStore.Kind.allCases)
     func schedule(_ kind: ObjectStore.Kind) async throws {
       let store = try ObjectStore(kind)
-      try await withCluster(of: 3, environment: store.environment) { cluster in
+      try await withCluster(of: 3, ["--election-timeout", "1"], environment: store.environment) { cluster in
         let node = cluster.nodes[0]
         let ip = ["--ip", node.address]
         try node.insist(on: Request.put("a", "1"))

@@ -85,6 +85,9 @@ extension EndToEnd {
       defer { nodes.kill() }
       for node in nodes { try node.awaitAnswer() }
       for node in nodes[..<2] {
+        try eventually("the nodes have compared their peers") {
+          try status([node]).output.contains("start it again with --peers")
+        }
         let report = try status([node])
         #expect(report.end == .exited(1))
         #expect(
@@ -286,7 +289,7 @@ extension EndToEnd {
 
     @Test("a durable member that lost its disk is replaced at its address, through any node")
     func replaceAtSameAddress() async throws {
-      try await withCluster(of: 3, store: .database) { cluster in
+      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
         try cluster.nodes[0].insist(on: Request.put("k", "1"))
@@ -312,6 +315,11 @@ extension EndToEnd {
         #expect(result?["replaced"] == former)
         let id = try #require(try new.status()).id
         #expect(result?["id"] == id)
+        for node in others + [new] {
+          try eventually("\(node.address) knows that the new node votes") {
+            try node.status()?.members.first { $0.id == id }?.role == "voter"
+          }
+        }
         #expect(try voters(others[1]) == cluster.nodes.map(\.address).sorted())
         #expect(try new.insist(on: Request.get("k")).value == "1")
         // If the same command is repeated by address, it doesn't name the new node as the one to stop.
@@ -352,7 +360,7 @@ extension EndToEnd {
         defer { _ = try? new.end(by: SIGKILL) }
         #expect(try waiting.awaitEnd(within: 60) == .exited(0), "\(waiting.errors)")
         let members = [cluster.nodes[0].address, cluster.nodes[1].address, port.address].sorted()
-        #expect(try voters(cluster.nodes[1]) == members)
+        try eventually("\(members) are the voters") { try voters(cluster.nodes[1]) == members }
 
         let again = try EndedCommand(["member", "replace", lost.address, port.address, "--ip", asked.address])
         #expect(again.end == .exited(64))

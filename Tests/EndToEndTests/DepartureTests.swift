@@ -38,7 +38,7 @@ extension EndToEnd {
 
     @Test("learn of their removal when they come back, even if no node remembers to notify them")
     func removedWhileAway() async throws {
-      try await withCluster(of: 3, store: .database) { cluster in
+      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
         let away = cluster.nodes[0]
         let rest = cluster.others(than: away)
         try away.end(by: SIGKILL)
@@ -67,7 +67,9 @@ extension EndToEnd {
         try others[0].end(by: SIGKILL)
         try awaitVoters([leader, others[1], others[2]])
         try others[1].end(by: SIGKILL)
-        try leader.awaitLog("only 2 voters would be left, and there must be 3")
+        try eventually("whichever node leads keeps the third voter") {
+          (leader.log + others[2].log).contains("only 2 voters would be left, and there must be 3")
+        }
         #expect(try leader.status()?.members.count == 3)
         try leader.insist(on: Request.put("still", "1"))
       }

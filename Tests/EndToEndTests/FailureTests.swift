@@ -78,7 +78,7 @@ extension EndToEnd {
 
     @Test("each other node reports a frozen node as lost once, and as found once")
     func hangingNode() async throws {
-      try await withCluster(of: 3) { cluster in
+      try await withSteadyCluster { cluster in
         let leader = try cluster.awaitLeader().node
         let hanging = cluster.others(than: leader)[0]
         let others = cluster.others(than: hanging)

@@ -6,13 +6,16 @@ extension EndToEnd {
   struct FormingAgainTests {
     /// Runs `body` with memory nodes that were started to bootstrap a cluster. Each remembers it in its own
     /// folder.
-    private func withFounders(_ count: Int, _ body: ([NodeProcess]) throws -> Void) throws {
+    private func withFounders(_ count: Int, _ options: [String] = [], _ body: ([NodeProcess]) throws -> Void)
+      throws
+    {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let ports = try (0..<count).map { _ in try Port() }.sorted { $0.address < $1.address }
       let nodes = try ports.map { port in
         try NodeProcess(
-          at: port, peers: ports.map(\.address), options: ["--volume", "\(folder.path)/\(port.number)"])
+          at: port, peers: ports.map(\.address),
+          options: ["--volume", "\(folder.path)/\(port.number)"] + options)
       }
       defer { nodes.kill() }
       do {
@@ -60,6 +63,7 @@ extension EndToEnd {
       try withFounders(3) { nodes in
         for node in nodes { try node.awaitLeader() }
         try nodes[0].insist(on: Request.put("k", "1"))
+        try eventually("all know that the cluster lives") { nodes.allSatisfy(hasNoted) }
         for node in nodes[..<2] { node.send(SIGKILL) }
         for node in nodes[..<2] {
           _ = try node.process.awaitEnd()
@@ -76,7 +80,8 @@ extension EndToEnd {
     @Test("come to life even if the node that bootstraps them is killed right after", arguments: [2, 3])
     func founderKilled(count: Int) async throws {
       for _ in 0..<4 {
-        try withFounders(count) { nodes in
+        // Two nodes survive the kill only if it comes before their first election.
+        try withFounders(count, count == 2 ? ["--election-timeout", "1"] : []) { nodes in
           try nodes[0].awaitLog("founded cluster")
           try nodes[0].end(by: SIGKILL)
           try nodes[0].startAgain()

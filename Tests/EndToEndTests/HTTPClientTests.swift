@@ -61,6 +61,10 @@ extension EndToEnd {
             on: #"{"type":"put","key":"secret-\#(number)","value":1,"namespace":"hidden"}"#)
         }
         try leader.node.insist(on: #"{"type":"get","key":"secret-1","namespace":"hidden"}"#)
+        try eventually("the keys are counted, and the disk is measured") { () throws -> Bool in
+          let early = try metrics(of: leader.node)
+          return early["raftnode_keys"] == 20 && early["raftnode_disk_free_bytes", default: 0] > 0
+        }
         let values = try metrics(of: leader.node)
         #expect(values["raftnode_is_leader"] == 1 && values["raftnode_has_leader"] == 1)
         #expect(values["raftnode_term"] == Double(leader.term))

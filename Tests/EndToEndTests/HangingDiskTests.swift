@@ -27,6 +27,7 @@ extension EndToEnd {
         for node in nodes { _ = try? node.process.awaitEnd() }
       }
       do {
+        for node in nodes { try node.awaitLeader() }
         try await body(nodes, disks)
       } catch {
         for node in nodes { print("--- \(node.address) logged:\n\(node.log.suffix(4_000))---") }
@@ -60,7 +61,7 @@ extension EndToEnd {
         let new = try leader(of: rest)
         #expect(rest[new] !== nodes[old])
         for number in 0..<20 { try rest[number % 2].insist(on: Request.put("during-\(number)", "\(number)")) }
-        #expect(nodes[old].log.contains("the store does not finish a write"))
+        try nodes[old].awaitLog("the store does not finish a write")
         #expect(try rest[1].insist(on: Request.get("during")).value == "2")
 
         disks[old].goOn()

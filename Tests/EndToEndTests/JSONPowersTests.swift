@@ -67,6 +67,10 @@ extension EndToEnd {
           let leader = try cluster.awaitLeader().node
           try leader.end(by: SIGKILL)
           try leader.startAgain()
+          try eventually("the restarted node votes under its current id") { () throws -> Bool in
+            guard let status = try leader.status() else { return false }
+            return status.members.contains { $0.id == status.id && $0.role == "voter" }
+          }
           for node in cluster.nodes {
             // A restarted memory node is ready once it votes again.
             try eventually("\(node.address) knows three voters") {
@@ -145,8 +149,8 @@ extension EndToEnd {
         }
         for node in cluster.nodes.dropFirst() { try node.end(by: SIGKILL) }
         let last = cluster.nodes[0]
-        let before = try #require(try last.ask(stale)["age"] as? Int)
         let start = monotonicNanoseconds()
+        let before = try #require(try last.ask(stale)["age"] as? Int)
         try eventually("the age grows with the time") {
           let answer = try last.ask(stale)
           #expect(answer["value"] as? Int == 1)
@@ -164,7 +168,7 @@ extension EndToEnd {
           try node.ask(#"{"type":"lease"}"#).fields["on"] as? Bool
         }
         for (number, node) in cluster.nodes.enumerated() {
-          #expect(try isOn(node) == true)
+          try eventually("\(node.address) has lease reads on") { try isOn(node) == true }
           try node.insist(on: Request.put("k", "\(number)"))
           for other in cluster.nodes {
             #expect(

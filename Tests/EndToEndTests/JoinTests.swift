@@ -35,6 +35,8 @@ extension EndToEnd {
       try eventually("\(addresses) are the voters") {
         try nodes.allSatisfy { node in
           guard let status = try node.status(), let leader = status.leader else { return false }
+          // A restarted memory node has a new id, while its former self may still be listed as a voter.
+          guard status.members.contains(where: { $0.id == status.id }) else { return false }
           return addresses.contains(leader) && status.members.map(\.address).sorted() == addresses
             && status.members.allSatisfy { $0.role == "voter" }
         } ? () : nil

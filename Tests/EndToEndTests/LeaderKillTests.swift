@@ -22,6 +22,8 @@ extension EndToEnd {
         for node in restarted {
           // A memory node starts as a new member, which replaces the former one.
           try node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+          // It accepts requests only once it has caught up.
+          try node.insist(on: Request.get("key-0"))
         }
         for node in cluster.nodes { operations += try workload.readAll(through: node) }
         judge(operations)

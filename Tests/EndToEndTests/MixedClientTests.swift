@@ -23,6 +23,7 @@ extension EndToEnd {
               try leader.node.startAgain()
               try leader.node.awaitLog(
                 StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+              try leader.node.insist(on: Request.get("caught-up"))
             } else {
               leader.node.send(SIGSTOP)
               let others = cluster.others(than: leader.node)

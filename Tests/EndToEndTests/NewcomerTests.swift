@@ -123,17 +123,22 @@ extension EndToEnd {
         let newcomer = try NodeProcess(
           at: try Port(), peers: [leader.address], options: StoreChoice.database.options(volume: volume))
         defer { _ = try? newcomer.end(by: SIGKILL) }
+        var logs = ""
         for round in 0..<10 {
           let share = Double(round) / 10 + Double.random(in: 0...0.1, using: &random)
           try eventually("so much has come that it is time for kill \(round)", within: 60) {
             received(in: volume) >= Int(share * Double(Self.keys * Self.valueBytes))
           }
           try newcomer.end(by: SIGKILL)
+          logs += newcomer.log
           try leader.insist(on: Request.put("round", "\(round)"))
           try newcomer.startAgain()
         }
         try awaitVoter(newcomer)
-        try newcomer.awaitLog("caught up by a snapshot")
+        // The last kill may have come just after the installation.
+        try eventually("the snapshot is installed") {
+          (logs + newcomer.log).contains("caught up by a snapshot")
+        }
         try expectEverything(in: newcomer)
         #expect(try newcomer.insist(on: Request.get("round")).value == "9")
         // Nothing is left of the partial snapshot.
@@ -145,7 +150,9 @@ extension EndToEnd {
 
     @Test("and were members, and are still applying what they had, are taken further by it (scenario 69)")
     func applying() async throws {
-      let options = ["--log-bytes-max", "\(64 << 20)", "--flush-entries", "1000000"]
+      let options = [
+        "--log-bytes-max", "\(64 << 20)", "--flush-entries", "1000000", "--election-timeout", "1",
+      ]
       try await withCluster(of: 3, options, store: .database) { cluster in
         let leader = try cluster.awaitLeader().node
         let away = cluster.others(than: leader)[0]
@@ -189,7 +196,7 @@ extension EndToEnd {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       func options(_ name: String) -> [String] {
-        StoreChoice.database.options(volume: "\(folder.path)/\(name)")
+        StoreChoice.database.options(volume: "\(folder.path)/\(name)") + ["--election-timeout", "1"]
       }
       let first = try NodeProcess(at: try Port(), options: options("first"))
       defer { first.send(SIGKILL) }
@@ -203,11 +210,16 @@ extension EndToEnd {
       let newcomer = try NodeProcess(at: try Port(), peers: [first.address], options: options("newcomer"))
       defer { newcomer.send(SIGKILL) }
       try eventually("\(newcomer.address) is in the middle of the log", within: 60) {
+        // The leader runs in short steps, so that it can't send the whole log between two checks.
+        second.send(SIGCONT)
+        usleep(5_000)
+        second.send(SIGSTOP)
         guard let status = try newcomer.status(), status.commit > 0 else { return false }
         #expect(status.members.count < 3, "it has the whole log already")
         return true
       }
       try newcomer.end(by: SIGKILL)
+      second.send(SIGCONT)
       try newcomer.startAgain()
       try awaitVoter(newcomer)
     }

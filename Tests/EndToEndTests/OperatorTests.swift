@@ -22,7 +22,7 @@ extension EndToEnd {
 
     @Test("write, read and delete through any node")
     func keys() async throws {
-      try await withCluster(of: 3) { cluster in
+      try await withSteadyCluster { cluster in
         let addresses = cluster.nodes.map(\.address)
         #expect(try run(["put", "a", #"{"x":[1,null]}"#, "--ip", addresses[0]]).end == .exited(0))
         #expect(try run(["put", "b", "plain words", "--ip", addresses[1], "-n", "other"]).end == .exited(0))
@@ -66,7 +66,7 @@ extension EndToEnd {
 
     @Test("show the state of a cluster, and explain its problems")
     func status() async throws {
-      try await withCluster(of: 3) { cluster in
+      try await withSteadyCluster { cluster in
         let well = try eventually("every check has run") {
           let report = try run(["status", "--ip", cluster.nodes[0].address])
           return report.output.contains("No problems found.") ? report : nil
@@ -122,13 +122,15 @@ extension EndToEnd {
 
     @Test("transfer leadership, and remove, demote and promote members, through any node")
     func members() async throws {
-      try await withCluster(of: 3) { cluster in
+      try await withSteadyCluster { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.nodes.filter { $0 !== leader }
         let (first, second) = (others[0], others[1])
         let asked = ["--ip", second.address]
         #expect(try run(["transfer", first.address] + asked).end == .exited(0))
         try eventually("\(first.address) leads") { try first.status()?.role == "leader" ? () : nil }
+        // A new leader changes members only after it has committed an entry.
+        try second.insist(on: Request.put("k", "0"))
 
         #expect(try run(["member", "demote", leader.address] + asked).end == .exited(0))
         try eventually("it is a learner") {

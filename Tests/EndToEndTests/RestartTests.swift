@@ -28,7 +28,7 @@ extension EndToEnd {
 
     @Test("keep every acknowledged write if all of them are killed at once")
     func all() async throws {
-      try await withCluster(of: 3, store: .database) { cluster in
+      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
         for round in 0..<3 {
           try cluster.awaitLeader()
           let client = try cluster.nodes[round].connect()

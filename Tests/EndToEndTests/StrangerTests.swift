@@ -33,7 +33,9 @@ extension EndToEnd {
         #expect(try stranger.insist(on: Request.get("whose")).value == "2")
         #expect(try stranger.status()?.members.map(\.address) == [stranger.address])
         #expect(try rest[0].status()?.members.count == 3)
-        #expect(try rest[0].status()?.members.first { $0.address == absent.address }?.isReachable == false)
+        try eventually("the absent member is unreachable") {
+          try rest[0].status()?.members.first { $0.address == absent.address }?.isReachable == false
+        }
 
         try stranger.end(by: SIGKILL)
         try absent.startAgain()
@@ -45,7 +47,8 @@ extension EndToEnd {
     @Test(
       "and have lost their disk, count for nothing until an operator has removed who they were (scenario 76)")
     func lostDisk() async throws {
-      try await withCluster(of: 3, ["--request-timeout", "2"], store: .database) { cluster in
+      let options = ["--request-timeout", "2", "--election-timeout", "1"]
+      try await withCluster(of: 3, options, store: .database) { cluster in
         try cluster.nodes[0].insist(on: Request.put("kept", "1"))
         let leader = try cluster.awaitLeader().node
         let followers = cluster.others(than: leader)
@@ -93,6 +96,8 @@ extension EndToEnd {
         let damaged = cluster.others(than: leader)[0]
         let rest = cluster.others(than: damaged)
         let former = try damaged.awaitAnswer().id
+        // A read waits until this node has all the writes.
+        try damaged.insist(on: Request.get("key-49"))
         try damaged.end(by: SIGKILL)
         let volume = try #require(damaged.volume)
         let folder = "\(volume)/consensus"

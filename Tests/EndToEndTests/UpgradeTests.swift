@@ -17,6 +17,8 @@ extension EndToEnd {
         let upgraded = Result {
           for node in cluster.nodes {
             try workload.awaitWrites(50)
+            // A read waits until this node has caught up.
+            try node.insist(on: Request.get("key-0"))
             #expect(try level(of: node) == 5)
             try node.end(by: SIGTERM)
             try node.startAgain(with: Self.next)
@@ -59,6 +61,7 @@ extension EndToEnd {
         let leader = try cluster.awaitLeader().node
         let node = cluster.others(than: leader)[0]
         try leader.insist(on: Request.put("a", "1"))
+        try node.insist(on: Request.get("a"))
         try node.end(by: SIGKILL)
         let mark = try #require(node.volume) + "/UNSYNCED"
         #expect(try String(contentsOfFile: mark, encoding: .utf8).isEmpty == false)

@@ -26,7 +26,7 @@ extension EndToEnd {
         let answer = try redis.ask("INCR", key)
         if answer.hasPrefix(":") {
           (writer.lastBegin, writer.writes) = (begin, writer.writes + 1)
-          acknowledged.count.withLock { $0 += 1 }
+          if writer.writes == 11 { acknowledged.count.withLock { $0 += 1 } }
         } else if !answer.hasPrefix("-TRYAGAIN") {
           writer.ending = answer
         }
@@ -41,6 +41,8 @@ extension EndToEnd {
       try await withSteadyCluster { cluster in
         let admin = try RedisSocket(to: cluster.nodes[0].port.number)
         #expect(try admin.ask("ACL", "SETUSER", "app", "on", ">secret", "~n*", "+incr") == "+OK\r\n")
+        // A read waits until the node knows the user.
+        for node in cluster.nodes { try node.insist(on: Request.get("n0")) }
         let counter = Counter()
         async let writers = withThrowingTaskGroup(of: Writer.self) { group in
           for number in 0..<50 {
@@ -50,7 +52,7 @@ extension EndToEnd {
           }
           return try await group.reduce(into: [Writer]()) { $0.append($1) }
         }
-        try eventually("all write") { counter.count.withLock { $0 } > 500 ? () : nil }
+        try eventually("each has written 11 times") { counter.count.withLock { $0 } == 50 ? () : nil }
         #expect(try admin.ask("ACL", "SETUSER", "app", "off") == "+OK\r\n")
         let acknowledged = monotonicNanoseconds()
         func values() throws -> [String] { try (0..<50).map { try admin.ask("GET", "n\($0)") } }
@@ -108,6 +110,7 @@ extension EndToEnd {
         }
         try node.startAgain()
         try node.awaitLeader()
+        try node.insist(on: Request.get("k"))
         #expect(try RedisSocket(to: node.port.number).ask("AUTH", "app", secret) == "+OK\r\n")
       }
     }
@@ -179,7 +182,7 @@ extension EndToEnd {
 
     @Test("can log in without a leader, hundreds at once")
     func withoutLeader() async throws {
-      try await withCluster(of: 3) { cluster in
+      try await withSteadyCluster { cluster in
         let node = cluster.nodes[0]
         let redis = try RedisSocket(to: node.port.number)
         #expect(try redis.ask("ACL", "SETUSER", "app", "on", ">secret", "+@all") == "+OK\r\n")

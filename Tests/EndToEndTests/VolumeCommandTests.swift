@@ -143,7 +143,7 @@ extension EndToEnd {
       defer { folder.remove() }
       let file = "\(folder.path)/copy"
       let large = String(repeating: "0123456789abcdef", count: 12_000)
-      try await withCluster(of: 3, store: store) { cluster in
+      try await withCluster(of: 3, ["--election-timeout", "1"], store: store) { cluster in
         for number in 0..<10 {
           let value = "\"\(number)-\(large)\""
           try cluster.nodes[0].insist(on: Request.put("key-\(number)", value, namespace: "n"))

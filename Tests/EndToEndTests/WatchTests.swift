@@ -146,6 +146,12 @@ extension EndToEnd {
           let leader = try cluster.awaitLeader().node
           try leader.end(by: SIGKILL)
           try leader.startAgain()
+          // The cluster survives the next kill only if this node votes again.
+          try eventually("\(leader.address) is a voter again", within: 60) {
+            guard let status = try leader.status(), status.members.count == 3 else { return false }
+            return status.members.contains { $0.id == status.id && $0.role == "voter" }
+          }
+          try leader.insist(on: Request.get("n1"))
         }
         try await writing
         let watcher = await watching
@@ -225,18 +231,11 @@ extension EndToEnd {
     func idleWatches() async throws {
       try await withNode { node in
         let writer = try node.connect()
-        /// The shortest time of several rounds of writes, in nanoseconds. Other programs may have delayed the
-        /// other rounds.
-        func fastest() throws -> UInt64 {
-          var best = UInt64.max
-          for _ in 0..<10 {
-            let start = monotonicNanoseconds()
-            for number in 0..<20 { #expect(try writer.ask(Request.put("k", "\(number)")).isSuccess) }
-            best = min(best, monotonicNanoseconds() - start)
-          }
-          return best
+        func duration(_ client: SocketClient) throws -> UInt64 {
+          let start = monotonicNanoseconds()
+          for number in 0..<20 { #expect(try client.ask(Request.put("k", "\(number)")).isSuccess) }
+          return monotonicNanoseconds() - start
         }
-        let before = try fastest()
         let watchers = try (0..<64).map { connection in
           let client = try node.connect()
           for number in 0..<64 {
@@ -246,7 +245,16 @@ extension EndToEnd {
           }
           return client
         }
-        #expect(try fastest() < 5 * before)
+        // The nodes take turns, so that other programs delay both alike. The fastest round of each counts.
+        try await withNode { unwatched in
+          let other = try unwatched.connect()
+          var (with, without) = (UInt64.max, UInt64.max)
+          for _ in 0..<20 {
+            with = min(with, try duration(writer))
+            without = min(without, try duration(other))
+          }
+          #expect(with < 5 * without)
+        }
         #expect(try writer.ask(Request.put("idle-63-62", "1")).isSuccess)
         #expect(try #require(try watchers[63].receiveLine()).contains(#""id":62,"#))
       }
