@@ -17,6 +17,9 @@ case "${1:-}" in
     swift build --configuration release --product bench-sketches
     .build/release/bench-sketches --elements 1000000
     Scripts/simulate.sh 0
+    for plan in lost-frame copied-batch late-batch failover deadline slow-disk snapshot removal; do
+      .build/release/raftsim explore $plan
+    done
     ;;
   *)
     echo "usage: $0 build PRODUCT... | allocations | simulations" >&2

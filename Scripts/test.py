@@ -66,7 +66,7 @@ FIRST = ("release builds", "simulations", "NewcomerTests", "RedisComparisonTests
          "WatchTests", "FuzzTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
 PROCESSORS = os.cpu_count() or 1
-LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS}
+LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS + 1}
 
 
 class Job:
@@ -91,10 +91,11 @@ class Job:
         start = time.monotonic()
         command = ["nice", "-n", str(self.niceness)] + self.command
         with self.log.open("wb") as log:
-            # Uses a process group and not a session, because Linux only compares priorities within a session.
+            # Linux shares processors equally among sessions, and compares priorities only within one. In a common
+            # session, a suite with deadlines would get a tenth of a processor beside another busy program.
             process = subprocess.Popen(command, cwd=ROOT, env={**os.environ, **self.environment},
                                        stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
-                                       preexec_fn=os.setpgrp)
+                                       preexec_fn=os.setpgrp if self.niceness else os.setsid)
             deadline = threading.Timer(self.seconds_max, os.killpg, (process.pid, signal.SIGKILL))
             deadline.start()
             _, status, usage = os.wait4(process.pid, 0)
