@@ -37,6 +37,19 @@ struct BatchTests {
     #expect(network.ending(tickets[49], at: follower) == "1275")
   }
 
+  @Test("a command that cannot be decoded is rejected alone, by any node", arguments: 0..<3)
+  func undecodable(at node: Int) throws {
+    var network = try DriverNetwork(3)
+    _ = try network.elect()
+    let before = network.add(2, at: node)
+    let bad = network.drivers[node].submit(.command, session: .none, operation: [1], deadline: Ticks(.max))
+    let after = network.add(3, at: node)
+    try network.run(ticks: 10)
+    let endings = [before, bad, after].map { network.ending($0, at: node) }
+    #expect(endings == ["2", ReplicaError.notExecuted(.unreadable).description, "5"])
+    expectOnce(5, network)
+  }
+
   @Test("a batch for another term is dropped")
   func otherTerm() throws {
     var network = try DriverNetwork(3)

@@ -99,8 +99,11 @@ struct UpgradeTests {
     var network = try DriverNetwork(3)
     let leader = try network.elect()
     let follower = (leader + 1) % 3
-    let ticket = network.drivers[follower].submit(
-      .command, session: .none, operation: [1], deadline: Ticks(network.now + 1_000))
+    // The follower runs a version that can read it.
+    let ticket = network.drivers[follower].core.takeTicket()
+    _ = network.drivers[follower].core.writes.add(
+      .command, .none, ticket: ticket, deadline: Ticks(.max), bytesMax: 1, isReadable: { _ in true },
+      { $0.write(UInt8(1)) })
     try network.serve(follower)
     let next = network.add(1, at: follower)
     try network.run(ticks: 10)

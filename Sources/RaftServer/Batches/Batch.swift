@@ -42,10 +42,11 @@ extension ByteWriter {
     writeRaw(repeatElement(0, count: BatchLayout.headerBytes - 1))
   }
 
-  /// Adds an operation to a batch.
+  /// Adds an operation to a batch, and returns the range of its command.
+  @discardableResult
   mutating func writeOperation(
     _ kind: OperationKind, _ stamp: SessionStamp, _ command: (inout ByteWriter) -> Void
-  ) {
+  ) -> Range<Int> {
     let start = count
     write(UInt32(0))
     if stamp == .none {
@@ -54,8 +55,10 @@ extension ByteWriter {
       write(kind.rawValue | BatchLayout.stampFlag)
       stamp.encode(into: &self)
     }
+    let commandStart = count
     command(&self)
     overwrite(UInt32(clamping: count - start - 4), at: start)
+    return commandStart..<count
   }
 }
 

@@ -75,21 +75,25 @@ struct ClientWrites: Sendable {
 
   /// Adds a write.
   ///
-  /// - Parameter bytesMax: The maximum size of its command in bytes.
-  /// - Returns: Whether the command fits. If not, nothing is added.
+  /// - Parameters:
+  ///   - bytesMax: The maximum size of its command in bytes.
+  ///   - isReadable: Whether the encoded command can be decoded. Counter-example to assuming that: a command's
+  ///     decoder rejects a value that its encoder writes. The entry is committed, and stops every replica for good.
+  /// - Returns: The reason why nothing was added, or nil.
   mutating func add(
     _ kind: OperationKind, _ stamp: SessionStamp, ticket: UInt64, deadline: Ticks, bytesMax: Int,
-    _ command: (inout ByteWriter) -> Void
-  ) -> Bool {
+    isReadable: (ByteReader) -> Bool, _ command: (inout ByteWriter) -> Void
+  ) -> ReplicaError.Reason? {
     if !isLastOpen { batches.append(Batch(capacity: 512)) }
     let place = batches.count - 1
     let start = batches[place].writer.count
-    batches[place].writer.writeOperation(kind, stamp, command)
-    let end = batches[place].writer.count
-    guard end - start - BatchLayout.operationBytes <= bytesMax else {
+    let encoded = batches[place].writer.writeOperation(kind, stamp, command)
+    let end = encoded.upperBound
+    let fits = end - start - BatchLayout.operationBytes <= bytesMax
+    guard fits, kind != .command || isReadable(ByteReader(batches[place].writer.bytes, in: encoded)) else {
       batches[place].writer.bytes.removeLast(end - start)
       if batches[place].operations.isEmpty { batches.removeLast() }
-      return false
+      return fits ? .unreadable : .tooLarge
     }
     batches[place].operations.append(.init(ticket: ticket, deadline: deadline, end: end))
     batches[place].firstDeadline = min(batches[place].firstDeadline, deadline)
@@ -97,7 +101,7 @@ struct ClientWrites: Sendable {
     bytes += end - start
     // A large write gets its own batch.
     if end - start > Self.batchBytesMax, batches[place].operations.count > 1 { split(place, from: start) }
-    return true
+    return nil
   }
 
   private var isLastOpen: Bool {

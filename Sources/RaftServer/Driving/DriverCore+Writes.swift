@@ -17,10 +17,11 @@ extension DriverCore {
       endings.append(.write(ticket: ticket, .notExecuted(.notSupportedYet)))
     } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
       endings.append(.write(ticket: ticket, .notExecuted(.busy)))
-    } else if !writes.add(
-      kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax, command)
+    } else if let reason = writes.add(
+      kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax,
+      isReadable: isReadable, command)
     {
-      endings.append(.write(ticket: ticket, .notExecuted(.tooLarge)))
+      endings.append(.write(ticket: ticket, .notExecuted(reason)))
     }
     return ticket
   }

@@ -78,7 +78,7 @@ struct DriverCore: Sendable {
 
   /// The reason why no more entries can be applied; nil if all committed entries are readable.
   var obstacle: StoreError?
-  /// Returns whether a command from another node can be read.
+  /// Returns whether a command can be read.
   let isReadable: @Sendable (ByteReader) -> Bool
 
   // The peers, and what was last reported about them.

@@ -75,7 +75,7 @@ extension ReplicaError.Reason {
     case .leaderChanged: "the leader changed before it confirmed the request"
     case .snapshot: "the node was caught up by a snapshot, which does not tell what has become of the request"
     case .unreadable:
-      "the request or its answer could not be read: the nodes run different versions, or data was damaged"
+      "the request or its answer could not be read: it is invalid, the nodes run different versions, or data was damaged"
     case .notSupportedYet: "some members run a version that does not know this yet: upgrade them first"
     case .stopping: "the node is stopping"
     case .sessionExpired: "the client session is unknown or has expired"
