@@ -96,13 +96,12 @@ class Run:
 
     def rows(self):
         judged = {row for row, *_ in bounds.THROUGHPUT} | {row.id for row in rows.COMMANDS}
-        for row in rows.ROWS:
+        chosen = [row for row in rows.ROWS if not self.options.rows or row.id in self.options.rows.split(",")]
+        for group in rows.groups(chosen):
             # Even a quick run repeats the rows that have a target.
-            repeats = 1 if self.options.quick and row.id not in judged else self.options.repeats
-            if self.options.rows and row.id not in self.options.rows.split(","):
-                continue
-            self.attempt(row.title, lambda row=row, repeats=repeats: self.results["rows"].append(rows.measure(
-                row, self.loads, repeats, self.options.raftnode, self.say)))
+            repeats = 1 if self.options.quick and group[0].id not in judged else self.options.repeats
+            self.results["rows"] += self.attempt("; ".join(row.title for row in group), lambda: rows.measure(
+                group, self.loads, repeats, self.options.raftnode, self.say)) or []
 
     def conditions(self):
         options = self.options

@@ -90,28 +90,35 @@ def fill(loads, server, keys, limit=None, value_bytes=100):
     return result
 
 
-def measure(row, loads, repeats, raftnode, say):
-    """Runs a row. Each row gets new servers, so that it doesn't depend on earlier ones."""
-    results = {system: [] for system in row.systems}
+def groups(rows):
+    """Groups the rows that are judged against each other."""
+    commands = [row for row in rows if row in COMMANDS]
+    return [[row] for row in rows if row not in COMMANDS] + [commands] * bool(commands)
+
+
+def measure(rows, loads, repeats, raftnode, say):
+    """Runs a group of rows. Each row gets new servers, so that it doesn't depend on earlier ones. Rows and systems take
+    turns, because the speed of a machine changes from minute to minute."""
+    results = {row.id: {system: [] for system in row.systems} for row in rows}
     with contextlib.ExitStack() as stack:
-        started = {system: stack.enter_context(make(system, raftnode)) for system in row.systems}
-        for server in started.values():
+        turns = [(row, system, stack.enter_context(make(system, raftnode))) for row in rows for system in row.systems]
+        for row, _, server in turns:
             server.await_all()
             if row.options.get("reads"):
                 fill(loads, server, KEYS)
             if row.id == "evalsha":
                 loads.run(server, {"requests": 1, "clients": 1, "write-command": f"SCRIPT LOAD {SCRIPT}"})
-        for repeat in range(repeats):
-            # Alternate the order of the systems.
-            order = row.systems if repeat % 2 == 0 else tuple(reversed(row.systems))
-            for system in order:
+        for _ in range(repeats):
+            for row, system, server in turns:
                 options = {"keys": KEYS, "value-bytes": 100, **row.options, **row.changes.get(system, {})}
-                results[system].append(loads.run(started[system], options, row.where))
-    outcome = {"id": row.id, "title": row.title, "options": row.options, "where": row.where,
-               "systems": {system: summarize(runs) for system, runs in results.items()}}
-    say(f"{row.title}: " + ", ".join(
-        f"{system} {outcome['systems'][system]['throughput']['median']:,.0f}/s" for system in row.systems))
-    return outcome
+                results[row.id][system].append(loads.run(server, options, row.where))
+            turns.reverse()
+    outcomes = []
+    for row in rows:
+        systems = {system: summarize(runs) for system, runs in results[row.id].items()}
+        say(f"{row.title}: " + ", ".join(f"{name} {systems[name]['throughput']['median']:,.0f}/s" for name in systems))
+        outcomes.append({"id": row.id, "title": row.title, "options": row.options, "where": row.where, "systems": systems})
+    return outcomes
 
 
 def summarize(runs):
