@@ -23,8 +23,8 @@ WORLDS = [
     "late-vote",
 ]
 STATES = 10_000_000
-# The bugs in the handling of batches.
-REQUEST_BUGS = ["80-87", "101-104"]
+# The bugs in the handling of reads and batches.
+REQUEST_BUGS = ["32-33", "80-87", "101-104"]
 
 # The arguments are the bug, the first seed, and the last one.
 SIMULATE = r"""import Glibc

@@ -16,7 +16,7 @@ struct RequestExplorerTests {
   /// Returns the name of the rule that `events` break, after two writes have begun at the first node.
   private func brokenRule(_ events: (inout RequestRules) throws -> Void) -> Substring? {
     var rules = RequestRules()
-    rules.begin(1, at: 0, isHasty: true)
+    rules.begin(1, at: 0, excused: [.notExecuted(.deadline)])
     rules.begin(2, at: 0)
     guard case .failure(let error) = Result(catching: { try events(&rules) }) else { return nil }
     return "\(error)".prefix { $0 != ":" }
@@ -29,7 +29,7 @@ struct RequestExplorerTests {
         try rules.check([2, 1])
         for completion in completions {
           if case .read(let ticket, _) = completion { rules.begin(ticket, at: 0) }
-          try rules.check(completion, at: 0, excused: [])
+          try rules.check(completion, at: 0)
         }
       }
     }

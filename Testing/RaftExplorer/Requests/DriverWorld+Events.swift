@@ -7,8 +7,8 @@ extension DriverWorld {
   /// Returns the nodes at which an event can happen now. Nil stands for the cluster as a whole.
   func targets(of event: RequestPlan.Event) -> [Int?] {
     switch event {
-    case .write, .hastyWrite, .read, .isolate, .stallDisk, .restart: return Array(hosts.indices)
-    case .release, .isolateAll, .wait: return [nil]
+    case .write, .hastyWrite, .read, .isolate, .freeze, .stallDisk, .restart: return Array(hosts.indices)
+    case .release, .isolateAll, .heal, .wait: return [nil]
     case .loseFrame, .delayBatch, .copyBatch:
       guard case .frame(let frame, _, let to) = queue.first else { return [] }
       return event == .loseFrame || frame.header.kind == .batch ? [to] : []
@@ -19,7 +19,7 @@ extension DriverWorld {
       guard let leader else { return [] }
       return hosts.indices.filter { node in
         var copy = hosts[leader].driver
-        return node != leader && (try? Self.order(event, for: node, on: &copy)) != nil
+        return (node != leader || event == .remove) && (try? Self.order(event, for: node, on: &copy)) != nil
       }
     }
   }
@@ -55,13 +55,15 @@ extension DriverWorld {
     case .release: (queue, delayed) = (delayed + queue, [])
     case .isolate, .isolateAll:
       for other in hosts.indices { hosts[other].isIsolated = target == nil || other == target }
+    case .heal: for other in hosts.indices { hosts[other].isIsolated = false }
+    case .freeze: (hosts[node].isIsolated, hosts[node].isClockStopped) = (true, true)
     case .stallDisk: hosts[node].isDiskStalled = true
     case .restart: try restart(node)
     case .transfer, .remove, .addBack:
       guard let leader else { break }
-      if event == .remove { hosts[node].excused.append(.notExecuted(.stopping)) }
+      if event == .remove { hosts[node].isRemoved = true }
       let tickets = try turn(of: leader) { try Self.order(event, for: node, on: &$0.driver) }
-      for ticket in tickets { rules.begin(ticket, at: leader) }
+      hosts[leader].changes += tickets
     case .wait: break
     }
     (lastChange, horizon) = (now, now + event.ticks)
@@ -73,10 +75,11 @@ extension DriverWorld {
     let ticket = try turn(of: node) {
       $0.driver.submit(.command, session: .none, operation: command, deadline: deadline)
     }
-    rules.begin(ticket, at: node, isHasty: isHasty)
+    let late: [ReplicaError.Reason] = isHasty ? [.deadline, .noLeader] : []
+    rules.begin(ticket, at: node, excused: late.flatMap { [.notExecuted($0), .unknown($0)] })
   }
 
-  /// Restarts a node from what is on its disk. Frames that it has sent still arrive.
+  /// Restarts a node from what is on its disk, which ends its other faults. Frames that it has sent still arrive.
   private mutating func restart(_ node: Int) throws {
     let store = hosts[node].store
     hosts[node] = Host(driver: try startDriver(node, from: store.recover() ?? founding), store: store)

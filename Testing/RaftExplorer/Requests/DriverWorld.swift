@@ -9,10 +9,13 @@ struct DriverWorld {
     var driver: Driver<Journal>
     var store = MemoryLogStore()
     var isIsolated = false
+    var isClockStopped = false
     var isDiskStalled = false
     var isDiskQueued = false
-    /// The errors that this node has a reason to return.
-    var excused: [ReplicaError] = []
+    /// Whether a leader has begun to remove it, and the cluster hasn't settled since.
+    var isRemoved = false
+    /// The tickets of membership changes. The rules don't cover their answers.
+    var changes: [UInt64] = []
     /// A summary of the node's progress, which heartbeats alone don't change.
     var progress: [UInt64] = []
   }
@@ -39,14 +42,17 @@ struct DriverWorld {
   private(set) var now: UInt64 = 0
   /// The last tick in which the next event may happen.
   var horizon: UInt64 = 0
-  /// The last tick in which an event happened or a node made progress.
+  /// The last tick in which an event happened, or a node made progress, sent a batch or answered.
   var lastChange: UInt64 = 0
   private var lastBoot: UInt64 = 0
 
   /// Creates an idle cluster that has a leader.
   init(_ plan: RequestPlan) throws {
     founding = .founding(try Configuration(voters: Self.members))
-    if plan.events.contains(.flood) { options.logEntriesMax = 2 }
+    if plan.events.contains(.flood) {
+      precondition(!plan.events.contains(.restart), "a memory store can't restart from a compacted log")
+      options.logEntriesMax = 2
+    }
     for node in Self.members.indices {
       hosts.append(Host(driver: try startDriver(node, from: founding)))
       try hosts[node].store.found(founding)
@@ -85,7 +91,7 @@ struct DriverWorld {
   /// Gives a driver an input, carries out its effects, and checks the rules.
   @discardableResult
   mutating func turn<Value>(of node: Int, _ input: (inout Host) throws -> Value) throws -> Value {
-    hosts[node].driver.advance(to: moment)
+    if !hosts[node].isClockStopped { hosts[node].driver.advance(to: moment) }
     let value = try input(&hosts[node])
     while hosts[node].driver.flush() {}
     if let failure = hosts[node].driver.failure { throw failure }
@@ -93,6 +99,7 @@ struct DriverWorld {
       var decoder = FrameDecoder(frameBytesMax: 1 << 20)
       decoder.append(outbox.writer.bytes)
       while let frame = try decoder.next() {
+        if frame.header.kind == .batch { lastChange = now }
         queue.append(.frame(frame, from: node, to: Int(outbox.peer.rawValue) - 1))
       }
     }
@@ -100,8 +107,9 @@ struct DriverWorld {
       hosts[node].isDiskQueued = true
       queue.append(.disk(node))
     }
-    for case .snapshotInstalled in hosts[node].driver.effects.takeEvents() {
-      hosts[node].excused.append(.unknown(.snapshot))
+    for event in hosts[node].driver.effects.takeEvents() {
+      if case .snapshotInstalled = event { rules.excuse(.unknown(.snapshot), at: node) }
+      if case .violation(_, let reason) = event { throw RequestRules.Violation("valid frames: \(reason)") }
     }
     if hosts[node].noteProgress() {
       lastChange = now
@@ -136,7 +144,10 @@ struct DriverWorld {
   mutating func checkAnswers() throws {
     for node in hosts.indices where hosts[node].driver.hasEnded {
       for completion in hosts[node].driver.takeCompletions() {
-        try rules.check(completion, at: node, excused: hosts[node].excused)
+        if case .write(let ticket, _) = completion, hosts[node].changes.contains(ticket) { continue }
+        if hosts[node].isRemoved { rules.excuse(.notExecuted(.stopping), at: node) }
+        try rules.check(completion, at: node)
+        lastChange = now
       }
     }
   }
@@ -158,13 +169,20 @@ struct DriverWorld {
     while !isAtHorizon { try step() }
     story.append("tick \(now): all faults end")
     for node in hosts.indices {
+      hosts[node].isClockStopped = false
       try turn(of: node) { ($0.isIsolated, $0.isDiskStalled) = (false, false) }
     }
     try settle()
     story.append("tick \(now): any delayed batches arrive, and a client writes at each member")
     queue += delayed
-    for node in memberNodes { try write(at: node) }
+    for node in memberNodes {
+      hosts[node].isRemoved = false
+      try write(at: node)
+    }
     try settle()
+    for node in memberNodes where hosts[node].driver.applier.machine.commands != rules.journal {
+      throw RequestRules.Violation("state-machine safety: node \(node + 1) lacks a part of \(rules.journal)")
+    }
   }
 
   private mutating func settle() throws {

@@ -1,11 +1,12 @@
 /// Runs a ``RequestPlan`` on three shipped drivers, with every choice of nodes and moments for its events.
 ///
-/// Unlike ``Explorer``, it covers everything between a request and its answer: batches, their numbers,
-/// resending, and applying entries ahead of the disk. In return, it doesn't try every order of messages.
-/// Frames arrive and disk writes finish in the order in which they began, unless an event interferes.
+/// Unlike ``Explorer``, it covers batches, their numbers, resending, and answers. In return, it doesn't try every
+/// order of messages. Frames arrive and disk writes finish in the order in which they began, unless an event
+/// interferes. Election timeouts come from fixed seeds.
 ///
-/// An event may happen between any two of those steps, except during heartbeats that change nothing. After
-/// each event, a copy of the cluster recovers from all faults, and must answer every request.
+/// For a few ticks after an event, the next one may happen between any two of those steps, except while no node
+/// makes progress. After each event, a copy of the cluster recovers from all faults. Its members must then answer
+/// every request that no crash has ended.
 public struct RequestExplorer {
   /// The results of an exploration.
   public struct Report: Sendable, CustomStringConvertible {

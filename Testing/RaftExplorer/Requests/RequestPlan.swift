@@ -11,7 +11,9 @@ public struct RequestPlan: Sendable {
     case copyBatch = "a copy of a batch is delayed on its way to"
     case release = "the delayed batches arrive"
     case isolate = "the network connects all nodes except"
+    case freeze = "the clock stops, and the network fails, at"
     case isolateAll = "the network connects no nodes"
+    case heal = "the network connects all nodes"
     case stallDisk = "the disk stalls at"
     case restart = "a crash restarts"
     case transfer = "the leader transfers leadership to"
@@ -23,7 +25,9 @@ public struct RequestPlan: Sendable {
     var ticks: UInt64 {
       switch self {
       // Enough for an election.
-      case .isolate, .isolateAll, .restart: 70
+      case .isolate, .isolateAll, .freeze, .restart: 70
+      // Enough to send a batch again, and to give up a transfer.
+      case .loseFrame, .heal: 35
       // Enough for a heartbeat, and for a check of deadlines.
       case .wait, .addBack: 6
       default: 1
@@ -44,7 +48,7 @@ public struct RequestPlan: Sendable {
     RequestPlan("late-batch", .write, .delayBatch, .transfer, .transfer),
     RequestPlan("handover", .write, .transfer, .write),
     RequestPlan("failover", .write, .isolate, .write),
-    RequestPlan("deposed-reader", .isolate, .write, .read),
+    RequestPlan("deposed-reader", .freeze, .write, .read),
     RequestPlan("re-election", .write, .isolateAll, .isolate),
     RequestPlan("deadline", .isolateAll, .hastyWrite, .write, .wait),
     RequestPlan("crashes", .write, .restart, .restart),
@@ -52,5 +56,12 @@ public struct RequestPlan: Sendable {
     RequestPlan("snapshot", .write, .isolate, .flood),
     RequestPlan("removal", .write, .delayBatch, .remove, .addBack),
     RequestPlan("removed-writer", .remove, .write, .addBack),
+    RequestPlan("restarted-writer", .write, .delayBatch, .restart, .write, .release),
+    RequestPlan("early-reader", .write, .transfer, .read),
+    RequestPlan("restarted-reader", .write, .restart, .read),
+    RequestPlan("failed-transfer", .transfer, .loseFrame, .write),
+    RequestPlan("failed-removal", .write, .remove, .isolate),
+    RequestPlan("sent-deadline", .write, .hastyWrite, .isolate),
+    RequestPlan("installation", .isolate, .flood, .heal, .write),
   ]
 }

@@ -32,7 +32,8 @@ struct RequestRules {
     let number: Int
     let node: Int
     let ticket: UInt64
-    let isHasty: Bool
+    /// The errors that the node has a reason to return.
+    var excused: [ReplicaError]
     /// The longest journal that any client had seen when the request began.
     let seen: Int
   }
@@ -46,9 +47,14 @@ struct RequestRules {
   private var acknowledged: [Request] = []
   private var seen = 0
 
-  mutating func begin(_ ticket: UInt64, at node: Int, isHasty: Bool = false) {
-    pending.append(Request(number: nextNumber, node: node, ticket: ticket, isHasty: isHasty, seen: seen))
+  mutating func begin(_ ticket: UInt64, at node: Int, excused: [ReplicaError] = []) {
+    pending.append(Request(number: nextNumber, node: node, ticket: ticket, excused: excused, seen: seen))
     nextNumber += 1
+  }
+
+  /// Lets the pending requests of a node end with an error.
+  mutating func excuse(_ error: ReplicaError, at node: Int) {
+    for place in pending.indices where pending[place].node == node { pending[place].excused.append(error) }
   }
 
   /// Forgets the requests of a node that has crashed. Its writes may still run.
@@ -73,9 +79,7 @@ struct RequestRules {
   }
 
   /// Checks an answer.
-  ///
-  /// - Parameter excused: The errors that the node has a reason to return.
-  mutating func check(_ completion: Completion<Journal>, at node: Int, excused: [ReplicaError])
+  mutating func check(_ completion: Completion<Journal>, at node: Int)
     throws(Violation)
   {
     switch completion {
@@ -97,12 +101,12 @@ struct RequestRules {
       seen = max(seen, count)
     case .write(let ticket, .failure(let error)), .read(let ticket, .failure(let error)):
       let request = try end(ticket, at: node)
-      guard excused.contains(error) || request.isHasty && [.deadline, .noLeader].contains(error.reason) else {
+      guard request.excused.contains(error) else {
         throw Violation("availability: request \(request.number) ends as \(error)")
       }
       if case .notExecuted = error { notExecuted.append(request.number) }
       try checkNotExecuted()
-    case .write(let ticket, .success): _ = try end(ticket, at: node)
+    case .write(let ticket, .success): throw Violation("own outcome: ticket \(ticket) gets no outcome")
     }
   }
 

@@ -30,6 +30,26 @@ struct CollectionTests {
     }
   }
 
+  @Test("Replicas with and without hints about blocks give the same answers, for the same work")
+  func hints() {
+    let forgetful = CommandBench()
+    var numbers = Numbers(state: 1)
+    var stale = BlockHints()
+    for step in 0..<2_400 {
+      let line =
+        step == 1_500
+        ? "ZREMRANGEBYRANK z 100 900"
+        : step % 50 == 0
+          ? "ZRANK z m\(numbers.below(3_000))" : "ZADD z \(numbers.below(99)) m\(numbers.below(3_000))"
+      // Hints that lack newer blocks, and name removed ones.
+      if step == 900 { stale = bench.keyspace.blockHints }
+      if step > 900, step % 7 == 0 { bench.keyspace.blockHints = stale }
+      forgetful.keyspace.blockHints = BlockHints()
+      let isSame = bench.run(line) == forgetful.run(line) && bench.keyspace.meter == forgetful.keyspace.meter
+      #expect(isSame, "step \(step): \(line)")
+    }
+  }
+
   @Test("Ranks and ranges of a large sorted set match those of a sorted list", arguments: [1, 2])
   func ranks(seed: UInt64) throws {
     var numbers = Numbers(state: seed)
