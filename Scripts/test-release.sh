@@ -1,7 +1,7 @@
 #!/bin/bash
 # Checks that need a release build: replication allocates no memory, counts of a million distinct elements are accurate
 # enough, and simulated clusters break no rule. The seeds are fixed, so that differences come from code changes. `make
-# simulate` tries new seeds.
+# simulate` tries new seeds, and `raftsim explore requests` all plans.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
