@@ -1,7 +1,7 @@
 #!/bin/bash
 # Checks that need a release build: replication allocates no memory, counts of a million distinct elements are accurate
 # enough, and simulated clusters break no rule. The seeds are fixed, so that differences come from code changes. `make
-# simulate` tries new seeds, and `raftsim explore requests` all plans.
+# simulate` tries new seeds, and `raftsim explore requests` tries all plans.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,7 +17,7 @@ case "${1:-}" in
     swift build --configuration release --product bench-sketches
     .build/release/bench-sketches --elements 1000000
     Scripts/simulate.sh 0
-    for plan in lost-frame copied-batch late-batch failover deadline slow-disk snapshot removal; do
+    for plan in lost-frame copied-batch late-batch failover deposed-reader deadline slow-disk snapshot removal; do
       .build/release/raftsim explore $plan
     done
     ;;

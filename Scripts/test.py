@@ -11,6 +11,7 @@ suite is a process, with its own network where permitted. Logs are in .build/tes
 """
 
 import argparse
+import contextlib
 import os
 import pathlib
 import re
@@ -24,7 +25,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
 LOGS = ROOT / ".build/tests"
-# Ends a suite that hangs. Those with a low priority get three times as long, because they wait for the others.
+# Ends a suite that hangs. Those with the lowest priority get three times as long, because they wait for the others.
 SECONDS_MAX = 600
 
 # Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
@@ -83,11 +84,26 @@ class Job:
         self.niceness = 0 if is_timed else 15 if is_calm or is_building else 5
         self.seconds_max = 3 * seconds_max if is_calm or is_building else seconds_max
         self.log = LOGS / (re.sub(r"[^\w.-]+", "-", name) + ".log")
-        self.status = None
+        self.status = self.problem = self.group = None
         self.seconds = self.processor_seconds = 0.0
 
     def run(self):
-        """Runs the command, and stops every process that it started."""
+        """Runs the command, unless the job that it needs has failed."""
+        self.problem = f"not run, because '{self.after.name}' failed" if self.after and self.after.status else None
+        try:
+            if not self.problem:
+                return self.execute()
+        except OSError as error:
+            self.problem = str(error)
+        self.status = 1
+
+    def stop(self):
+        """Stops every process that the command has started."""
+        with contextlib.suppress(ProcessLookupError):
+            if group := self.group:
+                os.killpg(group, signal.SIGKILL)
+
+    def execute(self):
         start = time.monotonic()
         command = ["nice", "-n", str(self.niceness)] + self.command
         with self.log.open("wb") as log:
@@ -96,21 +112,20 @@ class Job:
             process = subprocess.Popen(command, cwd=ROOT, env={**os.environ, **self.environment},
                                        stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
                                        preexec_fn=os.setpgrp if self.niceness else os.setsid)
-            deadline = threading.Timer(self.seconds_max, os.killpg, (process.pid, signal.SIGKILL))
+            self.group = process.pid
+            deadline = threading.Timer(self.seconds_max, self.stop)
             deadline.start()
             _, status, usage = os.wait4(process.pid, 0)
             deadline.cancel()
             self.status = process.returncode = os.waitstatus_to_exitcode(status)
-            try:
-                os.killpg(process.pid, signal.SIGKILL)
-            except ProcessLookupError:
-                pass
+            self.stop()
+            self.group = None
         self.seconds = time.monotonic() - start
         self.processor_seconds = usage.ru_utime + usage.ru_stime
 
     @property
     def text(self):
-        return self.log.read_text(errors="replace")
+        return self.problem or self.log.read_text(errors="replace")
 
     @property
     def counts(self):
@@ -239,14 +254,23 @@ def run(jobs):
                for lane, count in LANES.items() for _ in range(count)]
     for worker in workers:
         worker.start()
-    for worker in workers:
-        worker.join()
+    try:
+        for worker in workers:
+            worker.join()
+    finally:
+        # Ctrl-C doesn't reach other process groups.
+        with changed:
+            waiting.clear()
+        for job in jobs:
+            job.stop()
 
 
 def report(jobs, seconds):
     """Prints the failures, the slowest tests and the summary. Returns whether all tests passed."""
     failures = [job for job in jobs if job.counts[1]]
     for job in failures:
+        if job.after and job.after.status:
+            continue
         print(f"\n--- {job.name} ({job.status}), {job.log.relative_to(ROOT)}:")
         lines = job.text.splitlines()
         told = [line for line in lines if re.match(r"^\s*(✘|↳ (?!Testing Library|Target Platform|///))", line)]
@@ -256,7 +280,7 @@ def report(jobs, seconds):
     for duration, name in slowest:
         print(f"{duration:8.1f} s  {name}")
     counts = [job.counts for job in jobs]
-    print(f"\n{seconds:.0f} seconds, without the build")
+    print(f"\n{seconds:.0f} seconds, without the debug build")
     print(f"{sum(passed for passed, _ in counts)} passed, {sum(failed for _, failed in counts)} failed", flush=True)
     return not failures
 
@@ -267,6 +291,7 @@ def main():
     parser.add_argument("--only", nargs="*", default=[])
     parser.add_argument("--rounds", type=int, default=1)
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     if subprocess.run(["Scripts/build.sh", "--build-tests"], cwd=ROOT).returncode:
         sys.exit(1)
     LOGS.mkdir(exist_ok=True)

@@ -144,14 +144,16 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     beginInput(running)
     let ticket = running.driver.submitRead(deadline: running.driver.deadline(in: milliseconds))
     let begin = loop.nanoseconds
-    let patience = milliseconds ?? options.requestMilliseconds
+    // The driver doesn't enforce shorter deadlines either.
+    let grace = UInt64(DriverCore.deadlineCheckTicks * options.tickMilliseconds)
+    let patience = max(milliseconds ?? options.requestMilliseconds, grace)
     readers.add(
       { [loop, measurements] error in
         if let error { return handler(.failure(error)) }
         // The driver no longer watches the deadline of a read that only waits for other reads.
         let waited = loop.nanoseconds &- begin
-        guard waited / 1_000_000 <= patience else { return handler(.failure(.notExecuted(.deadline))) }
         measurements.metrics.readDurations.record(waited)
+        guard waited / 1_000_000 <= patience else { return handler(.failure(.notExecuted(.deadline))) }
         handler(running.driver.ask(query))
       }, under: ticket)
   }

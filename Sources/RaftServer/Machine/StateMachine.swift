@@ -7,10 +7,10 @@ import RaftStore
 /// results. A machine must therefore not read the clock, draw random numbers, or depend on the order of a
 /// `Dictionary` or `Set`. Use ``ApplyContext/time`` instead of a clock. The leader stamps it into the log.
 public protocol StateMachine: Sendable {
-  /// A command, which changes the state. It travels through the log.
+  /// A command, which changes the state. It travels through the log. If decoding it fails or leaves bytes over, it
+  /// is rejected as ``ReplicaError/Reason/unreadable``.
   associatedtype Command: ByteCodable
-  /// The result of a command. It travels back to the node that received the command. (`Swift.Result` is
-  /// unrelated.)
+  /// The result of a command. A client session stores it, in case the command is repeated.
   associatedtype Outcome: ByteCodable
   /// A query, which reads the state without changing it. It doesn't travel, but runs on the node that
   /// received it.

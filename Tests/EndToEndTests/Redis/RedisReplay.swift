@@ -47,6 +47,8 @@ struct RedisReplay {
       return bytes + (isOver ? [] : Array("<still open>".utf8))
     case .wait(let milliseconds):
       usleep(milliseconds * 1_000)
+      // A node's time only advances with its log. On a busy machine, its own tick may not be committed yet.
+      try RedisSocket(to: port).ask("DEL", "no such key")
       return []
     }
   }
