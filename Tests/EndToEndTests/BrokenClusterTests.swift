@@ -197,7 +197,7 @@ extension EndToEnd {
       let hosts = try SeparateHosts(3)
       defer { hosts.remove() }
       let addresses = hosts.addresses
-      let processes = try hosts.startNodes()
+      let processes = try hosts.startNodes(["--election-timeout", "1"])
       defer { for process in processes { process.send(SIGKILL) } }
       func report(_ asked: Int) throws -> EndedCommand {
         try EndedCommand(["status", "--ip", addresses[asked]])

@@ -14,7 +14,10 @@ final class ObjectStore: Sendable {
   /// A Python with both servers. If it's nil, the tests that need it are skipped by name.
   static let python: String? = {
     let own = BuiltProduct.packageFolder.appendingPathComponent(".build/python/bin/python3").path
-    let probe = try? ChildProcess(own, ["-c", "import boto3, moto.server, pys3local"]).awaitEnd()
+    // Importing them takes seconds of CPU time, and a probe that times out would skip the tests.
+    let search =
+      "from importlib.util import find_spec; assert all(map(find_spec, ['boto3', 'moto', 'pys3local']))"
+    let probe = try? ChildProcess(own, ["-c", search]).awaitEnd()
     return probe == .exited(0) ? own : nil
   }()
 
@@ -30,7 +33,7 @@ final class ObjectStore: Sendable {
     let program = BuiltProduct.packageFolder.appending(path: "Tests/EndToEndTests/Programs/object_store.py")
       .path
     let child = try ChildProcess(python, [program, kind.rawValue, "\(port.number)"] + faults)
-    let words = try eventually("the object store is ready; it printed:\n\(child.errors)") {
+    let words = try eventually("the object store is ready; it printed:\n\(child.errors)", within: 120) {
       child.output.split(separator: "\n").first { $0.hasPrefix("ready ") }?.split(separator: " ").map(
         String.init)
     }

@@ -15,6 +15,8 @@ struct RedisCase: Hashable, Sendable {
     /// Reads everything until the server closes the connection. If `isSaid` is true, the client first signals
     /// the end of its output.
     case end(isSaid: Bool)
+    /// Waits until the server reports a blocked client.
+    case blocked
     /// Waits.
     case wait(milliseconds: UInt32)
   }
@@ -77,9 +79,9 @@ extension RedisCase {
   /// - `raw` sends the bytes of one word, and `raw-repeat 70000` repeats it up to that number of bytes.
   ///
   /// Other lines are `reply` or `3 replies` to read responses, `end` and `closed` to read everything up to
-  /// the end, and `wait` with a number of milliseconds. If the servers differ on purpose, the lines `redis`
-  /// and `node` after a request give their responses. `...` at the end of such a line means that the response
-  /// only begins like this.
+  /// the end, `blocked` to wait until a client is blocked, and `wait` with a number of milliseconds. If the
+  /// servers differ on purpose, the lines `redis` and `node` after a request give their responses. `...` at
+  /// the end of such a line means that the response only begins like this.
   static func parse(_ text: String) throws -> [RedisCase] {
     var cases: [RedisCase] = []
     for line in text.split(separator: "\n") where !line.hasPrefix("#") {
@@ -142,6 +144,7 @@ extension RedisCase {
     let rest = text.dropFirst((pieces.first?.count ?? 0) + 1)
     switch (pieces.first ?? "", pieces.count > 1 ? pieces[1] : "") {
     case ("reply", ""): return .replies(1)
+    case ("blocked", ""): return .blocked
     case ("end", ""): return .end(isSaid: true)
     case ("closed", ""): return .end(isSaid: false)
     case ("wait", let time): return .wait(milliseconds: UInt32(time) ?? 0)

@@ -44,10 +44,9 @@ extension EndToEnd {
         var differences = 0
         for testCase in all {
           // The cases run one by one, because some responses depend on the time.
-          async let expected = Self.replay(testCase, to: port.number, version)
-          async let found = Self.replay(testCase, to: node.port.number, version)
-          let (redis, own) = (await expected, await found)
-          guard let difference = Self.difference(testCase, redis, own) else { continue }
+          guard let difference = await Self.compare(testCase, port.number, node.port.number, version) else {
+            continue
+          }
           differences += 1
           if differences <= 20 { Issue.record("\(testCase.name): \(difference)") }
         }
@@ -57,6 +56,23 @@ extension EndToEnd {
       }
       server.send(SIGTERM)
       try server.awaitEnd()
+    }
+
+    /// Runs a case on both servers, and returns the first difference.
+    ///
+    /// Two correct servers report different times to live if the machine pauses one of them. Such a run shows
+    /// nothing, so it's repeated. A difference in any other response counts at once.
+    private static func compare(
+      _ testCase: RedisCase, _ redis: UInt16, _ node: UInt16, _ version: Int, attempts: Int = 5
+    ) async -> String? {
+      let start = monotonicNanoseconds()
+      async let expected = replay(testCase, to: redis, version)
+      async let found = replay(testCase, to: node, version)
+      guard let difference = await difference(testCase, expected, found) else { return nil }
+      let wasPaused = monotonicNanoseconds() - start > 200_000_000
+      let isAboutTime = difference.contains(#/^'(~\d+ )?P?(TTL|EXPIRETIME) /#)
+      guard wasPaused, isAboutTime, attempts > 1 else { return difference }
+      return await compare(testCase, redis, node, version, attempts: attempts - 1)
     }
 
     private static func replay(_ testCase: RedisCase, to port: UInt16, _ version: Int) async -> [[UInt8]] {

@@ -45,6 +45,11 @@ struct RedisReplay {
       if isSaid { socket.endOutput() }
       let (bytes, isOver) = socket.rest()
       return bytes + (isOver ? [] : Array("<still open>".utf8))
+    case .blocked:
+      try eventually("a client is blocked") {
+        try socket.ask("INFO", "clients").contains("blocked_clients:1")
+      }
+      return []
     case .wait(let milliseconds):
       usleep(milliseconds * 1_000)
       // A node's time only advances with its log. On a busy machine, its own tick may not be committed yet.
