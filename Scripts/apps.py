@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs libraries that work with Redis against three nodes, and kills the leader halfway: apps.py RAFTNODE [NAME…]
 
+Each one runs three times: with all nodes, while the leader is killed, and with the two nodes that are left.
 Sidekiq comes from Debian. The others come from PyPI, and are installed in .build/apps.
 Prints a line for each, and exits with status 1 if one fails.
 """
@@ -8,6 +9,7 @@ Prints a line for each, and exits with status 1 if one fails.
 import asyncio
 import contextlib
 import fnmatch
+import math
 import os
 import pathlib
 import socket
@@ -40,8 +42,36 @@ def enter_environment():
     os.execv(python, [str(python), *sys.argv])
 
 
+class Relay:
+    """Forwards connections to a node, and calls `sent` whenever it has forwarded bytes of a client."""
+
+    def __init__(self, target, sent):
+        self.target, self.sent = target, sent
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError), self.listener:
+            while True:
+                client, _ = self.listener.accept()
+                node = socket.create_connection(("127.0.0.1", self.target))
+                for arguments in ((client, node, self.sent), (node, client, lambda: None)):
+                    threading.Thread(target=self.forward, args=arguments, daemon=True).start()
+
+    @staticmethod
+    def forward(source, target, sent):
+        with contextlib.suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(1 << 16):
+                target.sendall(data)
+                sent()
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+
+
 class Nodes:
-    """Three nodes on this machine."""
+    """Three nodes on this machine. Clients use `ports`, where relays count their requests."""
 
     def __init__(self, raftnode, store):
         self.folder = tempfile.TemporaryDirectory()
@@ -57,9 +87,23 @@ class Nodes:
                  "--peers", ",".join(other for other in addresses if other != address)],
                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             for address, port in zip(addresses, self.ports)]
+        self.own_ports = self.ports
+        self.requests, self.last_request, self.leader = 0, math.inf, None
+
+    def start(self):
+        """Waits for the cluster, and connects the clients."""
+        for port in self.own_ports:
+            self.await_answer(redis.Redis(port=port))
+        self.connect(self.own_ports)
+
+    def connect(self, targets):
+        self.ports = [Relay(target, self.count_request).port for target in targets]
         self.clients = [redis.Redis(port=port) for port in self.ports]
-        for client in self.clients:
-            self.await_answer(client)
+
+    def count_request(self):
+        self.requests += 1
+        if self.requests >= self.last_request:
+            self.leader.kill()
 
     @staticmethod
     def await_answer(client):
@@ -72,15 +116,13 @@ class Nodes:
                     raise
                 time.sleep(0.05)
 
-    def kill_leader(self):
-        """Kills the leader, and moves its clients to another node."""
-        for place, client in enumerate(self.clients):
-            if client.info("raft").get("raft_role") == "leader":
-                self.processes[place].kill()
-                other = (place + 1) % 3
-                self.clients[place], self.ports[place] = self.clients[other], self.ports[other]
-                return
-        raise AssertionError("no node leads")
+    def kill_leader_halfway(self):
+        """Moves the clients to the followers. The leader dies after half as many requests as the last run has sent."""
+        roles = [redis.Redis(port=port).info("raft")["raft_role"] for port in self.own_ports]
+        self.leader = self.processes[roles.index("leader")]
+        followers = [port for port, role in zip(self.own_ports, roles) if role != "leader"]
+        self.connect(followers + followers[:1])
+        self.requests, self.last_request = 0, self.requests // 2
 
     def close(self):
         for process in self.processes:
@@ -184,7 +226,8 @@ def rq(nodes, name):
     from rq import Queue, SimpleWorker
     queue = Queue(name, connection=nodes.clients[0])
     jobs = [queue.enqueue(pow, 2, number) for number in range(20)]
-    SimpleWorker([Queue(name, connection=nodes.clients[1])], connection=nodes.clients[1]).work(burst=True)
+    SimpleWorker([Queue(name, connection=nodes.clients[1])], connection=nodes.clients[1]).work(
+        burst=True, logging_level="ERROR")
     assert [job.return_value(refresh=True) for job in jobs] == [2 ** number for number in range(20)]
 
 
@@ -363,6 +406,18 @@ APPLICATIONS = [redis_lock, redis_scripts, rate_limits, dogpile, aiocache_lock, 
                 arq, channels, socket_io, huey, dramatiq, sidekiq, redis_py_tests]
 
 
+def run(application, nodes, moment):
+    """Runs an application before, during or after the leader's death, and returns a note."""
+    name = f"{application.__name__}-{moment}"
+    if moment != "during":
+        return application(nodes, name)
+    # Workers that poll send more requests in one run than in the next, so a run may end before the kill.
+    while nodes.requests < nodes.last_request:
+        nodes.kill_leader_halfway()
+        note = application(nodes, f"{name}-{nodes.last_request}")
+    return f"(at request {nodes.last_request} of {nodes.requests}) {note or ''}"
+
+
 def main(raftnode, names):
     from django.conf import settings
     settings.configure()
@@ -371,18 +426,16 @@ def main(raftnode, names):
         sys.exit(f"the names are: {', '.join(known)}")
     failures = 0
     for store in ("memory", "database"):
-        with contextlib.closing(Nodes(raftnode, store)) as nodes:
-            for moment in ("before", "after"):
-                for application in map(known.get, names or known):
+        for name in names or known:
+            with contextlib.closing(Nodes(raftnode, store)) as nodes:
+                nodes.start()
+                for moment in ("before", "during", "after"):
+                    title = f"{store:8} {moment:6} the leader's death: {name}"
                     try:
-                        note = application(nodes, f"{application.__name__}-{moment}")
-                        print(f"ok      {store:8} {moment} the leader's death: {application.__name__}", note or "", flush=True)
+                        print(f"ok      {title}", run(known[name], nodes, moment) or "", flush=True)
                     except Exception as error:  # Any exception from a library is its result.
                         failures += 1
-                        print(f"FAILED  {store:8} {moment} the leader's death: {application.__name__}: {error!r}", flush=True)
-                if moment == "before":
-                    nodes.kill_leader()
-                    nodes.await_answer(nodes.clients[0])
+                        print(f"FAILED  {title}: {error!r}", flush=True)
     sys.exit(1 if failures else 0)
 
 
