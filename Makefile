@@ -105,7 +105,7 @@ bench-backup: release ## Measure the cost of 1 GiB backups for clients and memor
 	@Scripts/bench-backup.py $(ARGUMENTS)
 
 apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill the leader halfway; ONLY=NAME runs one
-	@Scripts/prerequisites.sh python3 sidekiq=ruby-sidekiq
+	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq
 	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
 
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some

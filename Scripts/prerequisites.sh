@@ -1,11 +1,14 @@
 #!/bin/bash
 # Checks the prerequisites of a build, and installs missing ones with apt-get where possible. Arguments, COMMAND or
-# COMMAND=PACKAGE, name further required commands.
+# COMMAND=PACKAGE, name further required commands. `python3-venv` stands for that module.
 set -euo pipefail
 
 missing=()
 for need in git "$@"; do
-  command -v "${need%%=*}" >/dev/null || missing+=("${need##*=}")
+  case $need in
+    python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
+    *) command -v "${need%%=*}" >/dev/null ;;
+  esac || missing+=("${need##*=}")
 done
 # Swift links with the system's C and C++ libraries.
 compgen -G '/usr/include/stdio.h' >/dev/null || missing+=(libc6-dev)

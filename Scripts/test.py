@@ -134,7 +134,12 @@ class Job:
         failed = len(re.findall(r"^✘ Test (?!run|case).* failed after", self.text, re.M))
         if self.status != 0:
             failed = max(failed, 1)
-        return max(int(summary[-1]) if summary else 1, failed) - failed, failed
+        return max((int(summary[-1]) if summary else 1) - failed - len(self.skipped), 0), failed
+
+    @property
+    def skipped(self):
+        """The name of each skipped test, and its requirement."""
+        return re.findall(r'^\S+ Test ((?:".*"|\S+) skipped(?:\.|: .*))$', self.text, re.M)
 
     @property
     def tests(self):
@@ -275,13 +280,17 @@ def report(jobs, seconds):
         lines = job.text.splitlines()
         told = [line for line in lines if re.match(r"^\s*(✘|↳ (?!Testing Library|Target Platform|///))", line)]
         print("\n".join(told or lines[-100:]))
+    skipped = [f"  {job.name}: {test}" for job in jobs for test in job.skipped]
+    if skipped:
+        print("\nSkipped, because a requirement is missing:", *skipped, sep="\n")
     slowest = sorted((test for job in jobs for test in job.tests), reverse=True)[:10]
     print("\nThe slowest tests:")
     for duration, name in slowest:
         print(f"{duration:8.1f} s  {name}")
     counts = [job.counts for job in jobs]
     print(f"\n{seconds:.0f} seconds, without the debug build")
-    print(f"{sum(passed for passed, _ in counts)} passed, {sum(failed for _, failed in counts)} failed", flush=True)
+    print(f"{sum(passed for passed, _ in counts)} passed, {sum(failed for _, failed in counts)} failed"
+          + f", {len(skipped)} skipped" * bool(skipped), flush=True)
     return not failures
 
 

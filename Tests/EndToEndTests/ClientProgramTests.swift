@@ -10,15 +10,8 @@ enum Interpreter {
     }
   }
 
-  /// A Python with FastAPI and uvicorn, if there is one. It's either in the virtual environment that
-  /// `.ci/run` creates or the system's own.
-  static let pythonWithFastAPI: String? = {
-    let own = BuiltProduct.packageFolder.appendingPathComponent(".build/python/bin/python3").path
-    return [own, "python3"].first { python in
-      let probe = try? ChildProcess(python, ["-c", "import fastapi, uvicorn"]).awaitEnd()
-      return probe == .exited(0)
-    }
-  }()
+  /// A Python with FastAPI and uvicorn, if there is one.
+  static let pythonWithFastAPI = findPython(with: "fastapi", "uvicorn")
 
   static func example(_ name: String) -> String {
     BuiltProduct.packageFolder.appendingPathComponent("Examples/clients/\(name)").path

@@ -18,7 +18,7 @@ extension EndToEnd {
       #expect(process.output.contains("no crash, no hang"))
     }
 
-    /// A debug build takes at least ten times as long as a node does.
+    /// The time limit allows for a busy machine, and for the debug build that `make test ONLY=…` uses.
     @Test("hostile commands crash no replica, and lead all replicas to the same state")
     func commands() throws {
       let seed = UInt32.random(in: 0 ... .max)

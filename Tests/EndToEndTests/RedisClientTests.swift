@@ -5,15 +5,8 @@ extension EndToEnd {
   @Suite("Redis clients")
   struct RedisClientTests {
     private static let hasCommandLine = Interpreter.isInstalled("redis-cli")
-    private static let pythonWithRedis = interpreter(with: "redis")
-    private static let pythonWithValkey = interpreter(with: "valkey")
-
-    private static func interpreter(with module: String) -> String? {
-      let own = BuiltProduct.packageFolder.appendingPathComponent(".build/python/bin/python3").path
-      return [own, "python3"].first { python in
-        (try? ChildProcess(python, ["-c", "import \(module)"]).awaitEnd()) == .exited(0)
-      }
-    }
+    private static let pythonWithRedis = findPython(with: "redis")
+    private static let pythonWithValkey = findPython(with: "valkey")
 
     private func run(
       _ program: String, _ arguments: [String], environment: [String: String] = [:]

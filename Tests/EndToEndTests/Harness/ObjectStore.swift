@@ -12,14 +12,7 @@ final class ObjectStore: Sendable {
   }
 
   /// A Python with both servers. If it's nil, the tests that need it are skipped by name.
-  static let python: String? = {
-    let own = BuiltProduct.packageFolder.appendingPathComponent(".build/python/bin/python3").path
-    // Importing them takes seconds of CPU time, and a probe that times out would skip the tests.
-    let search =
-      "from importlib.util import find_spec; assert all(map(find_spec, ['boto3', 'moto', 'pys3local']))"
-    let probe = try? ChildProcess(own, ["-c", search]).awaitEnd()
-    return probe == .exited(0) ? own : nil
-  }()
+  static let python = findPython(with: "boto3", "moto", "pys3local")
 
   private let port: Port
   private let child: ChildProcess

@@ -60,18 +60,24 @@ extension EndToEnd {
 
     /// Runs a case on both servers, and returns the first difference.
     ///
-    /// Two correct servers report different times to live if the machine pauses one of them. Such a run shows
-    /// nothing, so it's repeated. A difference in any other response counts at once.
+    /// Two correct servers report different times to live if the machine pauses one of them. A slow run is
+    /// therefore repeated if it differs in nothing but such times.
     private static func compare(
       _ testCase: RedisCase, _ redis: UInt16, _ node: UInt16, _ version: Int, attempts: Int = 5
     ) async -> String? {
       let start = monotonicNanoseconds()
-      async let expected = replay(testCase, to: redis, version)
-      async let found = replay(testCase, to: node, version)
-      guard let difference = await difference(testCase, expected, found) else { return nil }
+      async let first = replay(testCase, to: redis, version)
+      async let second = replay(testCase, to: node, version)
+      let (expected, found) = await (first, second)
+      guard let text = difference(testCase, expected, found) else { return nil }
+      var timeless = testCase
+      for (index, step) in testCase.steps.enumerated()
+      where step.text.contains(#/^(~\d+ )?P?(TTL|EXPIRETIME) /#) {
+        timeless.steps[index].comparison = .shape
+      }
       let wasPaused = monotonicNanoseconds() - start > 200_000_000
-      let isAboutTime = difference.contains(#/^'(~\d+ )?P?(TTL|EXPIRETIME) /#)
-      guard wasPaused, isAboutTime, attempts > 1 else { return difference }
+      guard wasPaused, attempts > 1, difference(timeless, expected, found) == nil else { return text }
+      print("repeating '\(testCase.name)' after a pause: \(text)")
       return await compare(testCase, redis, node, version, attempts: attempts - 1)
     }
 
