@@ -14,6 +14,7 @@ struct ScriptStateTests {
     var machine = KeyValueMachine()
     var index: UInt64 = 0
     var login: Login?
+    var level = FeatureLevel.highest
 
     mutating func run(_ requests: [String]...) -> [Reply] {
       index += 1
@@ -21,7 +22,8 @@ struct ScriptStateTests {
         KeyValueCall(namespace: ScriptStateTests.namespace, arguments: words.map { Bytes($0.utf8) })
       }
       let command = login.map { KeyValueCommand.by($0, .run(calls)) } ?? .run(calls)
-      let outcome = machine.apply(command, at: ApplyContext(revision: index, time: 1_000 * index))
+      let outcome = machine.apply(
+        command, at: ApplyContext(revision: index, time: 1_000 * index, level: level))
       return if case .replies(let replies) = outcome { replies } else { [] }
     }
 
@@ -120,6 +122,17 @@ struct ScriptStateTests {
       let reply = log.run(["EVAL", "return \(call)", "0"])[0]
       #expect("\(reply)".contains(expected), "\(call): \(reply)")
     }
+  }
+
+  @Test("a script only runs commands that all members know")
+  func innerLevel() {
+    var log = Log(level: 4)
+    let request = [
+      "EVAL", "redis.call('ping') redis.call('incr', 'n') return redis.pcall('hset', 'h', 'f', 1)", "0",
+    ]
+    #expect(log.run(request) == [.error("ERR Unknown Redis command called from script")])
+    log.level = 5
+    #expect(log.run(request, ["GET", "n"]) == [.integer(1), .bulk("2")])
   }
 
   @Test("scripts are only proposed if all members can read them")

@@ -230,6 +230,24 @@ struct ScriptBudgetTests {
     #expect(result(of: text).hasPrefix("syntax: "))
   }
 
+  @Test("work is charged even if an error ends it, or if it only passes results on")
+  func hiddenWork() {
+    let fields = String(repeating: "1,", count: 2_000)
+    for script in [
+      "string.format(('%.......%'):rep(2e4))",
+      "local function f() return {\(fields) error()} end for i = 1, 50 do pcall(f) end",
+      "local function f(n) if n == 0 then return ('x'):rep(7e3):byte(1, -1) end return 1, f(n - 1) end f(90)",
+    ] { #expect(result(of: script, units: 8 << 20) == "exhausted") }
+    #expect(result(of: "return struct.size('i' .. ('0'):rep(1e4) .. 1)").hasPrefix("error: "))
+  }
+
+  @Test("function statements count towards the depth of a script", arguments: ["local function", "function"])
+  func functionDepth(statement: String) {
+    let sum = String(repeating: "+1", count: 150)
+    let inner = "\(statement) f() return 1\(sum) end"
+    #expect(result(of: "return function() \(inner) end\(sum)").hasPrefix("syntax: "))
+  }
+
   @Test("a long chain of objects is freed without a long chain of calls")
   func chain() {
     #expect(result(of: "local t for i = 1, 1e4 do t = {t} end return 1") == "1")

@@ -215,7 +215,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     client.answerTime = connection.loop.milliseconds
     isServed = false
     if waiter != nil, case .success(.replies(let replies)) = result {
-      if case .error? = replies.first {} else { isServed = true }
+      switch replies.first {
+      // A client that found nothing may be woken again, and leave before it looks.
+      case nil, .error?, .null?, .nullArray?: break
+      default: isServed = true
+      }
     }
     endAsking()
     client.answer(result, count: count)

@@ -8,6 +8,9 @@ extension RESPConnection {
   static func text(of error: ReplicaError) -> String {
     switch error {
     case .notExecuted(.dataFull): dataFull
+    // Trying again can't help.
+    case .notExecuted(.tooLarge):
+      "ERR not executed: the write is too large for a log entry (2 MiB by default); send it in smaller parts"
     case .notExecuted(let reason): "TRYAGAIN not executed: \(reason.explanation)"
     case .unknown(let reason): "UNKNOWN outcome unknown: \(reason.explanation)"
     }

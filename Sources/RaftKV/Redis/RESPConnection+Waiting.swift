@@ -21,14 +21,15 @@ extension RESPConnection {
     guard mayHaveToWait else { return false }
     // The key got a value of another type after the client was woken.
     if let waiting, !waiting.awaited.isForGroup, replies == [.error(CommandError.wrongType.text)] {
-      // With two keys, it's nearly always the destination, and waiting would hold up the clients behind.
-      return CommandTable.command(of: waiting.call.arguments)?.keys != KeyPositions.two
+      // With several keys, it's nearly always another one, and waiting would hold up the clients behind.
+      return waiting.awaited.keys.count == 1
+        && CommandTable.command(of: waiting.call.arguments)?.keys != KeyPositions.two
     }
     guard calls.count == 1, replies.count == 1, let info = CommandTable.command(of: calls[0].arguments),
       info.isBlocking
     else { return false }
     return info.keys == .behindStreams
-      ? replies[0].waitingFrom != nil : replies[0] == .null || replies[0] == .nullArray
+      ? replies[0].isWaiting : replies[0] == .null || replies[0] == .nullArray
   }
 
   /// Returns the error for a waiting reader whose group or stream is gone, or nil for any other reply.

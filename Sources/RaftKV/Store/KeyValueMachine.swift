@@ -39,6 +39,7 @@ public struct KeyValueMachine: StateMachine {
   public mutating func apply(_ command: KeyValueCommand, at context: ApplyContext) -> KeyValueOutcome {
     defer { keyspace.backend.keep(keyspace.counts, at: keyspace.time) }
     keyspace.revision = context.revision
+    keyspace.level = context.level
     keyspace.history.begin(context.revision)
     keyspace.meter = WorkMeter()
     if context.time > keyspace.time {
@@ -101,7 +102,7 @@ public struct KeyValueMachine: StateMachine {
       guard let value = view.shown(namespace: namespace, key: key) else { return .value(nil) }
       return value.json.map { .value($0) } ?? .notText
     case .run(let calls):
-      (view.walk, view.rights) = (walk, rights)
+      (view.walk, view.rights, view.level) = (walk, rights, FeatureLevel.highest)
       var replies: [Reply] = []
       var bytes = 0
       for call in calls where bytes < AnswerLimit.readBytes {

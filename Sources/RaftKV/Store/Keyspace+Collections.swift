@@ -69,7 +69,9 @@ extension Keyspace {
   /// Whether a member exists at a stored key.
   mutating func hasMember(_ stored: Bytes) throws(CommandError) -> Bool {
     try meter.charge(WorkMeter.lookupUnits + stored.count)
-    return backend.part(0..<0, of: stored) != nil
+    guard let part = backend.part(0..<0, of: stored) else { return false }
+    try meter.note(loaded: part.total, at: stored)
+    return true
   }
 
   /// Sets the value of a member's stored key.
@@ -122,13 +124,14 @@ extension Keyspace {
   ) throws(CommandError) {
     try meter.charge(WorkMeter.lookupUnits)
     if let upper, !lower.lexicographicallyPrecedes(upper) { return }
-    var (meter, failure) = (meter, CommandError?.none)
+    var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
     var end = upper.map { collection.stored(table, $0) } ?? collection.stored(table)
     if upper == nil { end[end.count - 1] += 1 }
     let offset = collection.restOffset
     backend.scan(from: collection.stored(table, lower), to: end, upTo: valueBytes) { stored, value in
       do throws(CommandError) {
         try meter.charge(WorkMeter.visitUnits + stored.count + value.bytes.count)
+        try meter.note(loaded: value.total, at: stored)
         return try visit(stored[offset...], value.bytes)
       } catch {
         failure = error

@@ -170,12 +170,13 @@ extension Keyspace {
     if let upper, !lower.lexicographicallyPrecedes(upper) { return }
     try meter.charge(WorkMeter.lookupUnits)
     let range = KeyLayout.range(of: namespace)
-    var (meter, failure) = (meter, CommandError?.none)
+    var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
     backend.scan(
       from: range.lower + lower, to: upper.map { range.lower + $0 } ?? range.upper, upTo: Self.glance.count
     ) { stored, value in
       do throws(CommandError) {
         try meter.charge(WorkMeter.visitUnits + stored.count)
+        try meter.note(loaded: value.total, at: stored)
         guard let header = live(value.bytes) else { return true }
         return try visit(Bytes(stored[range.lower.count...]), header, &meter)
       } catch {

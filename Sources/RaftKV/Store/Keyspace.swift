@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 import RaftStore
 
 /// The user data as a command sees it at one point in the log. Each key in a namespace has a value of some
@@ -17,6 +18,8 @@ package struct Keyspace: Sendable {
   package var time: UInt64
   /// The log index of the current command, which is the version of the values that it stores.
   package var revision: UInt64
+  /// The cluster's feature level, which limits the commands that scripts can run.
+  var level = FeatureLevel.highest
   /// A lower bound for the next expiry. It only avoids scans, and doesn't affect when keys are removed.
   var nothingExpiresBefore: UInt64 = 0
   /// The latest changes.
@@ -151,7 +154,13 @@ extension Keyspace {
     try meter.charge(WorkMeter.lookupUnits + key.count)
     let end = length < .max - Self.glance.count ? length + Self.glance.count : .max
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
-    guard let part = backend.part(0..<end, of: stored), let header = live(part.bytes) else { return nil }
+    guard let part = backend.part(0..<end, of: stored) else { return nil }
+    try meter.note(loaded: part.total, at: stored)
+    guard let header = live(part.bytes) else {
+      // An expired value was copied all the same.
+      try meter.charge(part.bytes.count - WorkMeter.lookupUnits)
+      return nil
+    }
     try meter.charge(part.bytes.count)
     return (header, part)
   }

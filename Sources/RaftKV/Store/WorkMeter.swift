@@ -33,6 +33,7 @@ struct WorkMeter: Hashable, Sendable {
 
   private(set) var units = 0
   private var answerBytesLeft: Int
+  private var longValues = LongValueReads()
   /// The error that caused the first rejection. All later commands get the same one.
   private(set) var refusal: CommandError?
 
@@ -50,6 +51,11 @@ struct WorkMeter: Hashable, Sendable {
     if let refusal { throw refusal }
     guard count <= Self.unitsMax - units else { throw refuse(.tooMuchWork) }
     units += max(count, 0)
+  }
+
+  /// Accounts for reading a stored value, of which the command may use only a part.
+  mutating func note(loaded bytes: Int, at stored: Bytes) throws(CommandError) {
+    guard longValues.admit(stored, bytes: bytes) else { throw refuse(.tooMuchWork) }
   }
 
   /// The remaining budget.

@@ -125,7 +125,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
       case .execute: break
       }
       revision = next
-      let outcome = machine.apply(command, at: ApplyContext(revision: revision.number, time: time))
+      let context = ApplyContext(revision: revision.number, time: time, level: level)
+      let outcome = machine.apply(command, at: context)
       if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
       return .outcome(outcome)
     }

@@ -81,10 +81,13 @@ public struct ApplyContext: Hashable, Sendable {
   /// The time in milliseconds since 1970, from the clock of the leader that proposed the command. It never
   /// decreases from one command to the next.
   public let time: UInt64
+  /// The cluster's ``FeatureLevel`` at this point in the log.
+  public let level: UInt8
 
   /// Creates the context of one command.
-  public init(revision: UInt64, time: UInt64) {
+  public init(revision: UInt64, time: UInt64, level: UInt8 = FeatureLevel.highest) {
     self.revision = revision
     self.time = time
+    self.level = level
   }
 }

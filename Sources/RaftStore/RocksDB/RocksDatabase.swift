@@ -48,7 +48,9 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_info_log_level(options, 4)
     rocksdb_options_set_max_total_wal_size(options, UInt64(4 * writeBufferBytes))
     let table = rocksdb_block_based_options_create()
-    let cache = rocksdb_cache_create_lru(cacheBytes)
+    // End a block before a long value, so that reading the keys before it doesn't load it.
+    rocksdb_block_based_options_set_block_size_deviation(table, 99)
+    let cache = Self.makeCache(bytes: cacheBytes)
     rocksdb_block_based_options_set_block_cache(table, cache)
     rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10))
     rocksdb_options_set_block_based_table_factory(options, table)
@@ -65,6 +67,15 @@ package final class RocksDatabase: @unchecked Sendable {
     reading = rocksdb_readoptions_create()
     batch = rocksdb_writebatch_create()
     handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
+  }
+
+  /// Creates a cache with a single shard. By default it has up to 64, and a value of 1 MB fits into none of them.
+  private static func makeCache(bytes: Int) -> OpaquePointer? {
+    let options = rocksdb_lru_cache_options_create()
+    defer { rocksdb_lru_cache_options_destroy(options) }
+    rocksdb_lru_cache_options_set_capacity(options, bytes)
+    rocksdb_lru_cache_options_set_num_shard_bits(options, 0)
+    return rocksdb_cache_create_lru_opts(options)
   }
 
   private static func openToRead(

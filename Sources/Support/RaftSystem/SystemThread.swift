@@ -12,10 +12,15 @@ package enum SystemThread {
   /// - Returns: False if the system has no thread left.
   package static func start(_ body: @escaping @Sendable () -> Void) -> Bool {
     let context = Unmanaged.passRetained(Body(body))
+    var attributes = pthread_attr_t()
+    pthread_attr_init(&attributes)
+    defer { pthread_attr_destroy(&attributes) }
+    // Scripts recurse. The default depends on `ulimit -s` on Linux, and is only 512 KiB on macOS.
+    pthread_attr_setstacksize(&attributes, 8 << 20)
     #if canImport(Darwin)
     var handle: pthread_t?
     let status = pthread_create(
-      &handle, nil,
+      &handle, &attributes,
       { context in
         Unmanaged<Body>.fromOpaque(context).takeRetainedValue().run()
         return nil
@@ -23,7 +28,7 @@ package enum SystemThread {
     #else
     var handle = pthread_t()
     let status = pthread_create(
-      &handle, nil,
+      &handle, &attributes,
       { context in
         guard let context else { return nil }
         Unmanaged<Body>.fromOpaque(context).takeRetainedValue().run()

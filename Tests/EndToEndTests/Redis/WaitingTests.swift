@@ -43,6 +43,20 @@ extension EndToEnd {
       }
     }
 
+    @Test("don't hold up others if one of their keys gets another type")
+    func otherType() async throws {
+      try await withNode { node in
+        let (first, second, pusher) = (try connect(to: node), try connect(to: node), try connect(to: node))
+        try first.send(line: "BLPOP a b 0")
+        try awaitWaiting(1, at: pusher)
+        try second.send(line: "BLPOP b 0")
+        try awaitWaiting(2, at: pusher)
+        for line in ["SET a x", "RPUSH b v"] { _ = try pusher.ask(line: line) }
+        #expect(try second.text().hasSuffix("v\r\n"))
+        #expect(try first.text().hasPrefix("-WRONGTYPE"))
+      }
+    }
+
     @Test("get an error if their consumer group is removed")
     func removedGroup() async throws {
       try await withNode { node in

@@ -279,6 +279,7 @@ struct RESPConnectionTests {
     client.connection.answer(.failure(.notExecuted(.noLeader)), count: 1)
     let lines = String(decoding: client.connection.takeOutput(), as: UTF8.self).split(separator: "\r\n")
     #expect(lines.map { $0.prefix(9) } == ["-UNKNOWN ", "-UNKNOWN ", "-TRYAGAIN"])
+    #expect(RESPConnection.text(of: .notExecuted(.tooLarge)).hasPrefix("ERR not executed"))
   }
 
   @Test("oversized keys and values are rejected, and the connection stays open")

@@ -165,10 +165,13 @@ extension CommandInterpreter {
     -> Reply
   {
     let field = call.arguments.slice(2)
-    guard let addend = ExtendedNumber(call[3]) else { throw .notFloat }
+    let addend = try float(call[3], &store)
     guard !addend.isInfinite else { throw CommandError("ERR value is NaN or Infinity") }
     let old = try value(of: field, hash(call, &store), &store)
-    let sum = try sum(of: old, and: call[3], CommandError("ERR hash value is not a float"), &store)
+    let number = try old.map { old throws(CommandError) in
+      try float(old, or: CommandError("ERR hash value is not a float"), &store)
+    }
+    let sum = try sum(of: number, and: addend, &store)
     var hash = try store.collectionToFill(.hash, call.key, in: call.namespace)
     _ = try set(field, to: sum, in: &hash, &store)
     try store.save(hash)

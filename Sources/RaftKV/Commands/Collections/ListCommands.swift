@@ -143,12 +143,26 @@ extension CommandInterpreter {
     visitedMax: Int = .max, _ store: inout Store
   ) throws(CommandError) -> [Int] {
     var found: [Int] = []
-    let first = isReversed && visitedMax < list.count ? list.count - visitedMax : 0
-    try store.visitElements(of: list, from: first) { index, other in
-      if other[...] == element { found.append(index) }
-      return isReversed || found.count < limit && index + 1 - first < visitedMax
+    guard isReversed else {
+      try store.visitElements(of: list, from: 0) { index, other in
+        if other[...] == element { found.append(index) }
+        return found.count < limit && index + 1 < visitedMax
+      }
+      return found
     }
-    return isReversed ? Array(found.reversed().prefix(limit)) : found
+    // The stores only scan forwards, so the search moves back in portions.
+    let first = max(list.count - visitedMax, 0)
+    var end = list.count
+    while end > first, found.count < limit {
+      let (start, known) = (max(end - 1_024, first), found.count)
+      try store.visitElements(of: list, from: start) { index, other in
+        if other[...] == element { found.append(index) }
+        return index + 1 < end
+      }
+      found[known...].reverse()
+      end = start
+    }
+    return Array(found.prefix(limit))
   }
 
   private static func removeElements(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply

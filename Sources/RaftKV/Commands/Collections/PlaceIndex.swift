@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// A range of places in an order.
 struct PlaceRange {
@@ -83,6 +84,7 @@ extension Keyspace {
     {
       try meter.charge(WorkMeter.lookupUnits)
       try meter.charge(WorkMeter.visitUnits + key.count + value.count)
+      try meter.note(loaded: value.count, at: key)
       return block
     }
     var found: PlaceBlock?
@@ -119,15 +121,20 @@ extension Keyspace {
   }
 
   private mutating func splitLast(_ block: PlaceBlock, in set: StoredCollection) throws(CommandError) {
-    var count = 0
+    var (count, longKeyBytes, valueBytes) = (0, 0, 0)
     let end = set.stored(.order, PlaceBlock.lastEnd)
-    backend.scan(from: set.stored(.order, Self.behind(block.start)), to: end, upTo: 0) { _, _ in
+    backend.scan(from: set.stored(.order, Self.behind(block.start)), to: end, upTo: 0) { key, value in
       count += 1
+      longKeyBytes += max(key.count - 1_024, 0)
+      valueBytes += value.total
       // A longer block is split in several steps, so that each of them fits the budget.
       return count < 2 * Self.blockMax
     }
     // The members were added recently, so they are in memory.
     try meter.charge(count * Self.recentUnits)
+    // Without the cap, a set of huge members could never grow again.
+    try meter.charge(min(longKeyBytes, WorkMeter.unitsMax / 2))
+    try meter.note(loaded: valueBytes, at: block.key)
     if count > Self.blockMax {
       try split(PlaceBlock(end: block.end, start: block.start, count: count, in: set), in: set)
     }

@@ -89,7 +89,9 @@ private struct ExpiryCondition {
       case "XX": isSome = true
       case "GT": isLess = true
       case "LT": isGreater = true
-      default: throw CommandError("ERR Unsupported option \(String(decoding: call[index], as: UTF8.self))")
+      default:
+        throw CommandError(
+          "ERR Unsupported option \(String(decoding: call[index].prefix(256), as: UTF8.self))")
       }
     }
     guard !isNone || !(isSome || isLess || isGreater) else {

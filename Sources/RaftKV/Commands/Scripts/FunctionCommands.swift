@@ -25,7 +25,9 @@ struct FunctionLibrary {
 
   init(_ text: Bytes) throws(CommandError) {
     guard text.starts(with: "#!".utf8) else { throw CommandError("ERR Missing library metadata") }
-    let end = text.firstIndex(of: 0x0A) ?? text.count
+    let end = text.prefix(1_025).firstIndex(of: 0x0A) ?? text.count
+    // Every call reads this line, and only the body is charged.
+    guard end <= 1_024 else { throw CommandError("ERR Library metadata is longer than 1024 bytes") }
     let words = text[2..<end].split(whereSeparator: { $0 == 0x20 || $0 == 0x0D })
     guard let engine = words.first, engine.elementsEqual("lua".utf8) else {
       throw CommandError(
@@ -86,8 +88,7 @@ extension CommandInterpreter {
 
   private static func callFunction(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply {
     try store.meter.charge(2 * WorkMeter.lookupUnits)
-    guard let record = store.backend.get(KeyLayout.functions.lower + call[1]), let flag = record.first,
-      let text = store.backend.get(KeyLayout.libraries.lower + record.dropFirst())
+    guard let record = store.backend.get(KeyLayout.functions.lower + call[1]), let flag = record.first
     else { throw CommandError("ERR Function not found") }
     let isReadOnly = flag == 1
     guard isReadOnly || call.info.isWrite else {
@@ -100,6 +101,7 @@ extension CommandInterpreter {
       throw CommandError("ERR Number of keys can't be greater than number of args")
     }
     guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
+    let text = store.backend.get(KeyLayout.libraries.lower + record.dropFirst()) ?? []
     let library = try compile(try FunctionLibrary(text).body, &store)
     store.beginUndo()
     let arguments = call.arguments.dropFirst(3).map { LuaValue.string($0) }
@@ -194,7 +196,10 @@ extension CommandInterpreter {
   }
 
   private static func remove(library: Bytes, _ store: inout Store) throws(CommandError) -> Bool {
-    guard store.backend.replace(nil, for: KeyLayout.libraries.lower + library) != nil else { return false }
+    guard let text = store.backend.replace(nil, for: KeyLayout.libraries.lower + library) else {
+      return false
+    }
+    try store.meter.charge(text.count)
     for function in try functions(of: library, &store) {
       store.backend.delete(KeyLayout.functions.lower + function.name)
     }

@@ -89,7 +89,9 @@ extension CommandInterpreter {
       var found: [Reply] = []
       for place in 2..<call.count {
         try store.meter.charge(WorkMeter.lookupUnits)
-        found.append(.integer(store.script(named: call.arguments.slice(place)) == nil ? 0 : 1))
+        let text = store.script(named: call.arguments.slice(place))
+        try store.meter.charge(text?.count ?? 0)
+        found.append(.integer(text == nil ? 0 : 1))
       }
       return .array(found)
     case "FLUSH":

@@ -8,7 +8,8 @@ struct ScriptHeader {
   init(_ text: Bytes) throws(CommandError) {
     guard text.starts(with: "#!".utf8) else { return }
     let words = text[2...].prefix { $0 != 0x0A }.prefix(1_024).split { $0 == 0x20 || $0 == 0x0D }
-      .map { String(decoding: $0, as: UTF8.self) }
+      // Comparing long texts with combining characters takes quadratic time.
+      .map { String(decoding: $0.map { $0 < 0x80 ? $0 : 0x3F }, as: UTF8.self) }
     guard words.first == "lua" else {
       throw CommandError("ERR Unexpected engine in script shebang: #!\(words.first ?? "")")
     }

@@ -101,14 +101,22 @@ final class ScriptHost {
     keyspace.meter.leave(run.unitsLeft)
     // Only the store itself may report that nothing was done. After such a reply, the connection sends the
     // remaining commands again.
-    return WorkMeter.isRefusal(reply) ? .error("ERR the script says what only the node may say") : reply
+    if WorkMeter.isRefusal(reply) { return .error("ERR the script says what only the node may say") }
+    // In a transaction, the connection would take this error for a stream without entries.
+    if reply.isWaiting, case .error(let text) = reply { return .error("ERR " + text) }
+    return reply
+  }
+
+  /// Returns the text of a raised error. It's cut off, because decoding it isn't charged.
+  private static func message(_ bytes: Bytes) -> String {
+    String(decoding: bytes.prefix(4 << 10), as: UTF8.self)
   }
 
   private static func text(of error: LuaValue) -> String {
     if case .table(let table) = error, case .string(let text) = table["err"] {
-      return String(decoding: text, as: UTF8.self)
+      return message(text)
     }
-    return "ERR " + String(decoding: error.bytes ?? Bytes(error.typeName.utf8), as: UTF8.self)
+    return "ERR " + message(error.bytes ?? Bytes(error.typeName.utf8))
   }
 
   // MARK: - Commands
@@ -117,10 +125,16 @@ final class ScriptHost {
   /// may have different ones.
   private static let keyBytesMax = 64 << 10
 
+  /// Looks up a command that all replicas know. Counter-example to allowing every command of this version: during
+  /// an upgrade, a script runs a new command. Only the upgraded replicas store its result.
+  func command(of words: Words) -> CommandInfo? {
+    CommandTable.command(of: words).flatMap { $0.isConnection || $0.level <= keyspace.level ? $0 : nil }
+  }
+
   /// Runs a command for the script.
   func perform(_ words: Words, _ run: LuaRun) throws(LuaError) -> Reply {
     guard !isLoading else { return .error("ERR redis.call can only be called inside a script invocation") }
-    guard let info = CommandTable.command(of: words) else {
+    guard let info = command(of: words) else {
       return .error("ERR Unknown Redis command called from script")
     }
     guard info.accepts(argumentCount: words.count) else {
@@ -131,6 +145,8 @@ final class ScriptHost {
       return .error(
         "ERR key is too long (\(words.length(of: position)) bytes; the limit is \(Self.keyBytesMax))")
     }
+    keyspace.meter.leave(run.unitsLeft)
+    defer { run.unitsLeft = keyspace.meter.unitsLeft }
     if info.isConnection {
       do throws(CommandError) { try checkRights(words, info) } catch { return .error(error.text) }
       if let reply = answer(words, info.name) { return reply }
@@ -144,8 +160,6 @@ final class ScriptHost {
     guard !info.isWrite || !isReadOnly else {
       return .error("ERR Write commands are not allowed from read-only scripts.")
     }
-    keyspace.meter.leave(run.unitsLeft)
-    defer { run.unitsLeft = keyspace.meter.unitsLeft }
     let mark = keyspace.mark
     do throws(CommandError) {
       try keyspace.meter.charge(WorkMeter.commandUnits + words.count * WorkMeter.wordUnits)

@@ -43,10 +43,10 @@ enum ScriptLibrary {
     let texts: [Bytes] = arguments.map { $0.bytes ?? [] }
     for text in texts { try run.charge(WorkMeter.wordUnits + text.count) }
     let words = Words(texts)
-    guard !words.isEmpty, let info = CommandTable.command(of: words) else {
+    guard !words.isEmpty, let host = run.host as? ScriptHost, let info = host.command(of: words) else {
       throw run.failure("Invalid command passed to redis.acl_check_cmd()")
     }
-    return [.boolean((run.host as? ScriptHost)?.mayRun(words, info, run) ?? true)]
+    return [.boolean(host.mayRun(words, info, run))]
   }
 
   private static func protectedCall(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
@@ -133,6 +133,7 @@ enum ScriptLibrary {
     guard arguments.count == 1, case .string(let text) = arguments[0] else {
       return [try run.reply("err", "ERR wrong number or type of arguments")]
     }
+    try chargeForDecoding(text, run)
     let message = String(
       decoding: text.first == UInt8(ascii: "-") ? Bytes(text.dropFirst()) : text, as: UTF8.self)
     return [try run.reply("err", text.contains(UInt8(ascii: " ")) ? message : "ERR " + message)]
@@ -142,7 +143,13 @@ enum ScriptLibrary {
     guard arguments.count == 1, case .string(let text) = arguments[0] else {
       return [try run.reply("err", "ERR wrong number or type of arguments")]
     }
+    try chargeForDecoding(text, run)
     return [try run.reply("ok", String(decoding: text, as: UTF8.self))]
+  }
+
+  /// Charges for a long text, which is slow to repair if it isn't valid UTF-8.
+  private static func chargeForDecoding(_ text: Bytes, _ run: LuaRun) throws(LuaError) {
+    if text.count > 256 { try run.charge(64 * text.count) }
   }
 
   // MARK: - Other functions

@@ -117,7 +117,14 @@ package struct BloomFilter: Hashable, Sendable {
   /// Returns the approximate cost of finding and adding an element, in units of ``WorkMeter``. Most parts
   /// rule out an element after a bit or two, and only one needs all of its bits.
   func work(for element: Bytes) -> Int {
-    4 * element.count + 30 * 2 * (parts.count + Int(parts.last?.hashCount ?? 0))
+    let usual = 4 * element.count + 30 * 2 * (parts.count + Int(parts.last?.hashCount ?? 0))
+    guard parts.count > 1 else { return usual }
+    // RESTORE accepts filters in which nearly all bits are set, so the bits to test are counted.
+    let hashes = Self.hashes(of: element)
+    let tested = parts.reduce(0) { sum, part in
+      sum + (0..<part.hashCount).prefix { bit($0, of: hashes, in: part).isSet }.count
+    }
+    return max(usual, 15 * tested)
   }
 
   /// Whether the filter contains an element, or seems to.

@@ -201,8 +201,8 @@ extension CommandInterpreter {
   ) throws(CommandError) -> (stream: StoredCollection, group: StreamGroup) {
     guard let stream = try stream(key, call, &store), let group = try store.group(name, of: stream) else {
       throw CommandError(
-        "NOGROUP No such key '\(String(decoding: key, as: UTF8.self))' or consumer group "
-          + "'\(String(decoding: name, as: UTF8.self))'"
+        "NOGROUP No such key '\(String(decoding: key.prefix(256), as: UTF8.self))' or consumer group "
+          + "'\(String(decoding: name.prefix(256), as: UTF8.self))'"
           + (call.info.name == "xreadgroup" ? " in XREADGROUP with GROUP option" : ""))
     }
     return (stream, group)
@@ -311,7 +311,7 @@ extension CommandError {
 
   static func noGroup(_ name: Bytes, _ key: Bytes) -> Self {
     Self(
-      "NOGROUP No such consumer group '\(String(decoding: name, as: UTF8.self))' for key name "
-        + "'\(String(decoding: key, as: UTF8.self))'")
+      "NOGROUP No such consumer group '\(String(decoding: name.prefix(256), as: UTF8.self))' for key name "
+        + "'\(String(decoding: key.prefix(256), as: UTF8.self))'")
   }
 }

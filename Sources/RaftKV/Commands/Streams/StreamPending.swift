@@ -85,7 +85,7 @@ extension CommandInterpreter {
           last = try StreamID(call.arguments.slice(index))
         default:
           throw CommandError(
-            "ERR Unrecognized XCLAIM option '\(String(decoding: call[index], as: UTF8.self))'")
+            "ERR Unrecognized XCLAIM option '\(String(decoding: call[index].prefix(256), as: UTF8.self))'")
         }
         index += 1
       }

@@ -179,14 +179,17 @@ extension Reply {
   /// Returns the reply that there are no entries yet. Only the connection sees it.
   static func waiting(from ids: [String]) -> Reply { .error(([waitingWord] + ids).joined(separator: " ")) }
 
+  /// Whether the reply says that there are no entries yet.
+  var isWaiting: Bool {
+    if case .error(let text) = self { text.utf8.starts(with: "\(Self.waitingWord) ".utf8) } else { false }
+  }
+
   /// The IDs after which a command waits; nil if it doesn't wait.
   var waitingFrom: [Bytes]? {
-    guard case .error(let text) = self, text.utf8.starts(with: "\(Self.waitingWord) ".utf8) else {
-      return nil
-    }
-    return text.split(separator: " ").dropFirst().map { Bytes($0.utf8) }
+    guard isWaiting, case .error(let text) = self else { return nil }
+    return text.utf8.split(separator: 0x20).dropFirst().map { Bytes($0) }
   }
 
   /// The reply for transactions and scripts, where commands can't wait.
-  var withoutWaiting: Reply { waitingFrom == nil ? self : .nullArray }
+  var withoutWaiting: Reply { isWaiting ? .nullArray : self }
 }

@@ -20,11 +20,19 @@ struct ExtendedNumber: Hashable, Sendable {
     return 2_000 + 4 * words * words
   }
 
+  /// Returns the cost of a text that is no number. Only a full conversion shows that `9e4932` is too large.
+  static func work(ofRejected text: ArraySlice<UInt8>) -> Int {
+    let written = WrittenDigits(text.drop { $0 == 0x2B || $0 == 0x2D }, isHexadecimal: false)
+    return written?.point == largestPoint ? ExtendedNumber(significand: 1, exponent: largestExponent).work : 0
+  }
+
   private init() {}
 
   static let zero = ExtendedNumber()
 
   private static let largestExponent = 16383 - 63
+  /// The number of digits before the point in the largest number.
+  private static let largestPoint = 4_933
 
   /// Rounds a number of any precision to the nearest value, with ties to even.
   ///
@@ -168,8 +176,7 @@ extension ExtendedNumber {
   private static func decimal(_ written: WrittenDigits) -> ExtendedNumber? {
     let (digits, point) = (written.digits, written.point)
     guard !digits.isEmpty else { return zero }
-    // The largest number has 4,933 digits before the point.
-    guard point <= 4_933, point >= smallestPoint,
+    guard point <= largestPoint, point >= smallestPoint,
       point > smallestPoint || smallestDigits.lexicographicallyPrecedes(digits.prefix(smallestDigits.count))
     else { return nil }
     // With 17 decimal places, no sum shows a difference between two numbers below 1e-40.

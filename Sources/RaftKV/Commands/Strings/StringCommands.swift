@@ -222,7 +222,8 @@ extension CommandInterpreter {
 
   private static func addNumber(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply {
     let old = try string(call.key, upTo: longestFloat, call, &store)?.value
-    let text = try sum(of: old?.payload, and: call[2], .notFloat, &store)
+    let number = try old.map { old throws(CommandError) in try float(old.payload, &store) }
+    let text = try sum(of: number, and: float(call[2], &store), &store)
     try setNumber(text, old, call, &store)
     return .bulk(text)
   }
@@ -230,24 +231,27 @@ extension CommandInterpreter {
   /// The length from which a text can't be a valid number.
   private static let longestFloat = 5_120
 
-  /// Adds two floating-point numbers.
-  ///
-  /// - Parameters:
-  ///   - old: The first number; nil counts as 0.
-  ///   - addend: The second number.
-  ///   - fault: The error if the first one isn't a number.
-  static func sum(
-    of old: Bytes?, and addend: Bytes, _ fault: CommandError, _ store: inout Store
-  ) throws(CommandError) -> Bytes {
+  /// Parses a floating-point number, or throws `fault`.
+  static func float(
+    _ text: Bytes, or fault: CommandError = .notFloat, _ store: inout Store
+  ) throws(CommandError) -> ExtendedNumber {
     // The cost of parsing grows with the number of digits, even if the text turns out to be invalid.
-    for text in [old ?? [], addend] {
-      let digits = text.prefix(longestFloat).count { (0x30...0x39).contains($0) }
-      try store.meter.charge(40 * digits + digits * digits / 24)
+    let digits = text.prefix(longestFloat).count { (0x30...0x39).contains($0) }
+    try store.meter.charge(40 * digits + digits * digits / 24)
+    guard let number = ExtendedNumber(text) else {
+      try store.meter.charge(ExtendedNumber.work(ofRejected: text.prefix(longestFloat)))
+      throw fault
     }
-    guard let addend = ExtendedNumber(addend) else { throw .notFloat }
-    guard let number = old.map({ ExtendedNumber($0) }) ?? ExtendedNumber.zero else { throw fault }
-    try store.meter.charge(number.work + addend.work)
-    let sum = number + addend
+    try store.meter.charge(number.work)
+    return number
+  }
+
+  /// Adds two floating-point numbers. Nil counts as 0.
+  static func sum(
+    of number: ExtendedNumber?, and addend: ExtendedNumber, _ store: inout Store
+  ) throws(CommandError) -> Bytes {
+    if number == nil { try store.meter.charge(ExtendedNumber.zero.work) }
+    let sum = (number ?? .zero) + addend
     guard !sum.isInfinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
     return Bytes(sum.text.utf8)
   }

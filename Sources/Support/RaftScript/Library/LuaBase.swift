@@ -36,7 +36,7 @@ enum LuaBase {
   private static func protectedCall(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let function = try run.any(arguments, 0)
     do throws(LuaError) {
-      return [.boolean(true)] + (try run.call(function, Array(arguments.dropFirst())))
+      return [.boolean(true)] + (try run.copying(run.call(function, Array(arguments.dropFirst()))))
     } catch {
       guard case .thrown(let value) = error else { throw error }
       // A failed command throws a table. Scripts written for earlier versions of Redis expect its text.
@@ -50,10 +50,10 @@ enum LuaBase {
   private static func handledCall(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let (function, handler) = (try run.any(arguments, 0), try run.any(arguments, 1))
     do throws(LuaError) {
-      return [.boolean(true)] + (try run.call(function, []))
+      return [.boolean(true)] + (try run.copying(run.call(function, [])))
     } catch {
       guard case .thrown(let value) = error else { throw error }
-      return [.boolean(false)] + (try run.call(handler, [value]))
+      return [.boolean(false)] + (try run.copying(run.call(handler, [value])))
     }
   }
 
@@ -157,7 +157,7 @@ enum LuaBase {
     if base == 10 { return [try run.number(value).map { .number($0) } ?? .nil] }
     guard (2...36).contains(base) else { throw run.badArgument(1, "base out of range") }
     let text = try run.string(arguments, 0)
-    guard text.count <= 256 else { return [.nil] }
+    guard text.count <= 256, text.allSatisfy({ $0 < 0x80 }) else { return [.nil] }
     let digits = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
     guard digits.count == 1, let number = UInt64(digits[0], radix: base) else { return [.nil] }
     return [.number(Double(number))]

@@ -249,6 +249,7 @@ enum LuaStrings {
       let conversion = template[place]
       place += 1
       if conversion == UInt8(ascii: "%") {
+        try run.charge(Work.item * (options.utf8.count - 1))
         result.append(conversion)
         continue
       }

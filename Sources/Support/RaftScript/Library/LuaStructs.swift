@@ -24,7 +24,9 @@ enum LuaStructs {
     var (items, place, isBigEndian): ([(item: Item, isBigEndian: Bool)], Int, Bool) = ([], 0, false)
     func number(default standard: Int) -> Int {
       var (value, hasDigits) = (0, false)
-      while place < format.count, (0x30...0x39).contains(format[place]), value < 1 << 30 {
+      // Digits aren't charged, and leading zeros never make the value too large.
+      let end = min(format.count, place + 16)
+      while place < end, (0x30...0x39).contains(format[place]), value < 1 << 30 {
         (value, hasDigits) = (value * 10 + Int(format[place]) - 0x30, true)
         place += 1
       }

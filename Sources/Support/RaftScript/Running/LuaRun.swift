@@ -93,6 +93,12 @@ package final class LuaRun {
     unitsLeft -= units
   }
 
+  /// Charges for copying the results of a call, and returns them. The charge for the call covers a short list.
+  func copying(_ results: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    if results.count > 256 { try charge(Work.item / 8 * results.count) }
+    return results
+  }
+
   // MARK: - Objects of the script
 
   /// Creates a table that holds values at 1, 2, 3 and so on.

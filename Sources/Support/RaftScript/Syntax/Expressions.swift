@@ -29,7 +29,7 @@ extension [Expression] {
     values.reserveCapacity(count)
     for expression in dropLast() { values.append(try expression.value(frame, run)) }
     if last.hasManyValues {
-      values += try last.values(frame, run)
+      values += try run.copying(try last.values(frame, run))
     } else {
       values.append(try last.value(frame, run))
     }
@@ -308,6 +308,9 @@ final class TableExpression: Expression {
   }
   override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
     var (items, pairs): ([LuaValue], [(key: LuaValue, value: LuaValue)]) = ([], [])
+    // A deposit, because a field may raise an error, or recurse, before the table is charged.
+    let deposit = Work.item * fields.count
+    try run.charge(deposit)
     for (place, field) in fields.enumerated() {
       if let key = field.key {
         pairs.append((try key.value(frame, run), try field.value.value(frame, run)))
@@ -318,6 +321,7 @@ final class TableExpression: Expression {
       }
     }
     run.line = line
+    run.unitsLeft += deposit
     let table = try run.makeTable(items)
     for pair in pairs { try run.set(table, pair.key, pair.value) }
     return .table(table)

@@ -264,7 +264,8 @@ struct Parser {
     try advance()
     if try take("function") {
       let variable = scope.declare(try takeName())
-      return LocalFunctionStatement(variable, try parseFunction(), line: start)
+      let function = try parseFunction()
+      return try statement(LocalFunctionStatement(variable, function, line: start), [function])
     }
     var names = [try takeName()]
     while try take(",") { names.append(try takeName()) }
@@ -287,7 +288,7 @@ struct Parser {
       target = try nested(Index(target, key, line: start), [target, key])
     }
     let function = try parseFunction(isMethod: isMethod)
-    return try statement(Assignment([target], [function], line: start), [target])
+    return try statement(Assignment([target], [function], line: start), [target, function])
   }
 
   private mutating func parseExpressionStatement() throws(LuaSyntaxError) -> Statement {

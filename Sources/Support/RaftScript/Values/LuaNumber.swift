@@ -58,7 +58,9 @@ package enum LuaNumber {
         number = number * 16 + Double(value)
       }
     } else {
-      guard let parsed = Double(String(decoding: digits, as: UTF8.self)) else { return nil }
+      // Decoding invalid UTF-8 is slow.
+      guard digits.allSatisfy({ $0 < 0x80 }), let parsed = Double(String(decoding: digits, as: UTF8.self))
+      else { return nil }
       number = parsed
     }
     return isNegative ? -number : number

@@ -1,0 +1,29 @@
+import RaftCore
+
+/// The limit on how often one log entry, or one batch of reads, may return to long values.
+///
+/// A command pays for the bytes that it uses, but a database loads a value as a whole, unless it's cached.
+/// Counter-example to having no limit: EXISTS names a key of 32 MiB 25,000 times. Every replica reads 800 GB.
+struct LongValueReads: Hashable, Sendable {
+  private static let longBytes = 16 << 10
+  /// The size of the values that are assumed to stay cached. It can't depend on a node's store or options,
+  /// because all replicas must reject the same commands.
+  private static let cachedBytes = 24 << 20
+  private static let reloadedBytesMax = 512 << 20
+
+  private var keys: Set<Bytes> = []
+  private var loadedBytes = 0
+  private var reloadedBytes = 0
+
+  /// Counts a read, and returns whether it's within the limit. The first read of a key is free, so that a command
+  /// can list or delete many long values.
+  mutating func admit(_ key: Bytes, bytes: Int) -> Bool {
+    guard bytes >= Self.longBytes else { return true }
+    if keys.insert(key).inserted {
+      loadedBytes += bytes
+    } else if loadedBytes > Self.cachedBytes {
+      reloadedBytes += bytes
+    }
+    return reloadedBytes <= Self.reloadedBytesMax
+  }
+}
