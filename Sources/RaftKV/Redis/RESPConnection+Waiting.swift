@@ -21,7 +21,7 @@ extension RESPConnection {
     guard mayHaveToWait else { return false }
     // The key got a value of another type after the client was woken.
     if let waiting, !waiting.awaited.isForGroup, replies == [.error(CommandError.wrongType.text)] {
-      // With several keys, it's nearly always another one, and waiting would hold up the clients behind.
+      // With several keys, the error is usually about another key. Waiting would block the clients behind.
       return waiting.awaited.keys.count == 1
         && CommandTable.command(of: waiting.call.arguments)?.keys != KeyPositions.two
     }

@@ -157,7 +157,7 @@ extension Keyspace {
     guard let part = backend.part(0..<end, of: stored) else { return nil }
     try meter.note(loaded: part.total, at: stored)
     guard let header = live(part.bytes) else {
-      // An expired value was copied all the same.
+      // An expired value is copied too. The charge for the lookup covers a short one.
       try meter.charge(part.bytes.count - WorkMeter.lookupUnits)
       return nil
     }

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The limit on how often one log entry, or one batch of reads, may return to long values.
+/// The limit on how often one log entry, or one batch of reads, may reread long values.
 ///
 /// A command pays for the bytes that it uses, but a database loads a value as a whole, unless it's cached.
 /// Counter-example to having no limit: EXISTS names a key of 32 MiB 25,000 times. Every replica reads 800 GB.

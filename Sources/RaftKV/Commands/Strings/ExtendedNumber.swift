@@ -20,7 +20,7 @@ struct ExtendedNumber: Hashable, Sendable {
     return 2_000 + 4 * words * words
   }
 
-  /// Returns the cost of a text that is no number. Only a full conversion shows that `9e4932` is too large.
+  /// Returns the cost of parsing a rejected text. Only a full conversion shows that `9e4932` is too large.
   static func work(ofRejected text: ArraySlice<UInt8>) -> Int {
     let written = WrittenDigits(text.drop { $0 == 0x2B || $0 == 0x2D }, isHexadecimal: false)
     return written?.point == largestPoint ? ExtendedNumber(significand: 1, exponent: largestExponent).work : 0
