@@ -22,23 +22,24 @@ struct KeyRanges: Sendable {
     ranges.replaceSubrange(first..<end, with: [merged])
   }
 
-  func contains(_ key: Bytes) -> Bool {
-    guard !ranges.isEmpty else { return false }
-    let next = position { compare($0.upper, key) > 0 }
-    return next < ranges.count && compare(ranges[next].lower, key) <= 0
+  /// Whether a range contains a key.
+  ///
+  /// - Parameter isBefore: Returns whether the key comes before a bound.
+  func containsKey(isBefore: (Bytes) -> Bool) -> Bool {
+    let next = position { isBefore($0.upper) }
+    return next < ranges.count && !isBefore(ranges[next].lower)
   }
 
-  /// Returns the parts of `lower <= key < upper` that none of these ranges covers.
-  func gaps(from lower: Bytes, to upper: Bytes?) -> [(lower: Bytes, upper: Bytes?)] {
-    var gaps: [(lower: Bytes, upper: Bytes?)] = []
-    var start = lower
-    for range in ranges[position(where: { compare($0.upper, lower) > 0 })...] {
-      if let upper, compare(range.lower, upper) >= 0 { break }
-      if compare(start, range.lower) < 0 { gaps.append((start, range.lower)) }
-      start = range.upper
+  /// Returns the first part of `lower <= key < upper` that none of these ranges covers, or nil if there is none.
+  func firstGap(from lower: Bytes, to upper: Bytes?) -> (lower: Bytes, upper: Bytes?)? {
+    func isBeforeUpper(_ key: Bytes) -> Bool { upper.map { compare(key, $0) < 0 } ?? true }
+    var (start, next) = (lower, position { compare($0.upper, lower) > 0 })
+    if next < ranges.count, compare(ranges[next].lower, lower) <= 0 {
+      start = ranges[next].upper
+      next += 1
     }
-    if upper.map({ compare(start, $0) < 0 }) ?? true { gaps.append((start, upper)) }
-    return gaps
+    guard isBeforeUpper(start) else { return nil }
+    return (start, next < ranges.count && isBeforeUpper(ranges[next].lower) ? ranges[next].lower : upper)
   }
 
   /// Returns the position of the first range for which `isBehind` is true. It must also be true for all later

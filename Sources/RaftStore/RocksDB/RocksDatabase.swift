@@ -22,6 +22,8 @@ package final class RocksDatabase: @unchecked Sendable {
   let copies: CopyFolders?
   /// Whether to remove the folder when the database is no longer used.
   private let isLeaving = Mutex(false)
+  /// The removed ranges whose data may still be in files, and how often to try compacting each of them.
+  private let removals = Mutex<[(lower: Bytes, upper: Bytes, attempts: Int)]>([])
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
@@ -251,6 +253,7 @@ package final class RocksDatabase: @unchecked Sendable {
     var fault: UnsafeMutablePointer<CChar>?
     rocksdb_flush(handle, options, &fault)
     try check(fault, "flushing")
+    try compactRemovals()
   }
 
   /// Copies everything applied so far to a folder that must not exist yet. Later changes do not affect the
@@ -274,8 +277,43 @@ package final class RocksDatabase: @unchecked Sendable {
   }
 }
 
+// MARK: - Freeing the space of removed ranges
+
+extension RocksDatabase {
+  private static let levels = 7
+
+  /// Asks for compactions in the background, which move each large removal one level closer to its data.
+  ///
+  /// RocksDB 7 ranks a removed range by the size of its record. Counter-example to leaving it to the library:
+  /// a client deletes a hash of 700 MB, and most of it stays on the disk until as much is written again.
+  private func compactRemovals() throws(StoreError) {
+    let ranges = removals.withLock { exchange(&$0, with: []) }
+    guard !ranges.isEmpty else { return }
+    let bytesMin = UInt64(max(4 << 20, estimatedBytes / 16))
+    for (lower, upper, attempts) in ranges {
+      var (fault, bytes) = (UnsafeMutablePointer<CChar>?.none, UInt64(0))
+      (lower + upper).withUnsafeBytes { bounds in
+        let start = bounds.baseAddress?.assumingMemoryBound(to: CChar.self)
+        let end = start?.advanced(by: lower.count)
+        rocksdb_approximate_sizes(handle, 1, [start], [lower.count], [end], [upper.count], &bytes, &fault)
+        guard bytes >= bytesMin else { return }
+        rocksdb_suggest_compact_range(handle, start, lower.count, end, upper.count, &fault)
+      }
+      try check(fault, "compacting")
+      if bytes >= bytesMin, attempts > 1 { removals.withLock { $0.append((lower, upper, attempts - 1)) } }
+    }
+  }
+}
+
 extension RocksDatabase: StateDevice {
-  package func apply(_ batch: WriteBatch) throws(StoreError) { try write(batch, isSynced: false) }
+  package func apply(_ batch: WriteBatch) throws(StoreError) {
+    try write(batch, isSynced: false)
+    removals.withLock { removals in
+      for case .deleteRange(let lower, let upper) in batch.operations {
+        removals.append((lower, upper, Self.levels))
+      }
+    }
+  }
 
   package func view() -> any OrderedView { View(self) }
 
@@ -283,6 +321,15 @@ extension RocksDatabase: StateDevice {
     var bytes: UInt64 = 0
     guard rocksdb_property_int(handle, "rocksdb.estimate-live-data-size", &bytes) == 0 else { return 0 }
     return Int(clamping: bytes)
+  }
+
+  package var skippedTombstones: Int {
+    // Newer versions of the library only count on request.
+    rocksdb_set_perf_level(Int32(rocksdb_enable_count))
+    let counters = rocksdb_perfcontext_create()
+    defer { rocksdb_perfcontext_destroy(counters) }
+    return Int(
+      truncatingIfNeeded: rocksdb_perfcontext_metric(counters, Int32(rocksdb_internal_delete_skipped_count)))
   }
 
   /// Removes the folder once the database is no longer used.

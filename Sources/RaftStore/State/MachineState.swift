@@ -86,7 +86,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
   ///
-  /// - Complexity: O(log n + pairs visited + changes in that range).
+  /// - Complexity: O(log n + pairs visited + removed keys passed). Later scans skip long runs of removed keys.
   public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
     scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
   }
@@ -253,10 +253,14 @@ public final class MachineState: @unchecked Sendable {
   private func scanStored(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    let layers = layers()
+    let runs = TombstoneRuns(from: lower, on: device)
     attempt { device throws(StoreError) in
-      try LayeredScan.run(layers, over: device, from: lower, to: upper, upTo: length, visit)
+      try LayeredScan(layers: layers(), base: device, length: length, tombstones: runs)
+        .run(from: lower, to: upper, visit)
     }
+    // A scan that has failed may have missed keys.
+    guard failure == nil else { return }
+    for range in runs.ranges { recent.mergeTombstones(from: range.lower, to: range.upper) }
   }
 
   /// Runs an operation on the device, unless the device has failed before.
@@ -317,7 +321,7 @@ public final class MachineStateView: @unchecked Sendable {
     guard failure == nil else { return }
     let (lower, upper) = (StateKey.machine(lower).stored, StateKey.machineEnd(upper))
     do throws(StoreError) {
-      try LayeredScan.run(layers, over: view, from: lower, to: upper, upTo: length) {
+      try LayeredScan(layers: layers, base: view, length: length).run(from: lower, to: upper) {
         visit(StateKey.content(of: $0), $1)
       }
     } catch {

@@ -23,7 +23,8 @@ struct StateChanges: Sendable {
   /// The positions of the pairs by key, and those that have been used since the keys were last sorted.
   private var order = OrderedTree<Int>()
   private var unordered: [Int] = []
-  /// Ranges that were removed as a whole, before the changes to their keys in ``pairs``.
+  /// Ranges that were removed as a whole, before the changes to their keys in ``pairs``. They contain no
+  /// tombstones.
   private(set) var removed = KeyRanges()
   /// The approximate memory used by the changes, in bytes.
   private(set) var bytes = 0
@@ -40,7 +41,9 @@ struct StateChanges: Sendable {
   ///
   /// - Parameter isNew: Whether the key is certain to have no value now.
   mutating func set(_ value: Bytes?, for key: StateKey, isNew: Bool = false) {
-    if case .none = update(value, for: key) { insert(value, for: key, isNew: isNew) }
+    guard case .none = update(value, for: key) else { return }
+    if case .none = value, hides(key) { return }
+    insert(value, for: key, isNew: isNew)
   }
 
   /// Replaces the change to a key, and returns it. If there is none, does nothing and returns nil.
@@ -51,7 +54,7 @@ struct StateChanges: Sendable {
     guard let place = place(of: key) else { return nil }
     let former = exchange(&pairs[place].value, with: value)
     bytes += (value?.count ?? 0) - (former?.count ?? 0)
-    if case .none = value, pairs[place].isNew {
+    if case .none = value, pairs[place].isNew || hides(key) {
       if !pairs[place].isUnordered { order.remove(pairs[place].key) }
       forget(place)
     }
@@ -99,6 +102,26 @@ struct StateChanges: Sendable {
     bytes += lower.count + upper.count + Self.pairBytes
   }
 
+  /// Replaces the tombstones with `lower <= key < upper` with one removed range. Each older key in that range
+  /// must have a change here, so that the state stays the same.
+  mutating func mergeTombstones(from lower: Bytes, to upper: Bytes) {
+    arrange()
+    while let gap = removed.firstGap(from: lower, to: upper) {
+      let end = gap.upper ?? upper
+      var tombstones: [Int] = []
+      order.scan(from: gap.lower, to: end) { _, place in
+        if case .none = pairs[place].value { tombstones.append(place) }
+        return true
+      }
+      for place in tombstones {
+        order.remove(pairs[place].key)
+        forget(place)
+      }
+      removed.insert(from: gap.lower, to: end)
+      bytes += gap.lower.count + end.count + Self.pairBytes
+    }
+  }
+
   /// The change to `key`, or nil if there is none. The inner value is nil if the key was removed.
   subscript(key: StateKey) -> Bytes?? {
     @inline(__always) get {
@@ -109,7 +132,7 @@ struct StateChanges: Sendable {
 
   /// Returns whether a removed range contains the key.
   @inline(__always)
-  func hides(_ key: StateKey) -> Bool { !removed.isEmpty && removed.contains(key.stored) }
+  func hides(_ key: StateKey) -> Bool { !removed.isEmpty && removed.containsKey { key.precedes($0) } }
 
   /// All changes as one batch.
   var batch: WriteBatch {
@@ -134,122 +157,5 @@ struct StateChanges: Sendable {
   func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes?) -> Bool) {
     precondition(unordered.isEmpty, "changes are arranged before they are gone through")
     order.scan(from: lower, to: upper) { key, place in visit(key, pairs[place].value) }
-  }
-}
-
-/// Visits the combined contents of several layers of changes and the device below them.
-struct LayeredScan {
-  /// Reads a layer a few changes at a time, so that a scan that ends early costs little.
-  private struct Cursor {
-    private let all: StateChanges
-    private let upper: Bytes?
-    /// The ranges removed by newer layers.
-    private let hidden: KeyRanges
-    private var from: Bytes
-    private var isOver = false
-    private var changes: [(key: Bytes, value: Bytes?)] = []
-    private var position = 0
-    private var portion = 2
-
-    init(_ changes: StateChanges, from lower: Bytes, to upper: Bytes?, without hidden: KeyRanges) {
-      all = changes
-      self.upper = upper
-      self.hidden = hidden
-      from = lower
-      fill()
-    }
-
-    var current: (key: Bytes, value: Bytes?)? { position < changes.count ? changes[position] : nil }
-
-    mutating func advance() {
-      position += 1
-      if position == changes.count, !isOver { fill() }
-    }
-
-    private mutating func fill() {
-      // No key sorts between a key and the same key with a 0 byte appended.
-      if let last = changes.last { from = last.key + [0] }
-      changes.removeAll(keepingCapacity: true)
-      position = 0
-      let wanted = portion
-      portion = min(2 * portion, 1_024)
-      all.scan(from: from, to: upper) { key, value in
-        if hidden.contains(key) { return true }
-        changes.append((key, value))
-        return changes.count < wanted
-      }
-      isOver = changes.count < wanted
-    }
-  }
-
-  /// The cursors, newest layer first.
-  private var cursors: [Cursor]
-  /// The maximum number of bytes visited per value.
-  private let length: Int
-  private var isGoingOn = true
-
-  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false. Passes at
-  /// most the first `length` bytes of each value. The `layers` must be arranged, with the newest first.
-  static func run(
-    _ layers: [StateChanges], over base: any OrderedView, from lower: Bytes, to upper: Bytes?,
-    upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
-  ) throws(StoreError) {
-    let changed = layers.filter { !$0.isEmpty }
-    guard !changed.isEmpty else { return try base.scan(from: lower, to: upper, upTo: length, visit) }
-    var cursors: [Cursor] = []
-    var removed = KeyRanges()
-    for layer in changed {
-      cursors.append(Cursor(layer, from: lower, to: upper, without: removed))
-      for range in layer.removed.all { removed.insert(from: range.lower, to: range.upper) }
-    }
-    var scan = LayeredScan(cursors: cursors, length: length)
-    for gap in removed.gaps(from: lower, to: upper) where scan.isGoingOn {
-      try base.scan(from: gap.lower, to: gap.upper, upTo: length) { key, value in
-        scan.visitChanges(before: key, visit)
-        guard scan.isGoingOn else { return false }
-        if !scan.skip(key, visit) { scan.isGoingOn = visit(key, value) }
-        return scan.isGoingOn
-      }
-    }
-    scan.visitChanges(before: nil, visit)
-  }
-
-  private init(cursors: [Cursor], length: Int) {
-    self.cursors = cursors
-    self.length = length
-  }
-
-  /// The first change in all layers. If several layers change that key, this is the newest change.
-  private var next: (key: Bytes, value: Bytes?)? {
-    var first: (key: Bytes, value: Bytes?)?
-    for cursor in cursors {
-      guard let change = cursor.current else { continue }
-      if let key = first?.key, compare(change.key, key) >= 0 { continue }
-      first = change
-    }
-    return first
-  }
-
-  private mutating func pass(_ key: Bytes) {
-    for position in cursors.indices where cursors[position].current?.key == key {
-      cursors[position].advance()
-    }
-  }
-
-  /// Visits the changes before `key`, or all remaining ones if that is nil.
-  private mutating func visitChanges(before key: Bytes?, _ visit: (Bytes, ValuePart) -> Bool) {
-    while isGoingOn, let change = next {
-      if let key, compare(change.key, key) >= 0 { return }
-      pass(change.key)
-      if let value = change.value { isGoingOn = visit(change.key, ValuePart(0..<length, of: value)) }
-    }
-  }
-
-  /// Returns whether a key on the device has changed. If so, visits the change instead.
-  private mutating func skip(_ key: Bytes, _ visit: (Bytes, ValuePart) -> Bool) -> Bool {
-    guard let change = next, change.key == key else { return false }
-    pass(key)
-    if let value = change.value { isGoingOn = visit(key, ValuePart(0..<length, of: value)) }
-    return true
   }
 }

@@ -15,11 +15,18 @@ public protocol StateDevice: AnyObject, OrderedView {
 
   /// The approximate size of its contents on the device, in bytes. By default, 0.
   var estimatedBytes: Int { get }
+
+  /// The number of removed keys that scans on the current thread have had to skip so far. If it grows a lot
+  /// between two keys, the state removes the range between them. By default, 0.
+  var skippedTombstones: Int { get }
 }
 
 extension StateDevice {
   /// Always 0, for unknown.
   public var estimatedBytes: Int { 0 }
+
+  /// Always 0, for a device that keeps no trace of removed keys.
+  public var skippedTombstones: Int { 0 }
 }
 
 /// Storage for all of a node's states: the current one, and one that is being received.

@@ -34,6 +34,12 @@ struct StateKey {
     }
   }
 
+  /// Whether ``stored`` comes before another stored key, without creating it.
+  func precedes(_ other: Bytes) -> Bool {
+    guard let first = other.first else { return false }
+    return first == mark ? content.lexicographicallyPrecedes(other.dropFirst()) : mark < first
+  }
+
   /// Compares with ``stored``, without creating it.
   @inline(__always)
   func matches(_ stored: Bytes) -> Bool {

@@ -1,0 +1,101 @@
+import RaftCore
+
+/// A scan of the combined contents of several layers of changes and the device below them.
+struct LayeredScan {
+  typealias Visit = (Bytes, ValuePart) -> Bool
+
+  /// The layers, arranged, with the newest first.
+  let layers: [StateChanges]
+  let base: any OrderedView
+  /// The maximum number of bytes visited per value.
+  let length: Int
+  /// The record of the tombstones that the scan passes; nil if the layers can't change.
+  var tombstones: TombstoneRuns?
+
+  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
+  ///
+  /// - Parameter depth: The number of newer layers to leave out.
+  func run(from lower: Bytes, to upper: Bytes?, depth: Int = 0, _ visit: Visit) throws(StoreError) {
+    guard depth < layers.count else { return try base.scan(from: lower, to: upper, upTo: length, visit) }
+    // Only the newest layer knows which older keys are gone.
+    let runs = depth == 0 ? tombstones : nil
+    var cursor = Cursor(layers[depth], from: lower, to: upper)
+    var (rest, isGoingOn) = (Optional(lower), true)
+    while isGoingOn, let start = rest, let gap = layers[depth].removed.firstGap(from: start, to: upper) {
+      guard visitChanges(&cursor, before: gap.lower, visit) else {
+        runs?.end(at: gap.lower)
+        return
+      }
+      tombstones?.countSeek()
+      try run(from: gap.lower, to: gap.upper, depth: depth + 1) { key, value in
+        isGoingOn = visitChanges(&cursor, before: key, visit)
+        var current = value
+        if isGoingOn, let change = cursor.current, change.key == key {
+          cursor.advance()
+          guard let changed = change.value else {
+            tombstones?.countTombstone()
+            return true
+          }
+          current = ValuePart(0..<length, of: changed)
+        }
+        runs?.end(at: key)
+        isGoingOn = isGoingOn && visit(key, current)
+        return isGoingOn
+      }
+      rest = gap.upper
+    }
+    guard isGoingOn else { return }
+    _ = visitChanges(&cursor, before: nil, visit)
+    if let upper { runs?.end(at: upper) }
+  }
+
+  /// Visits the changes before `key`, or all remaining ones if that is nil. Returns whether to continue.
+  private func visitChanges(_ cursor: inout Cursor, before key: Bytes?, _ visit: Visit) -> Bool {
+    while let change = cursor.current {
+      if let key, compare(change.key, key) >= 0 { break }
+      if let value = change.value {
+        guard visit(change.key, ValuePart(0..<length, of: value)) else { return false }
+      } else {
+        tombstones?.countTombstone()
+      }
+      cursor.advance()
+    }
+    return true
+  }
+
+  /// Reads a layer a few changes at a time, so that a scan that ends early costs little.
+  private struct Cursor {
+    private let all: StateChanges
+    private let upper: Bytes?
+    private var isOver = false
+    private var changes: [(key: Bytes, value: Bytes?)] = []
+    private var position = 0
+    private var portion = 2
+
+    init(_ changes: StateChanges, from lower: Bytes, to upper: Bytes?) {
+      all = changes
+      self.upper = upper
+      fill(from: lower)
+    }
+
+    var current: (key: Bytes, value: Bytes?)? { position < changes.count ? changes[position] : nil }
+
+    mutating func advance() {
+      position += 1
+      // No key sorts between a key and the same key with a 0 byte appended.
+      if position == changes.count, !isOver { fill(from: changes[position - 1].key + [0]) }
+    }
+
+    private mutating func fill(from lower: Bytes) {
+      changes.removeAll(keepingCapacity: true)
+      position = 0
+      let wanted = portion
+      portion = min(2 * portion, 1_024)
+      all.scan(from: lower, to: upper) { key, value in
+        changes.append((key, value))
+        return changes.count < wanted
+      }
+      isOver = changes.count < wanted
+    }
+  }
+}

@@ -1,0 +1,40 @@
+import RaftCore
+
+/// The ranges in which a scan has passed many tombstones, and has found keys only in the newest layer.
+///
+/// The state marks each of them as removed, and later scans skip it in one step. Counter-example to keeping
+/// the tombstones: 100,000 keys expire, a few with each command. Every search for the next one passes all
+/// that have already expired, and the node slows down to seven writes per second.
+final class TombstoneRuns {
+  /// The number of tombstones that makes a range worth its own record.
+  private static let lengthMin = 32
+  /// The cost of starting to scan an older layer, in tombstones. It lets nearby ranges merge.
+  private static let seekCost = 4
+
+  private(set) var ranges: [(lower: Bytes, upper: Bytes)] = []
+  private let device: any StateDevice
+  private let lower: Bytes
+  /// The key at which the previous run ended.
+  private var previous: Bytes?
+  /// The length of the current run, without the tombstones on the device.
+  private var length = 0
+  /// The device's count at the start of the current run.
+  private var skippedBefore: Int
+
+  init(from lower: Bytes, on device: any StateDevice) {
+    (self.lower, self.device, skippedBefore) = (lower, device, device.skippedTombstones)
+  }
+
+  func countTombstone() { length += 1 }
+
+  func countSeek() { length += Self.seekCost }
+
+  /// Ends the current run at a key that may exist. The next run starts after that key.
+  func end(at key: Bytes) {
+    let skipped = device.skippedTombstones
+    if length &+ (skipped &- skippedBefore) >= Self.lengthMin {
+      ranges.append((previous.map { $0 + [0] } ?? lower, key))
+    }
+    (previous, length, skippedBefore) = (key, 0, skipped)
+  }
+}
