@@ -219,16 +219,18 @@ extension Keyspace {
       return
     }
     let lower = KeyLayout.memberPrefix(of: first.isAllBefore ? 0 : id, in: namespace)
-    var (keys, bytes) = ([Bytes](), 0)
+    var (keys, bytes, hasRoom) = ([Bytes](), 0, true)
     backend.scan(from: lower, to: KeyLayout.memberPrefix(of: id, in: namespace).afterAllWithPrefix, upTo: 0) {
       key, value in
       keys.append(key)
       bytes += key.count + value.total
-      return keys.count < limit
+      // A database loads each value that the scan passes, so a long one counts as many members.
+      hasRoom = keys.count < limit && bytes / 4_096 < limit
+      return hasRoom
     }
     for key in keys { backend.delete(key) }
     counts.change(bytes: -bytes)
-    if keys.count < limit { backend.delete(first.key) }
+    if hasRoom { backend.delete(first.key) }
   }
 }
 

@@ -85,7 +85,7 @@ package struct Keyspace: Sendable {
     if case .expired = content { counts.expired &+= 1 } else { counts.changes &+= 1 }
     var event = KeyEvent(index: revision, namespace: namespace, key: key, content: content)
     (event.command, event.isNew) = (name ?? command, isNew)
-    if undo == nil { history.record(event) } else { heldEvents.append(event) }
+    if backend.isRecording { heldEvents.append(event) } else { history.record(event) }
   }
 }
 
@@ -212,7 +212,7 @@ extension Keyspace {
 
   /// Removes all keys of `namespace`, or of all namespaces if it's nil.
   mutating func clear(namespace: Bytes?) throws(CommandError) {
-    guard undo == nil else { return try removeAll(in: namespace) }
+    guard !backend.isRecording else { return try removeAll(in: namespace) }
     let count = namespace.map { self.count(namespace: $0) } ?? 0
     let single = count > Self.removedSingly ? 0 : count
     try meter.charge(WorkMeter.clearUnits + single * WorkMeter.changeUnits)
@@ -221,8 +221,9 @@ extension Keyspace {
 
   /// Applies the pending changes, and makes those of a script permanent.
   mutating func commit() {
-    makeChanges()
+    // Nothing can fail from here on, so the pending changes needn't be recorded.
     if let undo { endUndo(undo, isUndone: false) }
+    makeChanges()
   }
 
   /// Discards the pending changes, and undoes those of a script.
@@ -312,7 +313,7 @@ extension Keyspace {
   /// Starts to apply changes immediately, and to record them so that they can be undone if the command is
   /// rejected. For a script, this includes the changes of all its commands.
   mutating func beginUndo() {
-    guard undo == nil else { return }
+    guard !backend.isRecording else { return }
     undo = counts
     backend.beginRecording()
   }
@@ -337,12 +338,12 @@ extension Keyspace {
     } else {
       for event in heldEvents { history.record(event) }
     }
-    heldEvents.removeAll(keepingCapacity: heldEvents.capacity < 64)
+    if !heldEvents.isEmpty { heldEvents.removeAll(keepingCapacity: heldEvents.capacity < 64) }
   }
 
   /// Charges for the old value of a key, which is kept in case the change is undone.
   private mutating func chargeForUndo(_ namespace: Bytes, _ key: Bytes) throws(CommandError) {
-    guard undo != nil else { return }
+    guard backend.isRecording else { return }
     try meter.charge(WorkMeter.lookupUnits)
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
     if let former = backend.part(Self.former, of: stored) { try meter.charge(former.total) }

@@ -13,7 +13,8 @@ package struct NodeBackend: Sendable {
   private var view: MachineStateView?
   /// The previous values of all pairs that have changed since recording began.
   private var recording: [(key: Bytes, value: Bytes?)] = []
-  private var isRecording = false
+  /// Whether changes are being recorded.
+  private(set) var isRecording = false
 
   /// Creates an empty backend in memory.
   package init() {}

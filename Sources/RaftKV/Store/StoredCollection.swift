@@ -16,6 +16,12 @@ struct StoredCollection: Hashable, Sendable {
   var count = 0
   /// The position of a list's first element.
   var first: Int64 = 0
+  /// The number of additions to the last block since it was counted. Lists have no blocks, so the record stores it
+  /// in place of ``first``.
+  var appendedCount: Int {
+    get { Int(first) }
+    set { first = Int64(newValue) }
+  }
   /// Whether the collection has ever exceeded the size that Redis stores in a compact format. This affects
   /// only `OBJECT ENCODING` and scans.
   var isLarge = false
@@ -69,7 +75,8 @@ struct StoredCollection: Hashable, Sendable {
   var payload: Bytes {
     Bytes(upTo: 25 + details.count) {
       $0.append(littleEndian: id)
-      $0.append(littleEndian: UInt64(count))
+      // A snapshot can have more members than it counts, and removing them makes the count negative.
+      $0.append(littleEndian: UInt64(max(count, 0)))
       $0.append(littleEndian: first)
       $0.append((isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0) as UInt8)
       $0.append(details)

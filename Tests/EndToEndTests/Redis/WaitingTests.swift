@@ -57,6 +57,18 @@ extension EndToEnd {
       }
     }
 
+    @Test("keep waiting for a stream whose key has another type for a while")
+    func replacedStream() async throws {
+      try await withNode { node in
+        let (reader, other) = (try connect(to: node), try connect(to: node))
+        _ = try other.ask(line: "XADD s 1 f v")
+        try reader.send(line: "XREAD BLOCK 0 STREAMS s $")
+        try awaitWaiting(1, at: other)
+        for line in ["SET s text", "DEL s", "XADD s 2 f v"] { _ = try other.ask(line: line) }
+        #expect(try reader.text().contains("2-0"))
+      }
+    }
+
     @Test("get an error if their consumer group is removed")
     func removedGroup() async throws {
       try await withNode { node in

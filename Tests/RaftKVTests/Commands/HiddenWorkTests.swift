@@ -72,7 +72,7 @@ struct HiddenWorkTests {
     forgetful.keyspace.blockHints = BlockHints()
     #expect(bench.run("ZADD z 601 b") == forgetful.run("ZADD z 601 b"))
     #expect(bench.keyspace.meter == forgetful.keyspace.meter)
-    _ = bench.run("ZADD z" + (516...767).map { " \($0) \($0)\($0 > 747 ? long : "")" }.joined())
+    _ = bench.run("ZADD z" + (516...768).map { " \($0) \($0)\($0 > 747 ? long : "")" }.joined())
     #expect(bench.run("ZADD z 999 c") == .integer(1))
     #expect(units > 1_900_000)
   }

@@ -141,26 +141,34 @@ extension Keyspace {
       return Array(all.prefix(count))
     }
     var (found, seen) = ([(field: Bytes, value: Bytes)](), Set<Bytes>())
+    var misses = 0
     while found.count < count {
-      guard let member = try member(of: collection, from: random.next() >> 16) else { break }
-      if mayRepeat || seen.insert(member.field).inserted { found.append(member) }
+      let before = found.count
+      // Popping leaves wide gaps, and most draws then hit the few members behind them. The last draw takes
+      // all missing members in a row.
+      let isLast = misses > 8 + count / 4
+      try visitMembers(of: collection, from: random.next() >> 16) { field, value in
+        if mayRepeat || seen.insert(field).inserted { found.append((field, value)) }
+        return isLast && found.count < count
+      }
+      if isLast { break }
+      if found.count == before { misses += 1 }
     }
     return found
   }
 
-  /// Returns the first member from a position on. After the last member, the search continues with the first
-  /// one.
-  private mutating func member(
-    of collection: StoredCollection, from place: UInt64
-  ) throws(CommandError) -> (field: Bytes, value: Bytes)? {
-    var found: (field: Bytes, value: Bytes)?
-    for lower in [StoredCollection.bytes(ofPlace: place), []] where found == nil {
-      try visit(.members, of: collection, from: lower) { rest, value in
-        found = (Bytes(rest.dropFirst(StoredCollection.hashBytes)), value)
-        return false
+  /// Visits the members from a position on, until `visit` returns false. After the last member, it continues with
+  /// the first one.
+  private mutating func visitMembers(
+    of collection: StoredCollection, from place: UInt64, _ visit: (Bytes, Bytes) -> Bool
+  ) throws(CommandError) {
+    var isGoingOn = true
+    for lower in [StoredCollection.bytes(ofPlace: place), []] where isGoingOn {
+      try self.visit(.members, of: collection, from: lower) { rest, value in
+        isGoingOn = visit(Bytes(rest.dropFirst(StoredCollection.hashBytes)), value)
+        return isGoingOn
       }
     }
-    return found
   }
 
   /// Returns a source of random numbers, which is different for each command.

@@ -44,6 +44,8 @@ struct PlaceBlock {
   }
 
   func starts(before place: Bytes) -> Bool { value[8...].lexicographicallyPrecedes(place) }
+
+  func ends(before place: Bytes) -> Bool { key[endOffset...].lexicographicallyPrecedes(place) }
 }
 
 /// The stored keys of blocks that this replica has found recently. With them, a lookup replaces a scan, which

@@ -23,9 +23,11 @@ struct PlacedRecord {
 // no scan has to go backwards, which the stores don't support.
 
 extension Keyspace {
-  /// The maximum number of members in a block. Larger blocks take longer to scan, and smaller ones increase
+  /// The number of members above which a block is split. Larger blocks take longer to scan, and smaller ones increase
   /// their number.
   private static var blockMax: Int { 512 }
+  /// The number of members below which a block is merged.
+  private static var blockMin: Int { 64 }
   /// The cost of visiting a recently added member, in units of work.
   private static var recentUnits: Int { 256 }
 
@@ -41,11 +43,19 @@ extension Keyspace {
     try countPlace(record.place, isLast: isLast, in: &set)
   }
 
-  /// Removes the record at a place. The caller may already have reduced the count of the collection to 0.
-  mutating func remove(at place: Bytes, from set: StoredCollection) throws(CommandError) {
-    try removeMember(set.stored(.order, place))
+  /// Removes the records at some places, which must be in order. The caller may already have reduced the count
+  /// of the collection to 0.
+  mutating func remove(at places: some RandomAccessCollection<Bytes>, from set: StoredCollection)
+    throws(CommandError)
+  {
+    for place in places { try removeMember(set.stored(.order, place)) }
     guard set.hasBlocks else { return }
-    try uncountPlace(place, in: set)
+    var rest = places[...]
+    while let first = rest.popFirst(), let block = try block(of: first, in: set), !block.isLast {
+      let others = rest.prefix { !block.ends(before: $0) }.count
+      try shrink(block, by: 1 + others, in: set)
+      rest.removeFirst(others)
+    }
     // An empty stream still exists, and needs its last block for new entries.
     if set.count <= 0, set.kind != .stream { try removeMember(set.stored(.blocks, PlaceBlock.lastEnd)) }
   }
@@ -60,16 +70,25 @@ extension Keyspace {
     try put(PlaceBlock(end: PlaceBlock.lastEnd, start: found.start, count: 0, in: set))
   }
 
-  private mutating func uncountPlace(_ place: Bytes, in set: StoredCollection) throws(CommandError) {
-    guard var block = try block(of: place, in: set), !block.isLast else { return }
-    block.count -= 1
-    guard block.count <= 0 else { return try put(block) }
+  /// Subtracts removed records from a block, and merges it into the next one if few are left.
+  ///
+  /// Counter-example to dropping only empty blocks: a set holds the time when each user was last seen. Every
+  /// user who never returns keeps a block alive, until finding a rank exceeds the budget.
+  private mutating func shrink(_ block: PlaceBlock, by count: Int, in set: StoredCollection)
+    throws(CommandError)
+  {
+    var block = block
+    block.count -= count
+    guard block.count < Self.blockMin, var next = try self.block(of: block.end + [0], in: set) else {
+      return try put(block)
+    }
+    // The next addition splits a block that is too large. A split here could make a removal exceed the budget.
+    let fits = !next.isLast && next.count <= Self.blockMax
+    guard fits || block.count == 0 else { return try put(block) }
     try removeMember(block.key)
-    guard var next = try self.block(of: block.end + [0], in: set) else { return }
     next.start = block.start
+    next.count += block.count
     try put(next)
-    // A capped collection keeps its count, so adding alone would never split its last block.
-    if let last = try self.block(of: PlaceBlock.lastEnd, in: set) { try splitLast(last, in: set) }
   }
 
   // MARK: - Blocks
@@ -108,16 +127,17 @@ extension Keyspace {
       set.hasBlocks = true
       return try splitLast(PlaceBlock(end: PlaceBlock.lastEnd, start: [], count: 0, in: set), in: set)
     }
-    // Most members are added at the end. The size of the last block isn't stored, and is counted only from
-    // time to time.
-    let isDue = set.count % (Self.blockMax / 2) == 0
-    guard !isLast || isDue, var block = try block(of: place, in: set) else { return }
-    guard !block.isLast else {
-      if isDue { try splitLast(block, in: set) }
-      return
+    if !isLast, var block = try block(of: place, in: set), !block.isLast {
+      block.count += 1
+      return try block.count > Self.blockMax ? split(block, in: set) : put(block)
     }
-    block.count += 1
-    if block.count > Self.blockMax { try split(block, in: set) } else { try put(block) }
+    // Most members are added at the end. The size of the last block isn't stored, and is counted only from
+    // time to time. Counter-example to going by the size of the set: on a leaderboard, members keep moving to
+    // the end while their number stays the same.
+    set.appendedCount = (set.appendedCount + 1) % (Self.blockMax / 2)
+    if set.appendedCount == 0, let last = try block(of: PlaceBlock.lastEnd, in: set) {
+      try splitLast(last, in: set)
+    }
   }
 
   private mutating func splitLast(_ block: PlaceBlock, in set: StoredCollection) throws(CommandError) {
@@ -155,83 +175,4 @@ extension Keyspace {
 
   /// Returns the first possible place after another one, which is the same place with a byte 0 at its end.
   static func behind(_ place: Bytes) -> Bytes { place.isEmpty ? [] : place + [0] }
-
-  // MARK: - Ranks
-
-  /// Returns the number of records before a place.
-  mutating func rank(of place: Bytes?, in set: StoredCollection) throws(CommandError) -> Int {
-    guard let place else { return set.count }
-    var (rank, start) = (0, Bytes())
-    if set.hasBlocks {
-      try visit(.blocks, of: set) { key, value in
-        guard let block = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set),
-          block.end.lexicographicallyPrecedes(place)
-        else { return false }
-        rank += block.count
-        start = Self.behind(block.end)
-        return true
-      }
-    }
-    try visit(.order, of: set, from: start, to: place, valueBytes: 0) { _, _ in
-      rank += 1
-      return true
-    }
-    return rank
-  }
-
-  /// Returns the ranks of the records in a range of places.
-  mutating func ranks(of range: PlaceRange, in set: StoredCollection) throws(CommandError) -> Range<Int> {
-    let lower = try range.lower.isEmpty ? 0 : rank(of: range.lower, in: set)
-    return lower..<max(lower, try rank(of: range.upper, in: set))
-  }
-
-  /// Returns the records in a range of ranks, in order.
-  mutating func records(
-    ranked range: Range<Int>, in set: StoredCollection
-  ) throws(CommandError) -> [PlacedRecord] {
-    guard !range.isEmpty else { return [] }
-    var (rank, start) = (0, Bytes())
-    if set.hasBlocks {
-      try visit(.blocks, of: set) { key, value in
-        guard let block = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set), !block.isLast,
-          rank + block.count <= range.lowerBound
-        else { return false }
-        rank += block.count
-        start = Self.behind(block.end)
-        return true
-      }
-    }
-    return try records(
-      at: PlaceRange(lower: start), in: set, offset: range.lowerBound - rank, limit: range.count)
-  }
-
-  /// Returns the records in a range of places, in order.
-  ///
-  /// - Parameters:
-  ///   - offset: The number of records to skip at the start.
-  ///   - limit: The maximum number of records.
-  mutating func records(
-    at places: PlaceRange, in set: StoredCollection, offset: Int = 0, limit: Int = .max
-  ) throws(CommandError) -> [PlacedRecord] {
-    guard limit > 0 else { return [] }
-    var (found, position, bytes) = ([PlacedRecord](), 0, 0)
-    try visit(.order, of: set, from: places.lower, to: places.upper) { place, value throws(CommandError) in
-      defer { position += 1 }
-      guard position >= offset else { return true }
-      bytes += place.count + value.count
-      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
-      found.append(PlacedRecord(place: Bytes(place), value: value))
-      return found.count < limit
-    }
-    return found
-  }
-
-  /// Returns the last records in a range of places, in reverse order.
-  mutating func lastRecords(
-    at places: PlaceRange, in set: StoredCollection, offset: Int = 0, limit: Int = .max
-  ) throws(CommandError) -> [PlacedRecord] {
-    let ranks = try ranks(of: places, in: set)
-    let end = ranks.upperBound - min(offset, ranks.count)
-    return try records(ranked: end - min(limit, end - ranks.lowerBound)..<end, in: set).reversed()
-  }
 }

@@ -49,25 +49,28 @@ extension Keyspace {
   }
 
   /// Sets the score of a member, which may already have another one.
+  ///
+  /// - Parameter isLast: Whether the member follows all that the set has ever had.
   mutating func set(
-    _ member: ScoredMember, formerly former: Double?, in set: inout StoredCollection
+    _ member: ScoredMember, formerly former: Double?, isLast: Bool = false, in set: inout StoredCollection
   ) throws(CommandError) {
     if let former {
       guard former != member.score else { return }
-      try remove(at: ScoredMember(member.member, former).place, from: set)
+      try remove(at: CollectionOfOne(ScoredMember(member.member, former).place), from: set)
     } else {
       set.count += 1
     }
     let value = Bytes(upTo: 8) { $0.append(littleEndian: member.score.bitPattern) }
     try setMember(set.stored(member: member.member), to: value)
-    try add(PlacedRecord(place: member.place, value: member.mark), to: &set)
+    try add(PlacedRecord(place: member.place, value: member.mark), isLast: isLast, to: &set)
     if member.member.count > 64 || set.count > 128 { set.isLarge = true }
   }
 
-  mutating func remove(_ member: ScoredMember, from set: inout StoredCollection) throws(CommandError) {
-    try removeMember(set.stored(member: member.member))
-    set.count -= 1
-    try remove(at: member.place, from: set)
+  /// Removes members, which must be in order.
+  mutating func remove(_ members: [ScoredMember], from set: inout StoredCollection) throws(CommandError) {
+    for member in members { try removeMember(set.stored(member: member.member)) }
+    set.count -= members.count
+    try remove(at: members.map(\.place), from: set)
   }
 
   /// Returns the members in a range of ranks, in order.

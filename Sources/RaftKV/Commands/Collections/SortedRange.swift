@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// A range of members in a sorted set, as requested by a command.
 enum SortedRange {
@@ -143,6 +144,9 @@ extension Keyspace {
     _ range: SortedRange, in set: StoredCollection, isReversed: Bool, offset: Int = 0, limit: Int = .max
   ) throws(CommandError) -> [ScoredMember] {
     if let places = try places(range, in: set) {
+      if offset > Self.scannedMax, !isReversed {
+        return try members(ranked: try ranks(of: places, in: set).dropFirst(offset).prefix(limit), in: set)
+      }
       let found =
         isReversed
         ? try lastRecords(at: places, in: set, offset: offset, limit: limit)
@@ -153,5 +157,54 @@ extension Keyspace {
     guard isReversed else { return try members(ranked: ranks, in: set) }
     return try members(ranked: set.count - ranks.upperBound..<set.count - ranks.lowerBound, in: set)
       .reversed()
+  }
+
+  /// The number of members up to which a scan is cheaper than finding their ranks.
+  private static var scannedMax: Int { 1_024 }
+
+  /// Removes the members in a range, saves the set, and returns their number. If there are too many to remove
+  /// one by one, it copies the others.
+  ///
+  /// Counter-example to always removing them: after a pause, most entries of a rate limiter are out of date. Removing
+  /// them exceeds the budget, and so does every later attempt.
+  mutating func remove(_ range: SortedRange, from set: StoredCollection) throws(CommandError) -> Int {
+    var found: [PlacedRecord] = []
+    let places = try places(range, in: set)
+    if let places { found = try records(at: places, in: set, limit: Self.scannedMax) }
+    if places == nil || found.count == Self.scannedMax {
+      let ranks = try ranks(range, in: set)
+      // The other members may be long, so copying them is the last resort.
+      let fits = ranks.count < meter.unitsLeft / (3 * WorkMeter.memberUnits)
+      if ranks.count == set.count || !fits && ranks.count > set.count / 2 {
+        try rebuild(set, without: ranks)
+        return ranks.count
+      }
+      found += try records(ranked: ranks.dropFirst(found.count), in: set)
+    }
+    guard !found.isEmpty else { return 0 }
+    var set = set
+    try remove(found.map { ScoredMember($0) }, from: &set)
+    try save(set)
+    return found.count
+  }
+
+  /// Replaces a sorted set with a copy that lacks a range of ranks.
+  private mutating func rebuild(_ set: StoredCollection, without ranks: Range<Int>) throws(CommandError) {
+    let kept =
+      try members(ranked: 0..<ranks.lowerBound, in: set)
+      + members(ranked: ranks.upperBound..<set.count, in: set)
+    guard !kept.isEmpty else {
+      try remove(namespace: set.namespace, key: set.key)
+      return
+    }
+    var copy = try newCollection(.sortedSet, set.key, in: set.namespace)
+    (copy.expiry, copy.isLarge) = (set.expiry, set.isLarge)
+    // If a snapshot has wrong counts, the two parts can overlap.
+    var previous: Bytes = []
+    for member in kept where compare(previous, member.place) < 0 {
+      try self.set(member, formerly: nil, isLast: true, in: &copy)
+      previous = member.place
+    }
+    try save(copy)
   }
 }

@@ -43,11 +43,8 @@ extension CommandInterpreter {
       name, 4, "write @sortedset", keys: .one,
       run: { call, store throws(CommandError) in
         let range = try SortedRange(kind, 2, 3, of: call)
-        guard var set = try sortedSet(call, &store) else { return .integer(0) }
-        let members = try store.members(range, in: set, isReversed: false)
-        for member in members { try store.remove(member, from: &set) }
-        if !members.isEmpty { try store.save(set) }
-        return .integer(Int64(members.count))
+        guard let set = try sortedSet(call, &store) else { return .integer(0) }
+        return .integer(Int64(try store.remove(range, from: set)))
       })
   }
 

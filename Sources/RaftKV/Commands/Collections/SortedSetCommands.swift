@@ -131,7 +131,7 @@ extension CommandInterpreter {
     var removed: Int64 = 0
     for index in 2..<call.count {
       guard let score = try store.score(of: call.arguments.slice(index), in: set) else { continue }
-      try store.remove(ScoredMember(call[index], score), from: &set)
+      try store.remove([ScoredMember(call[index], score)], from: &set)
       removed += 1
     }
     if removed > 0 { try store.save(set) }
@@ -147,7 +147,7 @@ extension CommandInterpreter {
     let range = isHighest ? set.count - count..<set.count : 0..<count
     let found = try store.members(ranked: range, in: set)
     var set = set
-    for member in found { try store.remove(member, from: &set) }
+    try store.remove(found, from: &set)
     if !found.isEmpty { try store.save(set) }
     return isHighest ? found.reversed() : found
   }

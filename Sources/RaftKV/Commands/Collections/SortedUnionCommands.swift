@@ -97,25 +97,55 @@ extension CommandInterpreter {
     }
   }
 
-  /// Returns the members of a sorted set, or those of a set with a score of 1.
-  private static func scoredMembers(
+  /// Returns the set or sorted set of a key.
+  private static func input(
     _ key: Bytes, _ call: CommandCall, _ store: inout Store
+  ) throws(CommandError) -> StoredCollection? {
+    guard let header = try store.header(namespace: call.namespace, key: key) else { return nil }
+    return try store.collection(header.kind == .set ? .set : .sortedSet, key, in: call.namespace)
+  }
+
+  /// Returns the members of a sorted set, or those of a set with a score of 1.
+  ///
+  /// - Parameter candidates: The only members to look for; nil for all.
+  private static func scoredMembers(
+    of set: StoredCollection?, among candidates: [ScoredMember]? = nil, _ store: inout Store
   ) throws(CommandError) -> [ScoredMember] {
-    guard let header = try store.header(namespace: call.namespace, key: key) else { return [] }
-    let kind: StoredValue.Kind = header.kind == .set ? .set : .sortedSet
-    guard let set = try store.collection(kind, key, in: call.namespace) else { return [] }
-    return try store.members(of: set).map {
-      ScoredMember($0.field, kind == .set ? 1 : Keyspace.score($0.value))
+    guard let set else { return [] }
+    func scored(_ member: Bytes, _ value: Bytes) -> ScoredMember {
+      ScoredMember(member, set.kind == .set ? 1 : Keyspace.score(value))
     }
+    guard let candidates else { return try store.members(of: set).map(scored) }
+    var found: [ScoredMember] = []
+    for member in candidates.map(\.member) {
+      if let value = try store.member(set.stored(member: member)) { found.append(scored(member, value)) }
+    }
+    return found
   }
 
   private static func joined(
     _ joining: Joining, _ request: JoinRequest, _ call: CommandCall, _ store: inout Store
   ) throws(CommandError) -> [ScoredMember] {
+    var sets: [StoredCollection?] = []
+    for key in request.keys { sets.append(try input(key, call, &store)) }
+    // The result is a part of this set, so looking up its members can replace reading a larger one.
+    let bound: StoredCollection? =
+      switch joining {
+      case .union: nil
+      case .intersection: sets.min { $0?.count ?? 0 < $1?.count ?? 0 } ?? nil
+      case .difference: sets[0]
+      }
+    guard joining == .union || bound != nil else { return [] }
+    let candidates = try scoredMembers(of: bound, &store)
+    let lookupUnits: Int = candidates.reduce(0) { $0 + WorkMeter.lookupUnits + $1.member.count }
     var (result, places) = ([ScoredMember](), [Bytes: Int]())
     var seenIn: [Int] = []
-    for (number, key) in request.keys.enumerated() {
-      for member in try scoredMembers(key, call, &store) {
+    for (number, set) in sets.enumerated() {
+      let isLarge = bound != nil && set?.count ?? 0 > lookupUnits / WorkMeter.visitUnits
+      let members =
+        try set?.id == bound?.id
+        ? candidates : scoredMembers(of: set, among: isLarge ? candidates : nil, &store)
+      for member in members {
         try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
         let weighted = member.score * request.weights[number]
         let score = weighted.isNaN ? 0 : weighted

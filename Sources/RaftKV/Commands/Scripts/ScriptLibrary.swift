@@ -131,20 +131,20 @@ enum ScriptLibrary {
 
   private static func errorReply(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     guard arguments.count == 1, case .string(let text) = arguments[0] else {
-      return [try run.reply("err", "ERR wrong number or type of arguments")]
+      return [try run.reply(LuaRun.errorName, "ERR wrong number or type of arguments")]
     }
     try chargeForDecoding(text, run)
     let message = String(
       decoding: text.first == UInt8(ascii: "-") ? Bytes(text.dropFirst()) : text, as: UTF8.self)
-    return [try run.reply("err", text.contains(UInt8(ascii: " ")) ? message : "ERR " + message)]
+    return [try run.reply(LuaRun.errorName, text.contains(UInt8(ascii: " ")) ? message : "ERR " + message)]
   }
 
   private static func statusReply(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     guard arguments.count == 1, case .string(let text) = arguments[0] else {
-      return [try run.reply("err", "ERR wrong number or type of arguments")]
+      return [try run.reply(LuaRun.errorName, "ERR wrong number or type of arguments")]
     }
     try chargeForDecoding(text, run)
-    return [try run.reply("ok", String(decoding: text, as: UTF8.self))]
+    return [try run.reply(LuaRun.statusName, String(decoding: text, as: UTF8.self))]
   }
 
   /// Charges for a long text, which is slow to repair if it isn't valid UTF-8.
@@ -174,11 +174,14 @@ enum ScriptLibrary {
 // MARK: - Conversions between replies and values
 
 extension LuaRun {
+  fileprivate static let errorName = LuaValue.text("err")
+  fileprivate static let statusName = LuaValue.text("ok")
+
   /// Returns a table with one pair, the form of errors and statuses.
-  fileprivate func reply(_ name: String, _ text: String) throws(LuaError) -> LuaValue {
+  fileprivate func reply(_ name: LuaValue, _ text: String) throws(LuaError) -> LuaValue {
     try charge(64 * text.utf8.count)
     let table = try makeTable()
-    try set(table, .text(name), .text(text))
+    try set(table, name, .text(text))
     return .table(table)
   }
 
@@ -186,8 +189,8 @@ extension LuaRun {
   func value(of reply: Reply, version: Int) throws(LuaError) -> LuaValue {
     switch reply {
     case .null, .nullArray: return version == 3 ? .nil : .boolean(false)
-    case .status(let text): return try self.reply("ok", text)
-    case .error(let text): return try self.reply("err", text)
+    case .status(let text): return try self.reply(LuaRun.statusName, text)
+    case .error(let text): return try self.reply(LuaRun.errorName, text)
     case .integer(let value): return .number(Double(value))
     case .bulk(let bytes), .verbatim(_, let bytes):
       try charge(bytes.count)
@@ -256,11 +259,11 @@ extension LuaRun {
   private func special(_ table: LuaTable, _ version: Int, _ depth: Int) throws(LuaError) -> Reply? {
     guard table.hasNames else { return nil }
     try charge(WorkMeter.visitUnits)
-    if case .string(let text) = table["err"] {
+    if case .string(let text) = table[Self.errorName] {
       try charge(8 * text.count)
       return .error(Self.line(text))
     }
-    if case .string(let text) = table["ok"] {
+    if case .string(let text) = table[Self.statusName] {
       try charge(8 * text.count)
       return .status(Self.line(text))
     }

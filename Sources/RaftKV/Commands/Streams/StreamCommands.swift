@@ -79,8 +79,6 @@ extension CommandInterpreter {
   ) throws(CommandError) -> Int {
     var excess = trimming.countMax.map { max(0, stream.count - $0) } ?? 0
     if let lowest = trimming.lowest { excess = try store.rank(of: lowest.place, in: stream) }
-    // Blocks from a snapshot can claim more entries than there are.
-    excess = min(excess, stream.count)
     if trimming.isLoose {
       let limit = trimming.limit ?? loosePortion
       excess = min(excess, limit == 0 ? .max : limit, loosePortion)
@@ -88,10 +86,9 @@ extension CommandInterpreter {
       let gone = Int(clamping: stream.stream.added) - stream.count
       if excess < stream.count { excess = max(0, (gone + excess) / 100 * 100 - gone) }
     }
-    for record in try store.records(ranked: 0..<excess, in: stream) {
-      stream.count -= 1
-      try store.remove(at: record.place, from: stream)
-    }
+    let places = try store.records(ranked: 0..<excess, in: stream).map(\.place)
+    stream.count -= places.count
+    try store.remove(at: places, from: stream)
     return excess
   }
 
@@ -225,7 +222,7 @@ extension CommandInterpreter {
     var (state, removed) = (stream.stream, Int64(0))
     for id in ids where try store.hasMember(stream.stored(.order, id.place)) {
       stream.count -= 1
-      try store.remove(at: id.place, from: stream)
+      try store.remove(at: [id.place], from: stream)
       state.deleted = max(state.deleted, id)
       removed += 1
     }

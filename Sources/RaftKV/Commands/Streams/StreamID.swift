@@ -127,6 +127,13 @@ enum StreamEntry {
     return words
   }
 
+  /// Counts the words without copying them.
+  static func wordCount(_ value: Bytes) -> Int {
+    var (reader, count) = (ByteReader(value), 0)
+    while reader.remaining > 0, (try? reader.readPart()) != nil { count += 1 }
+    return count
+  }
+
   static func pairs(_ value: Bytes) -> [(Bytes, Bytes)] {
     let words = words(value)
     return stride(from: 0, to: words.count - 1, by: 2).map { (words[$0], words[$0 + 1]) }

@@ -143,11 +143,17 @@ extension CommandInterpreter {
       index += 1
     }
     let ((stream, group), now) = (try group(call[2], call.key, call, &store), store.time)
-    let entries = try store.pending(of: group, in: stream, at: start, limit: limit + 1) { entry in
-      Int64(clamping: now - min(entry.time, now)) >= idle
-    }
+    // As in Redis, the search ends after ten entries for each one requested. The client continues from there.
+    let examinedMax = min(10 * limit, 10_000)
+    var rest = try store.pending(of: group, in: stream, at: start, limit: examinedMax + 1)[...]
     var (replies, deleted) = ([Reply](), [Reply]())
-    for var entry in entries.prefix(limit) {
+    // Long entries end it sooner.
+    let reserve = store.meter.unitsLeft / 8
+    while rest.startIndex < examinedMax, replies.count + deleted.count < limit,
+      store.meter.unitsLeft >= reserve, var entry = rest.popFirst()
+    {
+      let isIdle = Int64(clamping: now - min(entry.time, now)) >= idle
+      if !isIdle, try store.member(stream.stored(.order, entry.id.place)) != nil { continue }
       guard let reply = try shown(entry.id, in: stream, &store) else {
         try store.removePending(entry.id, of: group, in: stream)
         deleted.append(.bulk(entry.id.text))
@@ -159,7 +165,7 @@ extension CommandInterpreter {
       try store.set(entry, of: group, in: stream)
       replies.append(showsNumbers ? .bulk(entry.id.text) : reply)
     }
-    let next = entries.count > limit ? entries[limit].id : .zero
+    let next = rest.first?.id ?? .zero
     return .array([.bulk(next.text), .array(replies), .array(deleted)])
   }
 }

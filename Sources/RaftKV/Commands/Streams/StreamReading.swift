@@ -94,6 +94,7 @@ extension CommandInterpreter {
   private static func readForGroup(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply {
     let request = try StreamRequest(call)
     guard let (name, consumer) = request.group else { throw .syntax }
+    var bytesLeft = deliveryBytesMax
     var (found, ids) = ([Reply.Pair](), [String]())
     for (place, key) in request.keys.enumerated() {
       let word = call.arguments.slice(request.first + place)
@@ -113,22 +114,48 @@ extension CommandInterpreter {
           .init(.bulk(key), try history(of: consumer, after: start, group, stream, request, &store)))
         continue
       }
-      let records = try give(to: consumer, of: group, stream, request, &store)
+      let records = try nextEntries(of: group, stream, request, &bytesLeft, &store)
       guard !records.isEmpty else { continue }
+      try give(records, to: consumer, of: group, stream, request, &store)
       try store.see(consumer, of: group, in: stream)
       found.append(.init(.bulk(key), .array(try store.replies(forEntries: records))))
     }
     return answer(found, request, waitingFrom: ids)
   }
 
-  /// Delivers the next entries of a group to a consumer.
-  private static func give(
-    to consumer: Bytes, of group: StreamGroup, _ stream: StoredCollection, _ request: StreamRequest,
+  /// The size at which a delivery ends, even if the client has asked for more. Counter-example to rejecting a larger
+  /// one: consumers that read without COUNT fall behind once, and never get another entry.
+  private static let deliveryBytesMax = AnswerLimit.entryBytes / 4 * 3
+  /// The size that stands for the work of delivering one entry.
+  private static let deliveryOverheadBytes = 400
+
+  /// Returns the entries that a group gets next. The first one of a delivery is included whatever its size.
+  private static func nextEntries(
+    of group: StreamGroup, _ stream: StoredCollection, _ request: StreamRequest, _ bytesLeft: inout Int,
     _ store: inout Store
   ) throws(CommandError) -> [PlacedRecord] {
-    guard let next = group.last.next else { return [] }
-    let records = try store.records(at: PlaceRange(lower: next.place), in: stream, limit: request.limit)
-    guard let last = records.last else { return [] }
+    guard bytesLeft >= 0, let next = group.last.next else { return [] }
+    let overhead = deliveryOverheadBytes + group.name.count + (request.group?.consumer.count ?? 0)
+    var records: [PlacedRecord] = []
+    var words = 0
+    try store.visit(.order, of: stream, from: next.place) { place, value in
+      let count = StreamEntry.wordCount(value)
+      words += count
+      let isFirst = bytesLeft == deliveryBytesMax
+      bytesLeft -= overhead + value.count + count * Reply.overheadBytes
+      if bytesLeft >= 0 || isFirst { records.append(PlacedRecord(place: Bytes(place), value: value)) }
+      return bytesLeft >= 0 && records.count < request.limit
+    }
+    try store.meter.charge(8 * words)
+    return records
+  }
+
+  /// Delivers the next entries of a group to a consumer.
+  private static func give(
+    _ records: [PlacedRecord], to consumer: Bytes, of group: StreamGroup, _ stream: StoredCollection,
+    _ request: StreamRequest, _ store: inout Store
+  ) throws(CommandError) {
+    guard let last = records.last else { return }
     var group = group
     let (state, end) = (stream.stream, StreamID(last.place))
     let first = try store.records(at: PlaceRange(), in: stream, limit: 1).first.map { StreamID($0.place) }
@@ -139,13 +166,12 @@ extension CommandInterpreter {
     }
     group.last = end
     try store.save(group, of: stream)
-    guard !request.isAcknowledged else { return records }
+    guard !request.isAcknowledged else { return }
     for record in records {
       try store.set(
         PendingEntry(StreamID(record.place), consumer: consumer, time: store.time, count: 1), of: group,
         in: stream)
     }
-    return records
   }
 
   /// Returns the entries that a consumer has received but not acknowledged.
