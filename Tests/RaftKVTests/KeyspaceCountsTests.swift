@@ -116,6 +116,31 @@ struct KeyspaceCountsTests {
     #expect(machine.keyspace.figures.databases.isEmpty)
   }
 
+  @Test("clearing a large database subtracts its own size", arguments: ["3", "named"])
+  func clearedDatabase(name: String) {
+    let bench = CommandBench()
+    _ = bench.run("MSET" + (0..<2_000).map { " \($0) v" }.joined())
+    let before = bench.keyspace.counts.bytes
+    bench.namespace = Bytes(name.utf8)
+    _ = bench.run("MSET" + (0..<1_001).map { " \($0) a-much-longer-value" }.joined())
+    for line in ["HSET h f v", "FLUSHDB"] { _ = bench.run(line) }
+    bench.keyspace.reclaimMembers(limit: 16)
+    #expect(bench.keyspace.counts.bytes == before)
+  }
+
+  @Test("removing expired keys keeps up with pipelines, even without ticks")
+  func pipelinedExpiry() {
+    var machine = Machine()
+    for round in 1...5 as ClosedRange<UInt64> {
+      let calls: [KeyValueCall] = (0..<200).map { number in
+        KeyValueCall(
+          namespace: [0x33], arguments: ["PSETEX", "\(round).\(number)", "1", "v"].map { Bytes($0.utf8) })
+      }
+      _ = machine.apply(.run(calls), at: ApplyContext(revision: round, time: 10 * round))
+    }
+    #expect(machine.keyspace.counts.keys == 200)
+  }
+
   @Test("data that an older version has changed since is counted again")
   func olderVersion() throws {
     let state = MachineState(Device(), generation: 1)

@@ -2,9 +2,12 @@ import RaftCore
 import RaftServer
 
 /// A receiver of the changes that the node has applied.
-protocol ChangeFollower: AnyObject {
+protocol ChangeFollower: AnyObject, Sendable {
   /// Whether it currently needs changes.
   var isFollowing: Bool { get }
+
+  /// Whether it gets the published messages, instead of nil, if some changes are unknown. By default, false.
+  var wantsMessages: Bool { get }
 
   /// Receives changes.
   ///
@@ -13,6 +16,10 @@ protocol ChangeFollower: AnyObject {
   ///   - first: The first revision that they can have.
   ///   - last: The revision up to which they go.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64)
+}
+
+extension ChangeFollower {
+  var wantsMessages: Bool { false }
 }
 
 /// Passes the changes that the replica has applied to the followers. While there are none, it ignores
@@ -45,7 +52,15 @@ final class ChangeFeed: @unchecked Sendable {
         let (first, isKnown) = (next ?? 0, next != nil)
         next = last + 1
         for follower in followers where follower.isFollowing {
-          follower.tell(isKnown ? events : nil, from: first, through: last)
+          guard isKnown, events == nil, follower.wantsMessages else {
+            follower.tell(isKnown ? events : nil, from: first, through: last)
+            continue
+          }
+          replica.read(.messages(from: first), .stale, within: nil) {
+            if case .success(.changed(let messages, _)) = $0 {
+              follower.tell(messages, from: first, through: last)
+            }
+          }
         }
       }
     }

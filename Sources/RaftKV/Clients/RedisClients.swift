@@ -36,14 +36,18 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
 
   var isFollowing: Bool { !channels.isEmpty }
+  var wantsMessages: Bool { true }
 
-  /// Delivers published messages. Messages that the history has forgotten are lost.
+  /// Delivers published messages. Messages that the replica has forgotten are lost.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     let notices = settings.notices
-    var meter = WorkMeter()
-    func deliver(_ message: Bytes, on channel: Bytes, about event: KeyEvent?) {
+    var (meter, receivers) = (WorkMeter(), [RESPClientHandler]())
+    func deliver(_ text: Bytes, on channel: Bytes, about event: KeyEvent?) {
+      var message = ChannelMessage(text, on: channel)
       for (client, pattern) in channels.receivers(of: channel, &meter) {
-        handlers[client]?.deliver(message, of: channel, for: pattern, about: event)
+        guard let handler = handlers[client] else { continue }
+        if !handler.hasMessages { receivers.append(handler) }
+        handler.deliver(&message, for: pattern, about: event)
       }
     }
     for event in events ?? [] {
@@ -53,6 +57,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
         for (channel, message) in notices.messages(of: event) { deliver(message, on: channel, about: event) }
       }
     }
+    for handler in receivers { handler.sendMessages() }
     // These clients may have missed messages. Only a lost connection tells them that.
     guard meter.refusal != nil else { return }
     for client in channels.patternClients {

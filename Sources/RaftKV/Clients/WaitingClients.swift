@@ -8,16 +8,17 @@ struct AwaitedKeys: Hashable, Sendable {
   let keys: [Bytes]
   /// The kind of value that the client waits for.
   let kind: StoredValue.Kind
-  /// Whether the client reads for a consumer group, which ends with its stream.
-  let isForGroup: Bool
+  /// A digest of the name of the consumer group that the client reads for. The name may be too long to compare often.
+  let group: Bytes?
+  var isForGroup: Bool { group != nil }
 
-  init(namespace: Bytes, keys: [Bytes], kind: StoredValue.Kind, isForGroup: Bool = false) {
+  init(namespace: Bytes, keys: [Bytes], kind: StoredValue.Kind, group: Bytes? = nil) {
     // With duplicates, leaving the queues would take quadratic time.
     var seen: Set<Bytes> = []
     self.keys = keys.count > 1 ? keys.filter { seen.insert($0).inserted } : keys
     self.namespace = namespace
     self.kind = kind
-    self.isForGroup = isForGroup
+    self.group = group.map(CompiledScripts.digest)
   }
 }
 
@@ -96,13 +97,20 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
       if lines[place]?.isEmpty == true { lines[place] = nil }
       // A client with several keys may have been woken for one key and taken from another.
       let mayRemain = !isServed || waiter.awaited.keys.count > 1 && waiter.cause == key
-      if waiter.isWoken, mayRemain { wakeFirst(at: place, waiter.awaited.kind) }
+      // Reading for a group doesn't change the key, so no event tells the next consumer about further entries.
+      guard waiter.isWoken, mayRemain || waiter.awaited.isForGroup else { continue }
+      wakeFirst(at: place, waiter.awaited.kind, of: waiter.awaited.group)
     }
   }
 
-  /// Wakes all clients that wait for entries of a stream, because each of them can read the same entries.
-  private func wakeAll(at place: Place) {
-    for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream { waiter.wake() }
+  /// Wakes one consumer of each group, and all other readers of a stream.
+  ///
+  /// Counter-example to waking all consumers: 500 workers wait, and each job causes 500 writes to the log.
+  private func wakeReaders(at place: Place) {
+    var groups: Set<Bytes> = []
+    for waiter in lines[place] ?? [] where waiter.awaited.kind == .stream && !waiter.isWoken {
+      if waiter.awaited.group.map({ groups.insert($0).inserted }) ?? true { waiter.wake() }
+    }
   }
 
   /// Wakes the readers of consumer groups whose stream or group may be gone, so that they get an error.
@@ -120,9 +128,11 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     }
   }
 
-  private func wakeFirst(at place: Place, _ kind: StoredValue.Kind) {
+  private func wakeFirst(at place: Place, _ kind: StoredValue.Kind, of group: Bytes? = nil) {
     guard
-      let waiter = lines[place]?.first(where: { !$0.isWoken && $0.awaited.kind == kind })
+      let waiter = lines[place]?.first(where: {
+        !$0.isWoken && $0.awaited.kind == kind && $0.awaited.group == group
+      })
     else { return }
     waiter.cause = place.key
     waiter.wake()
@@ -139,7 +149,7 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
         let kind = StoredValue.Header(record)?.kind, kind.isCollection
       else { continue }
       let place = Place(namespace: namespace, key: event.key)
-      if kind == .stream { wakeAll(at: place) } else { wakeFirst(at: place, kind) }
+      if kind == .stream { wakeReaders(at: place) } else { wakeFirst(at: place, kind) }
     }
   }
 }

@@ -22,6 +22,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   private var isServed = false
   /// Whether the client is paused until others have had their turn.
   private var isYielding = false
+  /// The published messages that are about to be sent together.
+  private var messages: Bytes = []
+  private static let messageBytesMax = 4 << 10
 
   init(_ connection: StreamConnection, of replica: KeyValueReplica, at port: ClientPort) {
     client = RESPConnection(
@@ -72,18 +75,34 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     super.closed(connection, reason: reason)
   }
 
-  /// Sends a message to a subscribed client. For a keyspace notice, `event` is the change that it tells of.
-  func deliver(_ message: Bytes, of channel: Bytes, for pattern: Bytes?, about event: KeyEvent?) {
+  /// Queues a message for a subscribed client. For a keyspace notice, `event` is the change that it tells of.
+  ///
+  /// Counter-example to sending each message at once: a pipeline publishes 1,000 messages to 500 subscribers.
+  /// The node spends five seconds in system calls, and sends no heartbeats.
+  func deliver(_ message: inout ChannelMessage, for pattern: Bytes?, about event: KeyEvent?) {
     guard !isOver else { return }
     // The user may have changed since the client subscribed.
     if let users = port.access.users(for: client.session.login, at: connection.loop.milliseconds) {
       var meter = WorkMeter.forRights
       guard let rights = users.entry(for: client.session.login)?.rights,
-        (try? rights.checkChannel(pattern ?? channel, isPattern: pattern != nil, &meter)) != nil
-      else { return end(telling: [], "its user has lost the right to a channel") }
+        (try? rights.checkChannel(pattern ?? message.channel, isPattern: pattern != nil, &meter)) != nil
+      else {
+        sendMessages()
+        return end(telling: [], "its user has lost the right to a channel")
+      }
       if let event, !rights.maySee(event) { return }
     }
-    connection.write(client.encoded(message: message, of: channel, for: pattern))
+    let bytes = message.encoded(for: pattern, version: client.session.version)
+    if hasMessages { messages += bytes } else { messages = bytes }
+    if messages.count >= Self.messageBytesMax { sendMessages() }
+  }
+
+  var hasMessages: Bool { !messages.isEmpty }
+
+  /// Sends the queued messages.
+  func sendMessages() {
+    guard hasMessages, !isOver else { return }
+    connection.write(exchange(&messages, with: []))
     // If a client doesn't read its messages, it loses the connection once they take too much memory.
     countMemory()
   }

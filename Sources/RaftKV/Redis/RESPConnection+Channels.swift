@@ -113,14 +113,6 @@ extension RESPConnection {
     subscriptions = Subscriptions()
   }
 
-  /// Returns a message in the client's protocol.
-  func encoded(message: Bytes, of channel: Bytes, for pattern: Bytes?) -> Bytes {
-    let parts: [Reply] =
-      pattern.map { [.bulk("pmessage"), .bulk($0), .bulk(channel), .bulk(message)] }
-      ?? [.bulk("message"), .bulk(channel), .bulk(message)]
-    return RESPWriter.encoded(push: parts, version: session.version)
-  }
-
   /// Returns the reply to PUBSUB, which covers the clients of this node only.
   func describeChannels(_ request: Words) -> Reply {
     switch (Self.lowered(request[1]), request.count) {

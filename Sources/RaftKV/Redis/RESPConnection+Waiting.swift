@@ -80,7 +80,7 @@ extension RESPConnection {
     waiting = WaitingCall(
       call: renamed,
       awaited: AwaitedKeys(
-        namespace: call.namespace, keys: request.keys, kind: .stream, isForGroup: info.isWrite),
+        namespace: call.namespace, keys: request.keys, kind: .stream, group: request.group?.name),
       deadline: patience == 0 ? nil : max(arrival, answerTime) &+ patience)
   }
 

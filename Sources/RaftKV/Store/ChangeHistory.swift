@@ -219,9 +219,11 @@ extension ChangeHistory {
   ///
   /// - Complexity: O(log n + changes from there on).
   func events(from index: UInt64) -> [KeyEvent]? {
-    guard isComplete(from: index) else { return nil }
-    return Array(events[firstPosition(from: index)...])
+    isComplete(from: index) ? remembered(from: index) : nil
   }
+
+  /// Returns the changes from a log index on that aren't forgotten.
+  func remembered(from index: UInt64) -> [KeyEvent] { Array(events[firstPosition(from: index)...]) }
 
   /// Returns the changes from a position up to the applied index, or nil if some of them are forgotten.
   ///

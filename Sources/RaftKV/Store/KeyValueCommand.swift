@@ -275,6 +275,8 @@ public enum KeyValueQuery: Hashable, Sendable {
   case changes(ChangeQuery)
   /// All changes from a log index on.
   case changed(from: UInt64)
+  /// The published messages that the replica remembers, from a log index on.
+  case messages(from: UInt64)
   /// The log index of the current data.
   case position
   /// The size of the data.

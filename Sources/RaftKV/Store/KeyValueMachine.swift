@@ -7,18 +7,20 @@ import RaftStore
 ///
 /// Time comes from the log. It advances with each command, and stands still in between.
 public struct KeyValueMachine: StateMachine {
-  /// The number of expired keys that each command, or tick, removes in addition to its own work.
-  private static var reclaimedWithCommand: Int { 4 }
+  /// The number of expired keys that each command, or tick, removes in addition to its own work. It grows
+  /// with that work, so that reclaiming keeps up with clients that create many keys at once.
+  private var reclaimedWithCommand: Int { 4 + min(keyspace.meter.units / WorkMeter.changeUnits, 1_024) }
   private static var reclaimedWithTick: Int { 1_000 }
   /// The same limit for members of removed collections.
-  private static var membersWithCommand: Int { 16 }
-  private static var membersWithTick: Int { 10_000 }
+  private var membersWithCommand: Int { min(16 + keyspace.meter.units / WorkMeter.lookupUnits, 10_000) }
+  private static var membersWithTick: Int { 1_000 }
 
   /// The data.
   package internal(set) var keyspace: Keyspace
   /// The users and their rights.
   var users: UserTable
   private let walk = RandomWalk()
+  private let bookmarks = ScanBookmarks()
 
   /// Creates an empty store in memory.
   public init() { self.init(backend: NodeBackend()) }
@@ -69,15 +71,15 @@ public struct KeyValueMachine: StateMachine {
       let replies = calls.map {
         CommandInterpreter.execute($0.arguments, namespace: $0.namespace, on: &keyspace)
       }
-      keyspace.reclaimExpired(limit: Self.reclaimedWithCommand)
-      keyspace.reclaimMembers(limit: Self.membersWithCommand)
+      keyspace.reclaimExpired(limit: reclaimedWithCommand)
+      keyspace.reclaimMembers(limit: membersWithCommand)
       return .replies(replies)
     case .tick:
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
       keyspace.reclaimMembers(limit: Self.membersWithTick)
     case .change(let changes):
       let outcome = make(changes)
-      keyspace.reclaimExpired(limit: Self.reclaimedWithCommand)
+      keyspace.reclaimExpired(limit: reclaimedWithCommand)
       return outcome
     case .users(let changes): return change(users: changes)
     case .backup(let change): return self.change(backups: change)
@@ -102,7 +104,7 @@ public struct KeyValueMachine: StateMachine {
       guard let value = view.shown(namespace: namespace, key: key) else { return .value(nil) }
       return value.json.map { .value($0) } ?? .notText
     case .run(let calls):
-      (view.walk, view.rights, view.level) = (walk, rights, FeatureLevel.highest)
+      (view.walk, view.bookmarks, view.rights, view.level) = (walk, bookmarks, rights, FeatureLevel.highest)
       var replies: [Reply] = []
       var bytes = 0
       for call in calls where bytes < AnswerLimit.readBytes {
@@ -141,6 +143,7 @@ public struct KeyValueMachine: StateMachine {
         ?? .forgotten(before: keyspace.history.forgottenThrough + 1)
     case .changed(let first):
       return .changed(keyspace.history.events(from: first), through: revision)
+    case .messages(let first): return .changed(keyspace.messages.remembered(from: first), through: revision)
     case .position: return .position(revision)
     case .figures: return .figures(keyspace.figures)
     case .users: return .users(users)
@@ -150,7 +153,7 @@ public struct KeyValueMachine: StateMachine {
   }
 
   /// The approximate size of the data in bytes, either in memory or as stored.
-  public var dataBytes: Int { keyspace.backend.memoryBytes ?? keyspace.counts.bytes }
+  public var dataBytes: Int { keyspace.backend.memoryBytes ?? max(keyspace.counts.bytes, 0) }
 
   /// Continues from existing data that includes all commands up to `revision`. Earlier changes are unknown.
   public mutating func resume(after revision: UInt64) {

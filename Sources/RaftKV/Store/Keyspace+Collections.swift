@@ -195,42 +195,49 @@ extension Keyspace {
     mayHaveGarbage = true
   }
 
-  /// The first record of collections that are marked for removal.
-  private var firstGarbage: (key: Bytes, isAllBefore: Bool)? {
-    guard mayHaveGarbage else { return nil }
-    var first: (Bytes, Bool)?
+  /// Returns the first records of collections that are marked for removal.
+  private func garbage(limit: Int) -> [(key: Bytes, isAllBefore: Bool)] {
+    guard mayHaveGarbage else { return [] }
+    var found: [(key: Bytes, isAllBefore: Bool)] = []
     backend.scan(from: KeyLayout.garbage.lower, to: KeyLayout.garbage.upper) { key, value in
-      first = (key, !value.isEmpty)
-      return false
+      found.append((key, !value.isEmpty))
+      return found.count < limit
     }
-    return first
+    return found
   }
 
   /// Whether members of removed collections remain.
-  var hasGarbage: Bool { firstGarbage != nil }
+  var hasGarbage: Bool { !garbage(limit: 1).isEmpty }
 
-  /// Removes some members of removed collections.
+  /// Removes up to `limit` members of removed collections.
   ///
   /// Counter-example to removing them all at once: a client deletes a set of ten million members, and no node
   /// responds for seconds.
+  ///
+  /// Counter-example to taking one collection at a time: 100,000 sessions expire, and their
+  /// hashes use memory for another half an hour.
   mutating func reclaimMembers(limit: Int) {
-    guard let first = firstGarbage, let (id, namespace) = KeyLayout.splitGarbageKey(first.key) else {
-      mayHaveGarbage = false
-      return
+    // Finding the members of a collection takes as long as removing several of them.
+    let marks = garbage(limit: limit / 4)
+    if marks.isEmpty { mayHaveGarbage = false }
+    var left = limit
+    for mark in marks {
+      guard let (id, namespace) = KeyLayout.splitGarbageKey(mark.key) else { return }
+      let lower = KeyLayout.memberPrefix(of: mark.isAllBefore ? 0 : id, in: namespace)
+      let upper = KeyLayout.memberPrefix(of: id, in: namespace).afterAllWithPrefix
+      var (keys, bytes) = ([Bytes](), 0)
+      backend.scan(from: lower, to: upper, upTo: 0) { key, value in
+        keys.append(key)
+        bytes += key.count + value.total
+        // A database loads each value that the scan passes, so a long one counts as many members.
+        left -= 1 + (key.count + value.total) / 4_096
+        return left > 0
+      }
+      for key in keys { backend.delete(key) }
+      counts.change(bytes: -bytes)
+      guard left > 0 else { return }
+      backend.delete(mark.key)
     }
-    let lower = KeyLayout.memberPrefix(of: first.isAllBefore ? 0 : id, in: namespace)
-    var (keys, bytes, hasRoom) = ([Bytes](), 0, true)
-    backend.scan(from: lower, to: KeyLayout.memberPrefix(of: id, in: namespace).afterAllWithPrefix, upTo: 0) {
-      key, value in
-      keys.append(key)
-      bytes += key.count + value.total
-      // A database loads each value that the scan passes, so a long one counts as many members.
-      hasRoom = keys.count < limit && bytes / 4_096 < limit
-      return hasRoom
-    }
-    for key in keys { backend.delete(key) }
-    counts.change(bytes: -bytes)
-    if hasRoom { backend.delete(first.key) }
   }
 }
 

@@ -24,12 +24,17 @@ package struct Keyspace: Sendable {
   var nothingExpiresBefore: UInt64 = 0
   /// The latest changes.
   package var history = ChangeHistory()
+  /// The latest published messages. Counter-example to having them only in ``history``: the next entry changes
+  /// 20 MiB, and the history forgets a message before it's delivered.
+  var messages = ChangeHistory(bytesMax: 8 << 20)
   /// The work done so far for the current log entry or batch of reads.
   var meter = WorkMeter()
   /// The statistics about the data.
   var counts = KeyspaceCounts()
   /// The position of RANDOMKEY among the keys, for reads that only this node runs.
   var walk: RandomWalk?
+  /// The positions of some scans, also only for such reads.
+  var bookmarks: ScanBookmarks?
   /// The cache of compiled scripts.
   let scripts = CompiledScripts()
   /// The rights of the running script's user; nil if it has all rights.
@@ -85,7 +90,12 @@ package struct Keyspace: Sendable {
     if case .expired = content { counts.expired &+= 1 } else { counts.changes &+= 1 }
     var event = KeyEvent(index: revision, namespace: namespace, key: key, content: content)
     (event.command, event.isNew) = (name ?? command, isNew)
-    if backend.isRecording { heldEvents.append(event) } else { history.record(event) }
+    if backend.isRecording { heldEvents.append(event) } else { record(event) }
+  }
+
+  private mutating func record(_ event: KeyEvent) {
+    history.record(event)
+    if case .published = event.content { messages.record(event) }
   }
 }
 
@@ -336,7 +346,7 @@ extension Keyspace {
     if isUndone {
       counts = undo
     } else {
-      for event in heldEvents { history.record(event) }
+      for event in heldEvents { record(event) }
     }
     if !heldEvents.isEmpty { heldEvents.removeAll(keepingCapacity: heldEvents.capacity < 64) }
   }

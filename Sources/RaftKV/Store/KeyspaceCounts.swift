@@ -6,7 +6,12 @@ struct KeyspaceCounts: Hashable, Sendable {
   /// The size of all keys and values in bytes, as stored.
   private(set) var bytes = 0
   /// The number of all keys.
-  fileprivate(set) var keys = 0
+  private(set) var keys = 0
+  /// The size of the keys and values in each numbered database, without the members of collections.
+  private var databaseBytes = SIMD16<Int>()
+  /// The same size for all other namespaces together, and their number of keys.
+  private var namedBytes = 0
+  private var namedKeys = 0
   /// The number of keys with an expiry in each numbered database.
   private(set) var expiring = [Int](repeating: 0, count: CommandTable.databases)
   /// The number of keys that have expired since the node started.
@@ -16,27 +21,28 @@ struct KeyspaceCounts: Hashable, Sendable {
 
   /// Counts a new key and its value.
   mutating func add(_ stored: Bytes, _ valueBytes: Int, expires: Bool, in namespace: Bytes) {
-    bytes &+= stored.count + valueBytes
-    keys &+= 1
-    if expires { change(namespace, by: 1) }
+    change(namespace, keys: 1, bytes: stored.count + valueBytes, expiring: expires ? 1 : 0)
   }
 
   /// Subtracts a key and its value.
   mutating func remove(_ stored: Bytes, _ valueBytes: Int, expires: Bool, in namespace: Bytes) {
-    bytes &-= stored.count + valueBytes
-    keys &-= 1
-    if expires { change(namespace, by: -1) }
+    change(namespace, keys: -1, bytes: -stored.count - valueBytes, expiring: expires ? -1 : 0)
   }
 
   /// Counts a change in the size of a collection's member.
   mutating func change(bytes change: Int) { bytes &+= change }
 
-  /// Subtracts all keys of a namespace. If their size is unknown, because they were removed without reading
-  /// them, each counts as an average key.
+  /// Subtracts all keys of a namespace. Their size is nil if they were removed without reading them. If the
+  /// namespace has no number, each then counts as an average key of such namespaces.
+  ///
+  /// Counter-example to one average for all: a cache of long values is cleared every day, next to many short keys
+  /// in another database. Most of its size stays counted, until a nearly empty node says that it's full.
   mutating func clear(_ namespace: Bytes, keys count: Int, bytes cleared: Int?) {
-    bytes &-= cleared ?? bytes / max(keys, 1) * min(count, keys)
-    keys &-= count
-    if let database = CommandTable.database(of: namespace) { expiring[database] = 0 }
+    if let database = CommandTable.database(of: namespace) {
+      return change(namespace, keys: -count, bytes: -databaseBytes[database], expiring: -expiring[database])
+    }
+    let size = count >= namedKeys ? namedBytes : cleared ?? namedBytes / namedKeys * count
+    change(namespace, keys: -count, bytes: -size, expiring: 0)
   }
 
   /// Subtracts all keys.
@@ -46,18 +52,35 @@ struct KeyspaceCounts: Hashable, Sendable {
     (self.expired, self.changes) = (expired, changes)
   }
 
-  private mutating func change(_ namespace: Bytes, by change: Int) {
-    if let database = CommandTable.database(of: namespace) { expiring[database] &+= change }
+  fileprivate mutating func change(_ namespace: Bytes, keys: Int, bytes: Int, expiring: Int) {
+    self.bytes &+= bytes
+    self.keys &+= keys
+    guard let database = CommandTable.database(of: namespace) else {
+      namedBytes &+= bytes
+      namedKeys &+= keys
+      return
+    }
+    databaseBytes[database] &+= bytes
+    // During a script, the array is shared, and any write would copy it.
+    if expiring != 0 { self.expiring[database] &+= expiring }
   }
 }
 
 // MARK: - In the store of a node
 
 extension KeyspaceCounts {
+  private static let numberCount = 5 + 2 * CommandTable.databases
+
   /// Replaces `numbers` with the statistics to store alongside the data at `time`, and reuses its memory.
   func write(into numbers: inout [Int], at time: UInt64) {
-    if !numbers.dropFirst(3).elementsEqual(expiring) { numbers = [0, 0, 0] + expiring }
-    (numbers[0], numbers[1], numbers[2]) = (Int(truncatingIfNeeded: time), bytes, keys)
+    if numbers.count != Self.numberCount { numbers = [Int](repeating: 0, count: Self.numberCount) }
+    numbers.withUnsafeMutableBufferPointer { numbers in
+      (numbers[0], numbers[1], numbers[2]) = (Int(truncatingIfNeeded: time), bytes, keys)
+      (numbers[3], numbers[4]) = (namedBytes, namedKeys)
+      for database in expiring.indices {
+        (numbers[5 + 2 * database], numbers[6 + 2 * database]) = (expiring[database], databaseBytes[database])
+      }
+    }
   }
 
   /// Reads the output of ``write(into:at:)``. Returns nil if the data has changed since then.
@@ -65,11 +88,13 @@ extension KeyspaceCounts {
   /// Counter-example: an older version, which stores no statistics, runs for a day on data from this version.
   /// Without the time check, the next start would use the previous day's statistics.
   init?(_ numbers: [Int], at time: UInt64) {
-    guard numbers.count == 3 + CommandTable.databases, numbers[0] == Int(truncatingIfNeeded: time) else {
+    guard numbers.count == Self.numberCount, numbers[0] == Int(truncatingIfNeeded: time) else {
       return nil
     }
-    (bytes, keys) = (numbers[1], numbers[2])
-    expiring = Array(numbers[3...])
+    (bytes, keys, namedBytes, namedKeys) = (numbers[1], numbers[2], numbers[3], numbers[4])
+    for database in expiring.indices {
+      (expiring[database], databaseBytes[database]) = (numbers[5 + 2 * database], numbers[6 + 2 * database])
+    }
   }
 }
 
@@ -89,7 +114,7 @@ extension Keyspace {
     if KeyLayout.isMember(key) { counts.change(bytes: key.count + value.count) }
     guard KeyLayout.isUserData(key) else { return }
     let expires = StoredValue.Header(value)?.expiry != nil
-    counts.add(key, value.count, expires: expires, in: expires ? KeyLayout.split(key)?.namespace ?? [] : [])
+    counts.add(key, value.count, expires: expires, in: KeyLayout.splitNamespace(key)?.namespace ?? [])
   }
 
   /// Counts data stored by an older version. The expiry counts are exact, and `bytes` is the store's
@@ -101,11 +126,13 @@ extension Keyspace {
       guard let stored = KeyLayout.splitExpiryKey(key)?.stored, let name = KeyLayout.split(stored) else {
         return true
       }
-      counts.add([], 0, expires: true, in: name.namespace)
+      counts.change(name.namespace, keys: 0, bytes: 0, expiring: 1)
       return true
     }
-    counts.add([], bytes, expires: false, in: [])
-    counts.keys = namespaces.reduce(0) { $0 + count(namespace: $1) }
+    let all = namespaces.map { (namespace: $0, keys: count(namespace: $0)) }
+    let average = bytes / max(all.reduce(0) { $0 + $1.keys }, 1)
+    for (namespace, keys) in all { counts.change(namespace, keys: keys, bytes: keys * average, expiring: 0) }
+    counts.change(bytes: bytes - counts.bytes)
     self.counts = counts
   }
 }

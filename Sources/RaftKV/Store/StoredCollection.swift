@@ -75,7 +75,7 @@ struct StoredCollection: Hashable, Sendable {
   var payload: Bytes {
     Bytes(upTo: 25 + details.count) {
       $0.append(littleEndian: id)
-      // A snapshot can have more members than it counts, and removing them makes the count negative.
+      // A damaged snapshot can have uncounted members, and removing them makes the count negative.
       $0.append(littleEndian: UInt64(max(count, 0)))
       $0.append(littleEndian: first)
       $0.append((isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0) as UInt8)

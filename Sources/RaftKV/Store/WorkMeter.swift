@@ -34,6 +34,8 @@ struct WorkMeter: Hashable, Sendable {
   private(set) var units = 0
   private var answerBytesLeft: Int
   private var longValues = LongValueReads()
+  /// The texts of the scripts that this budget has most recently paid to compile.
+  var compiledScripts: [Bytes] = []
   /// The error that caused the first rejection. All later commands get the same one.
   private(set) var refusal: CommandError?
 

@@ -106,7 +106,7 @@ extension KeyValueQuery {
   fileprivate var isOfClient: Bool {
     switch self {
     case .get, .run, .namespaces, .versions, .lookup, .page, .namespacePage, .changes: true
-    case .clock, .changed, .position, .figures, .users, .backups, .by: false
+    case .clock, .changed, .messages, .position, .figures, .users, .backups, .by: false
     }
   }
 }
@@ -158,7 +158,7 @@ extension Rights {
     case .namespaces, .namespacePage:
       try checkCommand("namespaces")
       try checkDatabase(nil)
-    case .run, .clock, .changed, .position, .figures, .users, .backups, .by: break
+    case .run, .clock, .changed, .messages, .position, .figures, .users, .backups, .by: break
     }
   }
 

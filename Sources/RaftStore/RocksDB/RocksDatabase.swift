@@ -253,7 +253,7 @@ package final class RocksDatabase: @unchecked Sendable {
     var fault: UnsafeMutablePointer<CChar>?
     rocksdb_flush(handle, options, &fault)
     try check(fault, "flushing")
-    try compactRemovals()
+    compactRemovals()
   }
 
   /// Copies everything applied so far to a folder that must not exist yet. Later changes do not affect the
@@ -284,9 +284,10 @@ extension RocksDatabase {
 
   /// Asks for compactions in the background, which move each large removal one level closer to its data.
   ///
-  /// RocksDB 7 ranks a removed range by the size of its record. Counter-example to leaving it to the library:
-  /// a client deletes a hash of 700 MB, and most of it stays on the disk until as much is written again.
-  private func compactRemovals() throws(StoreError) {
+  /// When RocksDB 7 picks files to compact, it ignores how much data a removed range covers.
+  /// Counter-example to leaving it to the library: a client deletes a hash of 700 MB, and most of it
+  /// stays on the disk.
+  private func compactRemovals() {
     let ranges = removals.withLock { exchange(&$0, with: []) }
     guard !ranges.isEmpty else { return }
     let bytesMin = UInt64(max(4 << 20, estimatedBytes / 16))
@@ -299,7 +300,8 @@ extension RocksDatabase {
         guard bytes >= bytesMin else { return }
         rocksdb_suggest_compact_range(handle, start, lower.count, end, upper.count, &fault)
       }
-      try check(fault, "compacting")
+      // This is only advice, so a failure must not stop the node.
+      free(fault)
       if bytes >= bytesMin, attempts > 1 { removals.withLock { $0.append((lower, upper, attempts - 1)) } }
     }
   }

@@ -69,6 +69,32 @@ extension EndToEnd {
       }
     }
 
+    @Test("get published messages in order, even if the next entry changes more than the history holds")
+    func messages() async throws {
+      try await withNode { node in
+        let (first, second) = (try connect(to: node), try connect(to: node))
+        let (publisher, writer) = (try connect(to: node), try connect(to: node))
+        _ = try first.ask(line: "SUBSCRIBE c")
+        _ = try second.ask(line: "PSUBSCRIBE c*")
+        for _ in 0..<3 {
+          for line in ["MULTI"] + Array(repeating: "SETBIT b 8000000 1", count: 20) {
+            _ = try writer.ask(line: line)
+          }
+          for line in ["MULTI", "PUBLISH c 1", "PUBLISH c 2"] { _ = try publisher.ask(line: line) }
+          // After a pause, the node applies both transactions in one turn.
+          node.send(SIGSTOP)
+          for client in [publisher, writer] { try client.send(line: "EXEC") }
+          node.send(SIGCONT)
+          for client in [publisher, writer] { _ = try client.text() }
+          for number in 1...2 {
+            let end = "$1\r\nc\r\n$1\r\n\(number)\r\n"
+            #expect(try first.text() == "*3\r\n$7\r\nmessage\r\n" + end)
+            #expect(try second.text() == "*4\r\n$8\r\npmessage\r\n$2\r\nc*\r\n" + end)
+          }
+        }
+      }
+    }
+
     @Test("get an error if their consumer group is removed")
     func removedGroup() async throws {
       try await withNode { node in

@@ -77,6 +77,16 @@ struct HiddenWorkTests {
     #expect(units > 1_900_000)
   }
 
+  @Test(
+    "an entry pays once for compiling a script, but each time for a text that isn't one",
+    arguments: [true, false])
+  func repeatedScript(isValid: Bool) {
+    let text = "--" + String(repeating: "x", count: 10_000) + (isValid ? "\nreturn 1" : "\n?")
+    let words = Words(["EVAL", text, "0"].map { Bytes($0.utf8) })
+    for _ in 0..<40 { _ = CommandInterpreter.execute(words, namespace: bench.namespace, on: &bench.keyspace) }
+    #expect((bench.keyspace.meter.refusal == nil) == isValid)
+  }
+
   @Test("stored scripts are charged by their length, and errors quote only the start of a word")
   func storedTexts() {
     let comment = "--" + String(repeating: "x", count: 50_000)

@@ -191,7 +191,7 @@ struct HostileCommandTests {
     var woken: [Bool] = []
     for isForGroup in [false, true] {
       let keys = AwaitedKeys(
-        namespace: Bytes("n".utf8), keys: split("s s"), kind: .stream, isForGroup: isForGroup)
+        namespace: Bytes("n".utf8), keys: split("s s"), kind: .stream, group: isForGroup ? [1] : nil)
       _ = clients.begin(keys) { woken.append(isForGroup) }
     }
     clients.tell([deletion("s", in: "n")], from: 1, through: 1)

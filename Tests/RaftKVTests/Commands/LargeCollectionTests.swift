@@ -127,6 +127,29 @@ struct LargeCollectionTests {
       bench.run("XAUTOCLAIM x g d 1000 21 COUNT 2") == .array([.bulk("0-0"), .bulks(), .bulks("25-0")]))
   }
 
+  @Test("Many small collections are reclaimed together")
+  func smallGarbage() {
+    for number in 0...200 { _ = bench.run("HSET h\(number) a 1 b 2") }
+    run("DEL", for: 0..<200) { "h\($0)" }
+    bench.keyspace.reclaimMembers(limit: 1_000)
+    #expect(!bench.keyspace.hasGarbage)
+    #expect(bench.run("HGET h200 b") == .bulk("2"))
+  }
+
+  @Test("Reclaiming keeps up with a client that replaces a collection again and again")
+  func steadyGarbage() {
+    run("SADD s", for: 0..<300) { "\($0)" }
+    var machine = KeyValueMachine()
+    machine.keyspace = bench.keyspace
+    let call = KeyValueCall(
+      namespace: bench.namespace, arguments: ["SUNIONSTORE", "copy", "s"].map { Bytes($0.utf8) })
+    for _ in 0..<5 {
+      machine.keyspace.meter = WorkMeter()
+      #expect(machine.perform(.run([call], watched: [])) == .replies([.integer(300)]))
+    }
+    #expect(!machine.keyspace.hasGarbage)
+  }
+
   @Test("Long members of a removed collection are reclaimed a few at a time")
   func longGarbage() {
     let value = Bytes(repeating: 1, count: 1 << 20)

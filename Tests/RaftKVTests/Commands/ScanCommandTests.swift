@@ -63,6 +63,30 @@ struct ScanCommandTests {
     #expect(most < 1_000 * WorkMeter.visitUnits)
   }
 
+  @Test("A node remembers a position that no path can describe, and other nodes start over")
+  func bookmarks() {
+    for key in ["a", "bull:email:1"] + (1...3_000).map({ "bull:video:\($0)" }) {
+      _ = bench.run("SET \(key) 1")
+    }
+    func page(_ cursor: Bytes) -> (next: Bytes, keys: [Reply])? {
+      bench.keyspace.meter = WorkMeter()
+      bench.keyspace.meter.leave(1_000 * WorkMeter.visitUnits)
+      let reply = CommandInterpreter.execute(
+        [Bytes("SCAN".utf8), cursor], namespace: bench.namespace, on: &bench.keyspace)
+      guard case .array(let parts) = reply, case .bulk(let next) = parts[0], case .array(let keys) = parts[1]
+      else { return nil }
+      return (next, keys)
+    }
+    bench.keyspace.bookmarks = ScanBookmarks()
+    var (cursor, found) = (Bytes("00".utf8), [Reply]())
+    while cursor != [0x30], found.count < 4_000, let (next, keys) = page(cursor) {
+      (cursor, found) = (next, found + keys)
+    }
+    #expect(found.count == 3_002 && Set(found).count == 3_002)
+    let unknown = ScanCursor(bookmarking: Bytes("elsewhere".utf8))
+    #expect(page(Bytes("\(unknown.number)".utf8))?.keys.first == .bulk("a"))
+  }
+
   @Test("A key of zeros is returned, too")
   func zeros() {
     for count in 0..<20 { _ = bench.run([Bytes("SET".utf8), Bytes(repeating: 0, count: count), [1]]) }

@@ -146,12 +146,12 @@ extension Keyspace {
       let before = found.count
       // Popping leaves wide gaps, and most draws then hit the few members behind them. The last draw takes
       // all missing members in a row.
-      let isLast = misses > 8 + count / 4
+      let isFinalDraw = misses > 8 + count / 4
       try visitMembers(of: collection, from: random.next() >> 16) { field, value in
         if mayRepeat || seen.insert(field).inserted { found.append((field, value)) }
-        return isLast && found.count < count
+        return isFinalDraw && found.count < count
       }
-      if isLast { break }
+      if isFinalDraw { break }
       if found.count == before { misses += 1 }
     }
     return found

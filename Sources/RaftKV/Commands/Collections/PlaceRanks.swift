@@ -6,25 +6,15 @@ extension Keyspace {
   /// Returns the number of records before a place.
   mutating func rank(of place: Bytes?, in set: StoredCollection) throws(CommandError) -> Int {
     guard let place else { return set.count }
-    var (rank, start) = (0, Bytes())
-    if set.hasBlocks {
-      if let last = try block(endingAt: PlaceBlock.lastEnd, in: set), !last.start.isEmpty,
-        last.starts(before: place)
-      {
-        return max(set.count - (try places(in: PlaceRange(lower: place), of: set).count), 0)
-      }
-      try visit(.blocks, of: set) { key, value in
-        guard let block = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set),
-          block.ends(before: place)
-        else { return false }
-        rank += block.count
-        start = Self.behind(block.end)
-        return true
-      }
+    if set.hasBlocks, let last = try block(endingAt: PlaceBlock.lastEnd, in: set), !last.start.isEmpty,
+      last.starts(before: place)
+    {
+      return max(set.count - (try places(in: PlaceRange(lower: place), of: set).count), 0)
     }
-    rank += try places(in: PlaceRange(lower: start, upper: place), of: set).count
-    // Blocks from a snapshot can claim more records than there are.
-    return min(rank, set.count)
+    let start = try skipBlocks(of: set) { block, _ in block.ends(before: place) }
+    let rest = try places(in: PlaceRange(lower: start.place, upper: place), of: set)
+    // Blocks from a damaged snapshot can claim more records than there are.
+    return min(start.rank + rest.count, set.count)
   }
 
   private mutating func places(
@@ -57,28 +47,30 @@ extension Keyspace {
   ) throws(CommandError) -> [PlacedRecord] {
     guard !range.isEmpty else { return [] }
     let first = range.lowerBound
+    guard first > 0 else { return try records(at: PlaceRange(), in: set, limit: range.count) }
     // A step back to the previous block costs several steps forward.
     let isNearEnd = set.count - first < set.count / 8
-    let start = try isNearEnd ? searchBack(for: first, in: set) : searchForward(for: first, in: set)
+    let start = try isNearEnd ? searchBack(for: first, in: set) : skipBlocks(of: set) { $1 <= first }
     return try records(
       at: PlaceRange(lower: start.place), in: set, offset: first - start.rank, limit: range.count)
   }
 
-  /// Returns the start of the block that contains a rank, and the rank at that start.
-  private mutating func searchForward(
-    for sought: Int, in set: StoredCollection
+  /// Returns the start of the first block that isn't skipped, and the rank at that start.
+  ///
+  /// - Parameter isSkipped: Receives each block but the last, and the rank after it.
+  private mutating func skipBlocks(
+    of set: StoredCollection, while isSkipped: (PlaceBlock, Int) -> Bool
   ) throws(CommandError) -> (place: Bytes, rank: Int) {
-    var (rank, start) = (0, Bytes())
-    guard set.hasBlocks, sought > 0 else { return (start, rank) }
+    guard set.hasBlocks else { return ([], 0) }
+    var (rank, end) = (0, ArraySlice<UInt8>())
     try visit(.blocks, of: set) { key, value in
       guard let block = PlaceBlock(key: set.stored(.blocks, key), value: value, in: set), !block.isLast,
-        rank + block.count <= sought
+        isSkipped(block, rank + block.count)
       else { return false }
-      rank += block.count
-      start = Self.behind(block.end)
+      (rank, end) = (rank + block.count, key)
       return true
     }
-    return (start, rank)
+    return (Self.behind(Bytes(end)), rank)
   }
 
   /// Returns a place at a rank or shortly before it, and the rank of that place. It starts at the last block.

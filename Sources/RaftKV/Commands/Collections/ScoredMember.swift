@@ -50,7 +50,7 @@ extension Keyspace {
 
   /// Sets the score of a member, which may already have another one.
   ///
-  /// - Parameter isLast: Whether the member follows all that the set has ever had.
+  /// - Parameter isLast: Whether the member sorts after every member that the set has ever held.
   mutating func set(
     _ member: ScoredMember, formerly former: Double?, isLast: Bool = false, in set: inout StoredCollection
   ) throws(CommandError) {

@@ -173,7 +173,8 @@ extension Keyspace {
     if let places { found = try records(at: places, in: set, limit: Self.scannedMax) }
     if places == nil || found.count == Self.scannedMax {
       let ranks = try ranks(range, in: set)
-      // The other members may be long, so copying them is the last resort.
+      // The other members may be long, so copying them is the last resort. Removing a member changes
+      // two records, and the third share covers reading it.
       let fits = ranks.count < meter.unitsLeft / (3 * WorkMeter.memberUnits)
       if ranks.count == set.count || !fits && ranks.count > set.count / 2 {
         try rebuild(set, without: ranks)
@@ -199,7 +200,7 @@ extension Keyspace {
     }
     var copy = try newCollection(.sortedSet, set.key, in: set.namespace)
     (copy.expiry, copy.isLarge) = (set.expiry, set.isLarge)
-    // If a snapshot has wrong counts, the two parts can overlap.
+    // If a damaged snapshot has wrong counts, the two parts can overlap.
     var previous: Bytes = []
     for member in kept where compare(previous, member.place) < 0 {
       try self.set(member, formerly: nil, isLast: true, in: &copy)

@@ -129,22 +129,22 @@ extension CommandInterpreter {
     var sets: [StoredCollection?] = []
     for key in request.keys { sets.append(try input(key, call, &store)) }
     // The result is a part of this set, so looking up its members can replace reading a larger one.
-    let bound: StoredCollection? =
+    let superset: StoredCollection? =
       switch joining {
       case .union: nil
       case .intersection: sets.min { $0?.count ?? 0 < $1?.count ?? 0 } ?? nil
       case .difference: sets[0]
       }
-    guard joining == .union || bound != nil else { return [] }
-    let candidates = try scoredMembers(of: bound, &store)
+    guard joining == .union || superset != nil else { return [] }
+    let candidates = try scoredMembers(of: superset, &store)
     let lookupUnits: Int = candidates.reduce(0) { $0 + WorkMeter.lookupUnits + $1.member.count }
     var (result, places) = ([ScoredMember](), [Bytes: Int]())
     var seenIn: [Int] = []
     for (number, set) in sets.enumerated() {
-      let isLarge = bound != nil && set?.count ?? 0 > lookupUnits / WorkMeter.visitUnits
+      let prefersLookups = superset != nil && set?.count ?? 0 > lookupUnits / WorkMeter.visitUnits
       let members =
-        try set?.id == bound?.id
-        ? candidates : scoredMembers(of: set, among: isLarge ? candidates : nil, &store)
+        try set?.id == superset?.id
+        ? candidates : scoredMembers(of: set, among: prefersLookups ? candidates : nil, &store)
       for member in members {
         try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
         let weighted = member.score * request.weights[number]

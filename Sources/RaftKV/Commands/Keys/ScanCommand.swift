@@ -39,13 +39,20 @@ extension CommandInterpreter {
     guard let number = scanCursor(call[1]) else { throw CommandError("ERR invalid cursor") }
     let options = try ScanOptions(call)
     let landmarks = Landmarks(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])
-    let lower = try ScanCursor(number: number).place(among: landmarks, &store)
+    let start = ScanCursor(number: number)
+    let place = try start.place(among: landmarks, &store)
+    let lower = store.bookmarks?.key(of: start, among: landmarks) ?? place
     // A page must end at a key that a cursor can describe. If there is none nearby, the page is longer.
     var visitedMax = 2 * options.count
     while true {
+      let before = store.meter.units
       let page = try page(from: lower, options, visiting: visitedMax, landmarks, &store)
       guard let next = page.next else { return reply(0, page.keys[...]) }
       if let cursor = try ScanCursor(to: next.key, among: landmarks, &store) {
+        return reply(cursor.number, page.keys[..<next.position])
+      }
+      let fitsLongerPage = 5 * (store.meter.units - before) < store.meter.unitsLeft
+      if !fitsLongerPage, let cursor = store.bookmarks?.cursor(to: next.key, among: landmarks) {
         return reply(cursor.number, page.keys[..<next.position])
       }
       visitedMax *= 4

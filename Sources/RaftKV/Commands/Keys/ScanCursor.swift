@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The range of keys for a scan, which gives its cursors their meaning.
-struct Landmarks {
+struct Landmarks: Equatable {
   let namespace: Bytes
   /// The prefix of all keys in the scan.
   let prefix: Bytes
@@ -19,7 +19,8 @@ struct Landmarks {
   }
 }
 
-/// The position of a scan as a number. The nodes keep no state for a scan, so any node can continue it.
+/// The position of a scan as a number. Except for ``ScanBookmarks``, the nodes keep no state for a
+/// scan, so any node can continue it.
 ///
 /// Keys are scanned in order, and the next key can be much longer than a number. So the number describes a
 /// path to it, as a series of turns. One example is "same as the first key for 8 bytes, then a `3`", followed
@@ -41,6 +42,16 @@ struct ScanCursor: Hashable {
 
   init(number: UInt64) { self.number = number }
 
+  /// The number of hash bits in a bookmark. All bits above them are set, which no path starts with.
+  private static let bookmarkBits: UInt64 = 37
+
+  /// Creates a cursor that only ``ScanBookmarks`` can follow.
+  init(bookmarking key: Bytes) {
+    number = Self.end - 1 - ByteHash.hash(key, seed: 0) >> (64 - Self.bookmarkBits)
+  }
+
+  var isBookmark: Bool { number >> Self.bookmarkBits == (Self.end - 1) >> Self.bookmarkBits }
+
   /// Creates the path to `key`, which must not be the first one. Returns nil if it has too many turns.
   init?(
     to key: Bytes, among landmarks: Landmarks, _ store: inout Keyspace
@@ -61,7 +72,7 @@ struct ScanCursor: Hashable {
   func place(
     among landmarks: Landmarks, _ store: inout Keyspace
   ) throws(CommandError) -> Bytes {
-    guard number >> Self.checkBits > 1 else { return landmarks.prefix }
+    guard number >> Self.checkBits > 1, !isBookmark else { return landmarks.prefix }
     var bits = Bits(number >> Self.checkBits)
     var place = landmarks.prefix
     while !bits.isEmpty {
@@ -81,13 +92,13 @@ struct ScanCursor: Hashable {
   }
 
   /// Encodes the distance to the next turn. The code is `0` for 0 bytes, `10` and 3 bits for 1 to 8, `110`
-  /// and 6 bits for 9 to 72, and `111` and 12 bits for up to 4,168.
+  /// and 6 bits for 9 to 72, and `111` and 12 bits for up to 4,167.
   private static func encoded(_ distance: Int) -> (bits: UInt64, count: UInt64)? {
     switch distance {
     case 0: (0, 1)
     case 1...8: (0b10 << 3 | UInt64(distance - 1), 5)
     case 9...72: (0b110 << 6 | UInt64(distance - 9), 9)
-    case 73...4_168: (0b111 << 12 | UInt64(distance - 73), 15)
+    case 73...4_167: (0b111 << 12 | UInt64(distance - 73), 15)
     default: nil
     }
   }

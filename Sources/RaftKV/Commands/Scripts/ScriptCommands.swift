@@ -61,13 +61,22 @@ extension CommandInterpreter {
   }
 
   /// Compiles a script. The cost is the same whether or not this node has it in its cache, because other
-  /// nodes may not.
+  /// nodes may not. Only a few scripts that the same entry has just compiled are assumed to be there.
+  ///
+  /// Counter-example to charging for each call: a transaction runs a script of 10 KB for each of 40 jobs, and
+  /// exceeds the budget after 33 of them.
   static func compile(
     _ text: Bytes, _ store: inout Store
   ) throws(CommandError) -> CompiledScripts.Script {
-    try store.meter.charge(LuaScript.units(of: text))
+    let isPaid = text.count <= CompiledScripts.textBytesMax && store.meter.compiledScripts.contains(text)
+    try store.meter.charge(isPaid ? WorkMeter.lookupUnits + 16 * text.count : LuaScript.units(of: text))
     do throws(LuaSyntaxError) {
-      return try store.scripts.script(for: text)
+      let script = try store.scripts.script(for: text)
+      if !isPaid {
+        if store.meter.compiledScripts.count == 8 { store.meter.compiledScripts = [] }
+        store.meter.compiledScripts.append(text)
+      }
+      return script
     } catch {
       throw CommandError("ERR Error compiling script (new function): \(error.text)")
     }

@@ -28,12 +28,14 @@ final class CompiledScripts: Sendable {
   private static let countMax = 500
   /// The maximum size of the source text. The compiled form takes about a hundred times as much memory.
   private static let bytesMax = 1 << 20
+  /// The maximum size of one cached text.
+  static let textBytesMax = bytesMax / 8
   private let known = Mutex(Known())
 
   func script(for text: Bytes) throws(LuaSyntaxError) -> Script {
     if let script = known.withLock({ $0.scripts[Text(bytes: text)] }) { return script }
     let script = Script(script: try LuaScript(ScriptHeader.body(of: text)), digest: Self.digest(of: text))
-    guard text.count <= Self.bytesMax / 8 else { return script }
+    guard text.count <= Self.textBytesMax else { return script }
     known.withLock { known in
       if known.scripts.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }
       if known.scripts.updateValue(script, forKey: Text(bytes: text)) == nil { known.bytes += text.count }

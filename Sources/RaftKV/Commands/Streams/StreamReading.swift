@@ -126,7 +126,7 @@ extension CommandInterpreter {
   /// The size at which a delivery ends, even if the client has asked for more. Counter-example to rejecting a larger
   /// one: consumers that read without COUNT fall behind once, and never get another entry.
   private static let deliveryBytesMax = AnswerLimit.entryBytes / 4 * 3
-  /// The size that stands for the work of delivering one entry.
+  /// The bytes counted per entry in addition to its contents. This limits a delivery to about 14,000 entries.
   private static let deliveryOverheadBytes = 400
 
   /// Returns the entries that a group gets next. The first one of a delivery is included whatever its size.
