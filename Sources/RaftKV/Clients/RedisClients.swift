@@ -46,8 +46,9 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
       var message = ChannelMessage(text, on: channel)
       for (client, pattern) in channels.receivers(of: channel, &meter) {
         guard let handler = handlers[client] else { continue }
-        if !handler.hasMessages { receivers.append(handler) }
+        let hadMessages = handler.hasMessages
         handler.deliver(&message, for: pattern, about: event)
+        if handler.hasMessages, !hadMessages { receivers.append(handler) }
       }
     }
     for event in events ?? [] {

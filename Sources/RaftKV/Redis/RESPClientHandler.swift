@@ -136,8 +136,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   override func pump() {
     guard !isPumping, !isYielding, !isOver else { return }
     isPumping = true
-    // Stop serving the client until it reads its answers.
-    while connection.pendingBytes < client.options.outputBytesMax {
+    // Stop serving the client until it reads its answers. A woken client must still take its turn, because no
+    // other client was woken for its element.
+    while connection.pendingBytes < client.options.outputBytesMax || client.waiting?.isWoken == true {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, client.waiting == nil { noteWaiting() }
       client.isDataFull = replica.isDataFull

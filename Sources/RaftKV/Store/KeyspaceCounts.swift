@@ -29,8 +29,8 @@ struct KeyspaceCounts: Hashable, Sendable {
     change(namespace, keys: -1, bytes: -stored.count - valueBytes, expiring: expires ? -1 : 0)
   }
 
-  /// Counts a change in the size of a collection's member.
-  mutating func change(bytes change: Int) { bytes &+= change }
+  /// Counts a change in the size of a collection's member. The total may have started as an estimate.
+  mutating func change(bytes change: Int) { bytes = max(bytes &+ change, 0) }
 
   /// Subtracts all keys of a namespace. Their size is nil if they were removed without reading them. If the
   /// namespace has no number, each then counts as an average key of such namespaces.

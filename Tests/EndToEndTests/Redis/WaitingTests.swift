@@ -95,6 +95,21 @@ extension EndToEnd {
       }
     }
 
+    @Test("aren't held up by a client that doesn't read")
+    func unreadOutput() async throws {
+      try await withNode(["--request-timeout", "300"]) { node in
+        let (first, second, pusher) = (try connect(to: node), try connect(to: node), try connect(to: node))
+        for line in ["HELLO 3", "SUBSCRIBE c", "BLPOP q 0"] { try first.send(line: line) }
+        try awaitWaiting(1, at: pusher)
+        try second.send(line: "BLPOP q 0")
+        try awaitWaiting(2, at: pusher)
+        let message = String(repeating: "x", count: 1_000_000)
+        for _ in 0..<12 { _ = try pusher.ask("PUBLISH", "c", message) }
+        _ = try pusher.ask(line: "RPUSH q a b")
+        #expect(try second.text().hasSuffix("b\r\n"))
+      }
+    }
+
     @Test("get an error if their consumer group is removed")
     func removedGroup() async throws {
       try await withNode { node in

@@ -85,6 +85,8 @@ struct ScanCommandTests {
     #expect(found.count == 3_002 && Set(found).count == 3_002)
     let unknown = ScanCursor(bookmarking: Bytes("elsewhere".utf8))
     #expect(page(Bytes("\(unknown.number)".utf8))?.keys.first == .bulk("a"))
+    bench.keyspace.bookmarks = nil
+    #expect(WorkMeter.isRefusal(bench.run("SCAN \(unknown.number)")))
   }
 
   @Test("A key of zeros is returned, too")

@@ -14,6 +14,9 @@ final class ScanBookmarks: @unchecked Sendable {
   private static let countMax = 256
   private var bookmarks: Deque<(cursor: ScanCursor, landmarks: Landmarks, key: Bytes)> = []
 
+  /// The cost of finding a key, in units of work.
+  var searchUnits: Int { bookmarks.count * WorkMeter.lookupUnits }
+
   /// Remembers a key, and returns its cursor.
   func cursor(to key: Bytes, among landmarks: Landmarks) -> ScanCursor {
     // With a counter, another node would know the same cursor for another key.
@@ -25,9 +28,8 @@ final class ScanBookmarks: @unchecked Sendable {
 
   /// Returns the key of a cursor, or nil if it's unknown.
   func key(of cursor: ScanCursor, among landmarks: Landmarks) -> Bytes? {
-    guard cursor.isBookmark else { return nil }
     // If two keys have the same hash, starting at the first one misses nothing.
-    return bookmarks.filter { $0.cursor == cursor && $0.landmarks == landmarks }.map(\.key).min(
+    bookmarks.filter { $0.cursor == cursor && $0.landmarks == landmarks }.map(\.key).min(
       by: MemberOrder.precedes)
   }
 }

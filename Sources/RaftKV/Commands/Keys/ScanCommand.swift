@@ -39,9 +39,7 @@ extension CommandInterpreter {
     guard let number = scanCursor(call[1]) else { throw CommandError("ERR invalid cursor") }
     let options = try ScanOptions(call)
     let landmarks = Landmarks(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])
-    let start = ScanCursor(number: number)
-    let place = try start.place(among: landmarks, &store)
-    let lower = store.bookmarks?.key(of: start, among: landmarks) ?? place
+    let lower = try ScanCursor(number: number).place(among: landmarks, &store)
     // A page must end at a key that a cursor can describe. If there is none nearby, the page is longer.
     var visitedMax = 2 * options.count
     while true {

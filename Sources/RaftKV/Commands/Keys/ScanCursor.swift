@@ -50,7 +50,7 @@ struct ScanCursor: Hashable {
     number = Self.end - 1 - ByteHash.hash(key, seed: 0) >> (64 - Self.bookmarkBits)
   }
 
-  var isBookmark: Bool { number >> Self.bookmarkBits == (Self.end - 1) >> Self.bookmarkBits }
+  private var isBookmark: Bool { number >> Self.bookmarkBits == (Self.end - 1) >> Self.bookmarkBits }
 
   /// Creates the path to `key`, which must not be the first one. Returns nil if it has too many turns.
   init?(
@@ -72,7 +72,12 @@ struct ScanCursor: Hashable {
   func place(
     among landmarks: Landmarks, _ store: inout Keyspace
   ) throws(CommandError) -> Bytes {
-    guard number >> Self.checkBits > 1, !isBookmark else { return landmarks.prefix }
+    if isBookmark {
+      // Commands in the log have no bookmarks. Starting over would never end, so they are rejected.
+      try store.meter.charge(store.bookmarks?.searchUnits ?? .max)
+      return store.bookmarks?.key(of: self, among: landmarks) ?? landmarks.prefix
+    }
+    guard number >> Self.checkBits > 1 else { return landmarks.prefix }
     var bits = Bits(number >> Self.checkBits)
     var place = landmarks.prefix
     while !bits.isEmpty {
