@@ -79,7 +79,7 @@ give_up() {
   echo "$1; the logs are in $state:" >&2
   tail -n 5 "$state"/node-*.log >&2
   # shellcheck disable=SC2046
-  kill -TERM $(running) 2>/dev/null || true
+  kill -TERM $(jobs -rp) 2>/dev/null || true
   exit 1
 }
 
@@ -104,7 +104,8 @@ start() {
 
   for port in "${ports[@]}"; do
     for ((i = 0; i < 200; i++)); do
-      if [ "$(running | wc -l)" -ne 3 ]; then give_up "a node has stopped"; fi
+      # A node that has just been started may still have this shell's command line, so `running` would miss it.
+      if [ "$(jobs -rp | wc -l)" -ne 3 ]; then give_up "a node has stopped"; fi
       answer=$(status_of "$port" 2>/dev/null) || answer=
       if [[ $answer == *'"leader":"'* ]]; then break; fi
       sleep 0.1
