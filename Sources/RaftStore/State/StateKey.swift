@@ -34,21 +34,24 @@ struct StateKey {
     }
   }
 
-  /// Whether ``stored`` comes before another stored key, without creating it.
-  func precedes(_ other: Bytes) -> Bool {
-    guard let first = other.first else { return false }
-    return first == mark ? content.lexicographicallyPrecedes(other.dropFirst()) : mark < first
-  }
+  /// Whether ``stored`` comes before another stored key.
+  func precedes(_ other: Bytes) -> Bool { compare(with: other) < 0 }
 
-  /// Compares with ``stored``, without creating it.
+  /// Whether ``stored`` equals another stored key.
   @inline(__always)
-  func matches(_ stored: Bytes) -> Bool {
-    guard stored.count == content.count + 1, stored[0] == mark else { return false }
-    return stored.withUnsafeBytes { stored in
-      content.withUnsafeBytes { content in
-        guard let first = stored.baseAddress, let second = content.baseAddress else { return true }
-        return memcmp(first + 1, second, content.count) == 0
+  func matches(_ other: Bytes) -> Bool { other.count == content.count + 1 && compare(with: other) == 0 }
+
+  /// Compares ``stored`` with another stored key, without creating it.
+  @inline(__always)
+  private func compare(with other: Bytes) -> Int {
+    guard let otherMark = other.first else { return 1 }
+    guard mark == otherMark else { return Int(mark) - Int(otherMark) }
+    let order: Int = content.withUnsafeBytes { content in
+      other.withUnsafeBytes { other in
+        guard let first = content.baseAddress, let second = other.baseAddress else { return 0 }
+        return Int(memcmp(first, second + 1, min(content.count, other.count - 1)))
       }
     }
+    return order == 0 ? content.count + 1 - other.count : order
   }
 }
