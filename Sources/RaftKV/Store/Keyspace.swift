@@ -33,7 +33,7 @@ package struct Keyspace: Sendable {
   var counts = KeyspaceCounts()
   /// The position of RANDOMKEY among the keys, for reads that only this node runs.
   var walk: RandomWalk?
-  /// The positions of some scans, also only for such reads.
+  /// The saved positions of scans, for reads that only this node runs.
   var bookmarks: ScanBookmarks?
   /// The cache of compiled scripts.
   let scripts = CompiledScripts()

@@ -22,7 +22,7 @@ package final class RocksDatabase: @unchecked Sendable {
   let copies: CopyFolders?
   /// Whether to remove the folder when the database is no longer used.
   private let isLeaving = Mutex(false)
-  /// The removed ranges whose data may still be in files, and how often to try compacting each of them.
+  /// The removed ranges whose data may still be in files, each with its remaining attempts at compaction.
   private let removals = Mutex<[(lower: Bytes, upper: Bytes, attempts: Int)]>([])
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.

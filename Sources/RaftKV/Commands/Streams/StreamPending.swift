@@ -147,7 +147,7 @@ extension CommandInterpreter {
     let examinedMax = min(10 * limit, 10_000)
     var rest = try store.pending(of: group, in: stream, at: start, limit: examinedMax + 1)[...]
     var (replies, deleted) = ([Reply](), [Reply]())
-    // It ends early if long entries have used most of the budget.
+    // The search ends early if long entries have used most of the budget.
     let reserve = store.meter.unitsLeft / 8
     while rest.startIndex < examinedMax, replies.count + deleted.count < limit,
       store.meter.unitsLeft >= reserve, var entry = rest.popFirst()
