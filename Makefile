@@ -92,14 +92,14 @@ bench-core: ## Measure the core, in a release build; ARGUMENTS for the program: 
 
 bench-sketches: ## Measure the errors of PFCOUNT and Bloom filters, in a release build (takes half a minute); ARGUMENTS: --elements COUNT
 	@Scripts/prerequisites.sh
-	@swift build --configuration release --product bench-sketches
-	@.build/release/bench-sketches $(ARGUMENTS)
+	@swift build --configuration release --product raftbench-sketches
+	@.build/release/raftbench-sketches $(ARGUMENTS)
 
 bench-store: ## Compare one node's durable writes with RocksDB alone; ARGUMENTS for the program
 	@Scripts/prerequisites.sh
 	@swift build --configuration release --product raftnode
-	@swift build --configuration release --product bench-store
-	@.build/release/bench-store $(ARGUMENTS)
+	@swift build --configuration release --product raftbench-store
+	@.build/release/raftbench-store $(ARGUMENTS)
 
 bench-backup: release ## Measure the cost of 1 GiB backups for clients and memory; ARGUMENTS for the program: --to s3, --rounds COUNT
 	@Scripts/bench-backup.py $(ARGUMENTS)

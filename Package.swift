@@ -14,16 +14,26 @@ let settings: [SwiftSetting] =
 /// The modules that come from other packages, or depend on a trait.
 let outside: [String: Target.Dependency] = [
   "ArgumentParser": .product(name: "ArgumentParser", package: "swift-argument-parser"),
-  "CRocksDB": .target(name: "CRocksDB", condition: .when(traits: ["RocksDB"])),
+  "RaftCRocksDB": .target(name: "RaftCRocksDB", condition: .when(traits: ["RocksDB"])),
+  "CoreMetrics": .product(name: "CoreMetrics", package: "swift-metrics"),
   "DequeModule": .product(name: "DequeModule", package: "swift-collections"),
   "Logging": .product(name: "Logging", package: "swift-log"),
+  "MetricsTestKit": .product(name: "MetricsTestKit", package: "swift-metrics"),
+  "ServiceLifecycle": .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
 ]
 
 func dependencies(_ imports: String) -> [Target.Dependency] {
   imports.split(separator: " ").map { outside[String($0)] ?? .target(name: String($0)) }
 }
 
-func name(_ path: String) -> String { String(path.split(separator: "/").last ?? "") }
+/// Returns the name of the target in a folder. A program and all packages that it uses share one set of target
+/// names, so each of ours starts with "Raft". Counter-example: with a target named `CSystem`, as in swift-system, no
+/// program could use both raftnode and SwiftNIO.
+func name(_ path: String) -> String {
+  let folder = String(path.split(separator: "/").last ?? "")
+  if folder.lowercased().hasPrefix("raft") { return folder }
+  return (folder.first?.isLowercase == true ? "raft" : "Raft") + folder
+}
 
 func library(_ path: String, _ imports: String) -> Target {
   .target(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
@@ -34,8 +44,10 @@ func program(_ path: String, _ imports: String) -> Target {
     name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
 }
 
-func tests(_ name: String, _ imports: String, exclude: [String] = []) -> Target {
-  .testTarget(name: name, dependencies: dependencies(imports), exclude: exclude, swiftSettings: settings)
+func tests(_ folder: String, _ imports: String, exclude: [String] = []) -> Target {
+  .testTarget(
+    name: name(folder), dependencies: dependencies(imports), path: "Tests/" + folder, exclude: exclude,
+    swiftSettings: settings)
 }
 
 /// For `make docs` alone: every other build would compile the plugin first.
@@ -45,12 +57,15 @@ let documentation: [Package.Dependency] =
 
 let package = Package(
   name: "raftnode",
+  // `Mutex` and `UInt128` need macOS 15.
+  platforms: [.macOS(.v15)],
   products: [
     .library(name: "RaftCore", type: .static, targets: ["RaftCore"]),
     .library(name: "RaftStore", targets: ["RaftStore"]),
     .library(name: "RaftStoreConformance", targets: ["RaftStoreConformance"]),
     .library(name: "RaftTransport", targets: ["RaftTransport"]),
     .library(name: "RaftServer", targets: ["RaftServer"]),
+    .library(name: "RaftService", targets: ["RaftService"]),
     .library(name: "RaftKV", targets: ["RaftKV"]),
     .library(name: "RaftSimulation", targets: ["RaftSimulation"]),
     .executable(name: "raftnode", targets: ["raftnode"]),
@@ -65,6 +80,8 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
     .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+    .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
+    .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
   ] + documentation,
   targets: [
     // Each target names all modules that it may import, which `ModuleTests` checks. It also names those whose
@@ -72,28 +89,33 @@ let package = Package(
 
     // The system, from the bottom up.
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
-    library("Sources/RaftStore", "RaftCore RaftSystem CRocksDB"),
-    library("Sources/RaftTransport", "RaftCore RaftSystem COpenSSL"),
+    library("Sources/RaftStore", "RaftCore RaftSystem RaftCRocksDB"),
+    library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
     library("Sources/RaftServer", "RaftCore RaftStore RaftTransport RaftSystem DequeModule"),
     library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftSystem RaftBackup RaftScript COpenSSL DequeModule"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftSystem RaftBackup RaftScript RaftCOpenSSL DequeModule"),
     program(
       "Sources/raftnode",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
     ),
 
+    // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
+    library(
+      "Sources/RaftService",
+      "RaftCore RaftStore RaftTransport RaftServer CoreMetrics Logging ServiceLifecycle"),
+
     // The modules that support it.
-    .systemLibrary(name: "CSystem", path: "Sources/Support/CSystem"),
+    .systemLibrary(name: "RaftCSystem", path: "Sources/Support/RaftCSystem"),
     .systemLibrary(
-      name: "CRocksDB", path: "Sources/Support/CRocksDB", pkgConfig: "rocksdb",
-      providers: [.apt(["librocksdb-dev"])]),
+      name: "RaftCRocksDB", path: "Sources/Support/RaftCRocksDB", pkgConfig: "rocksdb",
+      providers: [.apt(["librocksdb-dev"]), .brew(["rocksdb"])]),
     .systemLibrary(
-      name: "COpenSSL", path: "Sources/Support/COpenSSL", pkgConfig: "openssl",
-      providers: [.apt(["libssl-dev"])]),
-    library("Sources/Support/RaftSystem", "RaftCore CSystem"),
+      name: "RaftCOpenSSL", path: "Sources/Support/RaftCOpenSSL", pkgConfig: "openssl",
+      providers: [.apt(["libssl-dev"]), .brew(["openssl@3"])]),
+    library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
-    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftSystem COpenSSL"),
+    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftProcess", "RaftCore RaftTransport RaftServer RaftKV RaftSystem Logging"),
     library(
       "Sources/Support/RaftOperator",
@@ -120,6 +142,9 @@ let package = Package(
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
     tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer"),
+    tests(
+      "RaftServiceTests",
+      "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests("RaftKVTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftBackup"),
     tests(
       "RaftNodeTests",

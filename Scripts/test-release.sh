@@ -14,8 +14,8 @@ case "${1:-}" in
     Benchmarks/.build/release/bench-core --check
     ;;
   simulations)
-    swift build --configuration release --product bench-sketches
-    .build/release/bench-sketches --elements 1000000
+    swift build --configuration release --product raftbench-sketches
+    .build/release/raftbench-sketches --elements 1000000
     Scripts/simulate.sh 0
     for plan in lost-frame copied-batch late-batch failover deposed-reader deadline slow-disk snapshot removal; do
       .build/release/raftsim explore $plan

@@ -29,7 +29,7 @@ LOGS = ROOT / ".build/tests"
 SECONDS_MAX = 600
 
 # Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
-CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "StyleTests")
+CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftStyleTests")
 # These suites have deadlines for clusters, so the other suites yield to them.
 TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests")
 # These suites compile for minutes, and the others shouldn't wait for that.
@@ -159,7 +159,7 @@ def network():
 
 def suite(test):
     """The suite that runs as one job: a module, or a suite of end-to-end tests."""
-    parts = re.match(r"(EndToEndTests\.EndToEnd/\w+|\w+)", test)
+    parts = re.match(r"(RaftEndToEndTests\.EndToEnd/\w+|\w+)", test)
     return parts.group(1)
 
 
@@ -194,7 +194,7 @@ def test_jobs(tests, prefix, store=None, sockets=None, release=None):
         # A name may be followed by numbers of arguments.
         filters = "^(" + "|".join(re.escape(test) for test in members) + ")"
         command = prefix + [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", filters]
-        label = ", ".join(filter(None, [name.replace("EndToEndTests.", ""), store, sockets]))
+        label = ", ".join(filter(None, [name.replace("RaftEndToEndTests.", ""), store, sockets]))
         jobs.append(Job(label, command, environment, name in CALM_MODULES, after=release))
     return jobs
 
@@ -210,10 +210,10 @@ def plan(options):
         return test_jobs(chosen, prefix)
     if not options.long:
         # Also tests the code for systems other than Linux.
-        shells = [test for test in tests if re.match(r"RaftTransportTests|EndToEndTests\.EndToEnd/RestartTests", test)]
+        shells = [test for test in tests if re.match(r"RaftTransportTests|RaftEndToEndTests\.EndToEnd/RestartTests", test)]
         return (test_jobs([test for test in tests if not is_long(test)], prefix)
                 + test_jobs([test for test in shells if not is_long(test)], prefix, sockets="dispatch"))
-    processes = [test for test in tests if test.startswith("EndToEndTests.EndToEnd/")
+    processes = [test for test in tests if test.startswith("RaftEndToEndTests.EndToEnd/")
                  and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
     release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
     return (

@@ -7,7 +7,7 @@ import RaftKV
 @main
 struct BenchSketches: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "bench-sketches",
+    commandName: "raftbench-sketches",
     abstract:
       "How far PFCOUNT and Bloom filters are off. Ends with status 1 if that is more than they promise.")
 

@@ -8,7 +8,7 @@ import RaftStore
 /// durable on the same disk. The two measurements alternate, so that other load on the machine affects both.
 struct BenchStore: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "bench-store",
+    commandName: "raftbench-store",
     abstract: "Durable writes of one node, beside synced batches of RocksDB alone.")
 
   @Option(help: "The built raftnode.")

@@ -100,7 +100,7 @@ struct Counter: StateMachine {
   }
 }
 
-// BringYourOwnStore FOLDER PORT
+// RaftBringYourOwnStore FOLDER PORT
 let words = CommandLine.arguments.dropFirst()
 let folder = words.first ?? "own-store"
 

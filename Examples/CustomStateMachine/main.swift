@@ -66,7 +66,7 @@ func startNodes(at ports: [UInt16]) async throws -> [Replica<Auction>] {
   return replicas
 }
 
-// Ports may be given: CustomStateMachine 5100 5101 5102
+// Ports may be given: RaftCustomStateMachine 5100 5101 5102
 let given = CommandLine.arguments.dropFirst().compactMap { UInt16($0) }
 let replicas = try await startNodes(at: given.count == 3 ? given : [5_100, 5_101, 5_102])
 

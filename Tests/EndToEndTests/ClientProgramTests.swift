@@ -165,7 +165,7 @@ extension EndToEnd {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       for count in 1...2 {
-        let words = [try BuiltProduct.path("BringYourOwnStore"), folder.path, "\(try Port().number)"]
+        let words = [try BuiltProduct.path("RaftBringYourOwnStore"), folder.path, "\(try Port().number)"]
         let result = try run(words)
         #expect(result.end == .exited(0), "\(result)")
         #expect(result.output == "faults of the store: []\nruns on this store: \(count)\n")
@@ -175,7 +175,7 @@ extension EndToEnd {
     @Test("an embedder's own state machine runs on three replicas in one process")
     func customStateMachine() throws {
       let ports = try (0..<3).map { _ in try Port() }
-      let result = try run([try BuiltProduct.path("CustomStateMachine")] + ports.map { "\($0.number)" })
+      let result = try run([try BuiltProduct.path("RaftCustomStateMachine")] + ports.map { "\($0.number)" })
       #expect(result.end == .exited(0), "\(result)")
       #expect(result.output.contains("Cy bids 12: too low"))
       #expect(result.output.contains("with one node gone, \(ports[2].address) says: Dee leads"))

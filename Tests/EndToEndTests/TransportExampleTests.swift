@@ -7,7 +7,7 @@ extension EndToEnd {
     func bringYourOwnTransport() throws {
       let ports = try (0..<3).map { _ in try Port() }
       let process = try ChildProcess(
-        try BuiltProduct.path("BringYourOwnTransport"), ports.map { "\($0.number)" })
+        try BuiltProduct.path("RaftBringYourOwnTransport"), ports.map { "\($0.number)" })
       #expect(try process.awaitEnd() == .exited(0), "\(process.output) \(process.errors)")
       for node in ["n1", "n2", "n3"] {
         #expect(process.output.contains("\(node) has applied: any transport will do\n"))

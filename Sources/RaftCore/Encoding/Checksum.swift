@@ -5,33 +5,32 @@ public enum Checksum {
   ///
   /// It processes sixteen bytes at a time, looking up their effects independently and combining them.
   public static func crc32c(_ bytes: Bytes, in range: Range<Int>, seed: UInt32 = 0) -> UInt32 {
-    let content = bytes.span.extracting(range)
+    let tables = tables
     var crc = ~seed
-    var offset = 0
-    while offset + 16 <= content.count {
-      let block = content.extracting(offset..<offset + 16)
+    var offset = range.lowerBound
+    while offset + 16 <= range.upperBound {
       crc =
-        effect(of: word(at: 0, of: block) ^ UInt64(crc), before: 8)
-        ^ effect(of: word(at: 8, of: block), before: 0)
+        effect(of: word(at: offset, of: bytes) ^ UInt64(crc), before: 8, in: tables)
+        ^ effect(of: word(at: offset + 8, of: bytes), before: 0, in: tables)
       offset += 16
     }
-    while offset < content.count {
-      crc = tables[Int((crc ^ UInt32(content[offset])) & 0xFF)] ^ crc >> 8
+    while offset < range.upperBound {
+      crc = tables[Int((crc ^ UInt32(bytes[offset])) & 0xFF)] ^ crc >> 8
       offset += 1
     }
     return ~crc
   }
 
   @inline(__always)
-  private static func word(at offset: Int, of block: Span<UInt8>) -> UInt64 {
+  private static func word(at offset: Int, of bytes: Bytes) -> UInt64 {
     var word: UInt64 = 0
-    for byte in 0..<8 { word |= UInt64(block[offset + byte]) << UInt64(8 * byte) }
+    for byte in 0..<8 { word |= UInt64(bytes[offset + byte]) << UInt64(8 * byte) }
     return word
   }
 
   /// Returns the effect of eight bytes that are followed by `rest` more.
   @inline(__always)
-  private static func effect(of word: UInt64, before rest: Int) -> UInt32 {
+  private static func effect(of word: UInt64, before rest: Int, in tables: [UInt32]) -> UInt32 {
     @inline(__always) func look(_ byte: Int) -> UInt32 {
       tables[(rest + 7 - byte) * 256 + Int(truncatingIfNeeded: word >> UInt64(8 * byte) & 0xFF)]
     }
@@ -43,8 +42,8 @@ public enum Checksum {
   public static func crc32c(_ bytes: Bytes) -> UInt32 { crc32c(bytes, in: 0..<bytes.count) }
 
   /// The sixteen lookup tables of 256 elements. Table n holds the effect of a byte followed by n zero bytes.
-  private static let tables: InlineArray<4096, UInt32> = {
-    var tables = InlineArray<4096, UInt32>(repeating: 0)
+  private static let tables: [UInt32] = {
+    var tables = [UInt32](repeating: 0, count: 4096)
     for byte in 0..<256 {
       var crc = UInt32(byte)
       for _ in 0..<8 { crc = crc & 1 == 1 ? 0x82F6_3B78 ^ crc >> 1 : crc >> 1 }

@@ -1,5 +1,5 @@
-import COpenSSL
 import RaftBackup
+import RaftCOpenSSL
 import RaftCore
 
 /// The digests and random bytes for secrets, in addition to ``SHA256Digest``.

@@ -1,5 +1,5 @@
 #if RocksDB
-import CRocksDB
+import RaftCRocksDB
 import RaftSystem
 import RaftCore
 import Synchronization

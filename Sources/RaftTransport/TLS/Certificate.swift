@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 import RaftSystem
 

@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 
 /// The description of a new certificate.

@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 
 /// The key of a cluster, which is an authority that signs the certificates of its nodes. Each node has the

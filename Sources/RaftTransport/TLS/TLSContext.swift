@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 
 /// Certificates that are no longer valid, although they have not expired.

@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 
 /// The encryption of one connection. It takes bytes and returns bytes, without access to a socket.

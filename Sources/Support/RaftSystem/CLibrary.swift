@@ -3,7 +3,7 @@
 
 #if os(Linux)
 // Types that its headers declare first, such as `tm`, belong to this module.
-@_exported import CSystem
+@_exported import RaftCSystem
 #endif
 
 #if canImport(Darwin)

@@ -1,4 +1,4 @@
-import CSystem
+import RaftCSystem
 import RaftCore
 
 /// A version of ``/RaftCore/Checksum`` that uses the processor's CRC instruction if it has one. That is four

@@ -1,4 +1,4 @@
-import CSystem
+import RaftCSystem
 
 /// File operations that differ between systems.
 package enum SystemDisk {

@@ -1,4 +1,4 @@
-import CSystem
+import RaftCSystem
 
 /// The process's handling of free memory.
 package enum SystemMemory {

@@ -1,4 +1,4 @@
-import CSystem
+import RaftCSystem
 
 /// Threads that come directly from the system.
 package enum SystemThread {

@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 
 /// The encryption of a connection to a server. The server's certificate must be signed by a public authority,

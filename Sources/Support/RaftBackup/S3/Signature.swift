@@ -1,4 +1,4 @@
-import COpenSSL
+import RaftCOpenSSL
 import RaftCore
 
 /// Credentials for an object store. Their descriptions contain no secret.

@@ -1,5 +1,5 @@
 #if os(Linux)
-import CSystem
+import RaftCSystem
 
 /// Waits for sockets with a single epoll descriptor.
 final class EpollQueue: ReadinessQueue {

@@ -1,0 +1,2 @@
+// Because of this export, programs only need `import RaftService`.
+@_exported import RaftServer
