@@ -148,7 +148,7 @@ let package = Package(
     tests("RaftKVTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftBackup"),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV raftnode RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV raftnode RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
     ),
     tests("RaftScriptTests", "RaftCore RaftScript"),
     tests("RaftBackupTests", "RaftCore RaftBackup"),

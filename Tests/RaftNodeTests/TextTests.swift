@@ -1,4 +1,5 @@
 import Foundation
+import RaftSystem
 import Testing
 
 @testable import RaftProcess

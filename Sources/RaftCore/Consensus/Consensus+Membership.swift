@@ -8,7 +8,7 @@ extension Consensus {
   ///
   /// - Returns: The position of the new configuration.
   mutating func changeConfiguration(
-    _ changes: [ConfigurationChange], into outputs: inout Outputs
+    _ changes: [ConfigurationChange], machineVersion: UInt32 = 1, into outputs: inout Outputs
   ) throws(ConfigurationChangeError) -> EntryID {
     guard isLeader else { throw .notLeader(leader: leader) }
     guard transfer == nil, !isLeaving else { throw .transferring }
@@ -17,7 +17,8 @@ extension Consensus {
       throw .changeUnderWay(at: configurations.current.index)
     }
     let target = try configuration.applying(
-      changes, leaseTimeoutTicks: UInt32(clamping: options.electionTimeoutTicksMin))
+      changes, leaseTimeoutTicks: UInt32(clamping: options.electionTimeoutTicksMin)
+    ).raisingMachineVersion(to: machineVersion)
     guard target != configuration else { throw .changesNothing }
     for voter in target.voters where !configuration.voters.contains(voter) {
       guard isCaughtUp(voter) else { throw .notCaughtUp(voter) }

@@ -147,7 +147,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
     var configurations: [IndexedConfiguration] = []
     if let configuration { configurations.append(configuration) }
     if case .appendEntries(let request) = message.body,
-      !Self.fit(entries, request, configurations: &configurations)
+      !request.names(entries, configurations: &configurations)
     {
       return outputs.trace(.ignored(from: message.from, reason: .impossible))
     }
@@ -264,8 +264,15 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   public mutating func changeConfiguration(
     _ changes: [ConfigurationChange], into outputs: inout Outputs
   ) throws(ConfigurationChangeError) -> EntryID {
+    try changeConfiguration(changes, machineVersion: 1, into: &outputs)
+  }
+
+  /// Starts a change that also raises ``Configuration/machineVersion``.
+  package mutating func changeConfiguration(
+    _ changes: [ConfigurationChange], machineVersion: UInt32, into outputs: inout Outputs
+  ) throws(ConfigurationChangeError) -> EntryID {
     let before = landmarks
-    let entry = try engine.changeConfiguration(changes, into: &outputs)
+    let entry = try engine.changeConfiguration(changes, machineVersion: machineVersion, into: &outputs)
     completeTail()
     check(since: before)
     return entry
@@ -437,25 +444,6 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   /// Traps with the broken rule if no valid step leads from `earlier` to this state of the same node.
   public func checkTransition(from earlier: RaftNode) {
     engine.checkTransition(from: earlier.engine.landmarks)
-  }
-
-  /// Returns whether `entries` are those that the message names, and collects the configurations in them.
-  private static func fit(
-    _ entries: ArraySlice<Entry<Payload>>, _ request: AppendEntries,
-    configurations: inout [IndexedConfiguration]
-  ) -> Bool {
-    guard entries.count == Int(request.count), request.previous.index <= .highestPlausible else {
-      return false
-    }
-    var index = request.previous.index
-    for position in entries.indices {
-      index = index.next
-      guard entries[position].id == EntryID(term: request.entriesTerm, index: index) else { return false }
-      if case .configuration(let configuration) = entries[position].content {
-        configurations.append(IndexedConfiguration(index: index, configuration: configuration))
-      }
-    }
-    return true
   }
 
   /// Runs one input, syncs the payloads with the log, and checks the result in debug builds.

@@ -69,21 +69,26 @@ extension Configuration: ByteCodable {
   ///
   /// The level, minus 1, is stored in the upper byte of the number of members. Level 1 therefore has the same
   /// encoding as in versions without levels. Those versions reject any other level, because it looks like an
-  /// impossible number of members.
+  /// impossible number of members. The same goes for bit 23, which says that a version of the state machine
+  /// above 1 follows at the end.
   public func encode(into writer: inout ByteWriter) {
-    writer.write(UInt32(members.count) | UInt32(level - 1) << 24)
+    let flag = machineVersion > 1 ? Self.versionFlag : 0
+    writer.write(UInt32(members.count) | flag | UInt32(level - 1) << 24)
     for member in members { member.encode(into: &writer) }
     for list in [voters, outgoingVoters, learners] {
       writer.write(UInt32(list.count))
       for id in list { writer.write(id.rawValue) }
     }
     writer.write(leaseTimeoutTicks ?? 0)
+    if flag != 0 { writer.write(machineVersion) }
   }
+
+  private static var versionFlag: UInt32 { 1 << 23 }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
     let start = reader.offset
     let head = try reader.readUInt32()
-    let (count, level) = (Int(head & 0xFF_FFFF), UInt8(head >> 24))
+    let (count, level) = (Int(head & (Self.versionFlag - 1)), UInt8(head >> 24))
     guard count <= Self.memberLimit, level < .max else {
       throw MalformedBytes("a configuration of \(count) members", offset: start)
     }
@@ -96,10 +101,16 @@ extension Configuration: ByteCodable {
       lists.append(list)
     }
     let leaseTimeoutTicks = try reader.readUInt32()
+    let hasVersion = head & Self.versionFlag != 0
+    let version = hasVersion ? try reader.readUInt32() : 1
+    guard hasVersion == (version > 1) else {
+      throw MalformedBytes("a stated version of the state machine is 2 or more", offset: start)
+    }
     do {
-      try self.init(
+      self = try Self(
         members: members, voters: lists[0], outgoingVoters: lists[1], learners: lists[2],
-        leaseTimeoutTicks: leaseTimeoutTicks, level: level + 1)
+        leaseTimeoutTicks: leaseTimeoutTicks, level: level + 1
+      ).raisingMachineVersion(to: version)
     } catch {
       throw MalformedBytes("\(error)", offset: start)
     }

@@ -59,6 +59,9 @@ public struct Configuration: Hashable, Sendable {
   /// The driver defines what each level means.
   public var level: UInt8 { parts.level }
 
+  /// The version of the state machine whose commands log entries may use from here on. It rises like ``level``.
+  package var machineVersion: UInt32 { parts.machineVersion }
+
   /// Creates a configuration from its parts, in any order.
   ///
   /// - Parameters:
@@ -77,8 +80,19 @@ public struct Configuration: Hashable, Sendable {
     parts = Parts(
       members: members.sorted { $0.id < $1.id }, voters: voters.sorted(),
       outgoingVoters: outgoingVoters.sorted(), learners: learners.sorted(),
-      leaseTimeoutTicks: leaseTimeoutTicks ?? 0, level: max(level, 1))
+      leaseTimeoutTicks: leaseTimeoutTicks ?? 0, level: max(level, 1), machineVersion: 1)
     try validate()
+  }
+
+  private init(_ parts: Parts) { self.parts = parts }
+
+  /// Returns this configuration with a version of the state machine that is at least `version`.
+  package func raisingMachineVersion(to version: UInt32) -> Configuration {
+    guard version > machineVersion else { return self }
+    return Configuration(
+      Parts(
+        members: members, voters: voters, outgoingVoters: outgoingVoters, learners: learners,
+        leaseTimeoutTicks: parts.leaseTimeoutTicks, level: level, machineVersion: version))
   }
 
   /// Creates a configuration in which every member votes.
@@ -105,6 +119,7 @@ public struct Configuration: Hashable, Sendable {
       || left.members == right.members && left.voters == right.voters
         && left.outgoingVoters == right.outgoingVoters && left.learners == right.learners
         && left.leaseTimeoutTicks == right.leaseTimeoutTicks && left.level == right.level
+        && left.machineVersion == right.machineVersion
   }
 
   /// Hashes everything that `==` compares.
@@ -115,6 +130,7 @@ public struct Configuration: Hashable, Sendable {
     hasher.combine(learners)
     hasher.combine(leaseTimeoutTicks)
     hasher.combine(level)
+    hasher.combine(machineVersion)
   }
 
   private final class Parts: Sendable {
@@ -125,10 +141,11 @@ public struct Configuration: Hashable, Sendable {
     /// 0 while leases are off.
     let leaseTimeoutTicks: UInt32
     let level: UInt8
+    let machineVersion: UInt32
 
     init(
       members: [Member], voters: [NodeID], outgoingVoters: [NodeID], learners: [NodeID],
-      leaseTimeoutTicks: UInt32, level: UInt8
+      leaseTimeoutTicks: UInt32, level: UInt8, machineVersion: UInt32
     ) {
       self.members = members
       self.voters = voters
@@ -136,6 +153,7 @@ public struct Configuration: Hashable, Sendable {
       self.learners = learners
       self.leaseTimeoutTicks = leaseTimeoutTicks
       self.level = level
+      self.machineVersion = machineVersion
     }
   }
 

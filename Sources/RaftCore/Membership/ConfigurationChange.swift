@@ -90,7 +90,7 @@ extension Configuration {
       members: members, voters: voters, learners: learners, leaseTimeoutTicks: self.leaseTimeoutTicks,
       level: level)
     for change in changes { try draft.apply(change, leaseTimeoutTicks: leaseTimeoutTicks) }
-    return try draft.configuration()
+    return try draft.configuration().raisingMachineVersion(to: machineVersion)
   }
 
   /// Returns the next configuration on the way to `target`. This is `target` itself if the voters differ by
@@ -103,7 +103,8 @@ extension Configuration {
     let leaving = members.filter { removed.contains($0.id) && target.member($0.id) == nil }
     return try Configuration(
       members: target.members + leaving, voters: target.voters, outgoingVoters: voters,
-      learners: target.learners, leaseTimeoutTicks: target.leaseTimeoutTicks, level: target.level)
+      learners: target.learners, leaseTimeoutTicks: target.leaseTimeoutTicks, level: target.level
+    ).raisingMachineVersion(to: target.machineVersion)
   }
 
   /// The configuration that follows this joint one. The outgoing voters no longer count, and those without
@@ -112,7 +113,8 @@ extension Configuration {
     get throws(ConfigurationError) {
       try Configuration(
         members: members.filter { voters.contains($0.id) || learners.contains($0.id) }, voters: voters,
-        learners: learners, leaseTimeoutTicks: leaseTimeoutTicks, level: level)
+        learners: learners, leaseTimeoutTicks: leaseTimeoutTicks, level: level
+      ).raisingMachineVersion(to: machineVersion)
     }
   }
 

@@ -203,6 +203,7 @@ extension LocalIdentity {
     for id in ids { writer.write(id.rawValue) }
     Self.write(former?.members ?? [], into: &writer)
     writer.write(level)
+    if machineVersion > 1 { writer.write(machineVersion) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -226,6 +227,7 @@ extension LocalIdentity {
     self.init(
       node: header.sender, boot: header.boot, cluster: cluster == 0 ? nil : ClusterID(cluster),
       address: address, founders: founders, store: store, former: former, level: level)
+    if reader.remaining >= 4 { machineVersion = max(try reader.readUInt32(), 1) }
   }
 
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {

@@ -42,6 +42,8 @@ public struct LocalIdentity: Hashable, Sendable {
   public var store: StoreKind
   /// The highest log level that the node can read (see `Configuration.level`).
   public var level: UInt8
+  /// The highest version of the state machine that the node runs.
+  package var machineVersion: UInt32 = 1
 
   /// Creates an identity. The founders may be in any order.
   ///
