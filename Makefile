@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-long lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-long api lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
 
 help: ## Show this list
 	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
@@ -34,6 +34,12 @@ test: ## Build and run all quick tests; ONLY=TEXT runs those whose names contain
 test-long: ## Run the slow tests: soaks, real clusters with databases, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh python3
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
+
+api: ## Check that programs written for the releases still work: compare the build with the lists in API/
+	@Scripts/prerequisites.sh python3
+	Scripts/build.sh
+	python3 Scripts/api/test_api.py
+	@Scripts/api/api.py check
 
 lint: ## Check the formatting
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks

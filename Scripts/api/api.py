@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+"""Checks that programs written for a release still work with the debug build of this checkout.
+
+  api.py check                     compares the build with the lists in API/, and compiles the releases' examples
+  api.py record VERSION CHECKOUT   writes API/VERSION from the debug build in a checkout of that release
+
+API/README.md describes the lists.
+"""
+
+import argparse
+import concurrent.futures
+import os
+import pathlib
+import sys
+
+import declarations
+import examples
+from checkout import Checkout
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+LISTS = ROOT / "API"
+
+
+def read(path: pathlib.Path) -> set[str]:
+    return set(path.read_text().splitlines())
+
+
+def module_faults(released: set[str], current: set[str]) -> list[str]:
+    """The differences that break a program."""
+    gone = [f"gone: {line}" for line in sorted(released - current)]
+    return gone + declarations.additions_that_break(released, current)
+
+
+def list_faults(release: pathlib.Path, today: Checkout) -> list[str]:
+    return [
+        f"{path.stem}: {fault}"
+        for path in sorted(release.glob("Raft*.txt"))
+        for fault in module_faults(read(path), today.visible_lines(path.stem))
+    ]
+
+
+def example_faults(release: pathlib.Path, today: Checkout) -> list[str]:
+    commit = (release / "commit").read_text().strip()
+
+    def faults(path: str) -> list[str]:
+        return [f"{path}: {line}" for line in examples.errors(today, examples.git(today, "show", f"{commit}:{path}"))]
+
+    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+        return [fault for found in pool.map(faults, examples.of_commit(today, commit)) for fault in found]
+
+
+def check() -> bool:
+    today = Checkout(ROOT)
+    is_kept = True
+    for release in sorted(path for path in LISTS.iterdir() if path.is_dir()):
+        faults = list_faults(release, today) + example_faults(release, today)
+        print(f"{release.name}: {f'{len(faults)} changes break its programs' if faults else 'kept'}")
+        print("".join(f"  {fault}\n" for fault in faults), end="")
+        is_kept = is_kept and not faults
+    return is_kept
+
+
+def record(version: str, release: Checkout) -> None:
+    folder = LISTS / version
+    if folder.exists():
+        raise SystemExit(f"{folder} exists; the lists of a release never change")
+    lists = {module: release.own_lines(module) for module in release.products("library")}
+    commit = examples.git(release, "rev-parse", "HEAD")
+    folder.mkdir(parents=True)
+    (folder / "commit").write_text(commit)
+    for name, lines in lists.items():
+        (folder / f"{name}.txt").write_text("".join(f"{line}\n" for line in sorted(lines)))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    commands = parser.add_subparsers(dest="command", required=True)
+    commands.add_parser("check")
+    recording = commands.add_parser("record")
+    recording.add_argument("version")
+    recording.add_argument("checkout", type=pathlib.Path)
+    options = parser.parse_args()
+    if options.command == "record":
+        record(options.version, Checkout(options.checkout))
+    elif not check():
+        sys.exit(1)
+
+
+if __name__ == "__main__":
+    main()

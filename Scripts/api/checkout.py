@@ -1,0 +1,50 @@
+"""A copy of the repository with a debug build: today's, or that of a release."""
+
+import functools
+import json
+import pathlib
+import re
+import subprocess
+
+import declarations
+
+
+class Checkout:
+    def __init__(self, root: pathlib.Path) -> None:
+        self.root = root.resolve()
+        self.build = self.root / ".build/debug"
+        self.extracted: dict[str, set[str]] = {}
+        if not (self.build / "Modules").is_dir():
+            raise SystemExit(f"{self.root} has no debug build; run `swift build` there")
+
+    @functools.cached_property
+    def options(self) -> list[str]:
+        """The options with which the compiler finds the built modules."""
+        target = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["target"]["triple"]
+        folders = [self.build / "Modules", *sorted(path.parent for path in self.root.glob("Sources/**/*.modulemap"))]
+        options = ["-target", target, "-module-cache-path", str(self.root / ".build/api")]
+        return options + [word for folder in folders for word in ("-I", str(folder))]
+
+    def products(self, kind: str) -> list[str]:
+        """The names of the products of a kind, `library` or `executable`. Each has a target of the same name."""
+        return re.findall(rf'\.{kind}\(\s*name: "(\w+)"', (self.root / "Package.swift").read_text())
+
+    def reexports(self, module: str) -> list[str]:
+        """The modules that a program gets by importing this one."""
+        folders = [*self.root.glob(f"[A-Z]*/{module}"), *self.root.glob(f"Sources/*/{module}")]
+        text = "\n".join(path.read_text() for folder in folders for path in folder.rglob("*.swift"))
+        names = set(re.findall(r"^@_exported (?:public )?import (\w+)$", text, re.MULTILINE))
+        return sorted(name for name in names if (self.build / f"Modules/{name}.swiftmodule").exists())
+
+    def own_lines(self, module: str) -> set[str]:
+        """The declarations of a module, the modules that it re-exports, and whether it's a product."""
+        if module not in self.extracted:
+            lines = declarations.of_module(module, self.options)
+            lines |= {f"-: re-exports {name}" for name in self.reexports(module)}
+            lines |= {f"-: product {module}"} if module in self.products("library") else set()
+            self.extracted[module] = lines
+        return self.extracted[module]
+
+    def visible_lines(self, module: str) -> set[str]:
+        """Everything that a program gets by importing a module, so that a declaration can move to a re-exported one."""
+        return self.own_lines(module).union(*(self.visible_lines(name) for name in self.reexports(module)))
