@@ -5,7 +5,7 @@ extension EndToEnd {
   @Suite("Node upgrades")
   struct UpgradeTests {
     /// The environment for a version that reads one level more.
-    private static let next = ["RAFTNODE_FEATURE_LEVEL": "6"]
+    private static let next = ["RAFTNODE_FEATURE_LEVEL": "7"]
 
     @Test(
       "lose nothing, one by one under load; after a downgrade, a node stops and names the level it needs"
@@ -19,13 +19,13 @@ extension EndToEnd {
             try workload.awaitWrites(50)
             // A read waits until this node has caught up.
             try node.insist(on: Request.get("key-0"))
-            #expect(try level(of: node) == 5)
+            #expect(try level(of: node) == 6)
             try node.end(by: SIGTERM)
             try node.startAgain(with: Self.next)
             try cluster.awaitLeader()
           }
-          try eventually("the cluster is at level 6") {
-            try cluster.nodes.allSatisfy { try level(of: $0) == 6 } ? () : nil
+          try eventually("the cluster is at level 7") {
+            try cluster.nodes.allSatisfy { try level(of: $0) == 7 } ? () : nil
           }
           try workload.awaitWrites(50)
           try checkDowngrade(of: cluster.nodes[0])
@@ -48,7 +48,7 @@ extension EndToEnd {
       try node.startAgain()
       #expect(try node.process.awaitEnd() == .exited(76))
       #expect(
-        node.log.contains("the cluster is at feature level 6, and this version reads level 5"), "\(node.log)")
+        node.log.contains("the cluster is at feature level 7, and this version reads level 6"), "\(node.log)")
       try node.startAgain(with: Self.next)
     }
   }

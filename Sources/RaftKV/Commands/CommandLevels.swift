@@ -12,7 +12,19 @@ extension FeatureLevel {
       strlen substr touch ttl type unlink
       """
     let scripts = "eval eval_ro evalsha evalsha_ro script"
-    let levels = [(first, lowest), (scripts, 4)].flatMap { names, level in
+    let collections = """
+      bitfield bitfield_ro bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin dump
+      fcall fcall_ro function hdel hexists hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset
+      hrandfield hscan hset hsetnx hstrlen hvals lcs lindex linsert llen lmove lmpop lpop lpos lpush
+      lpushx lrange lrem lset ltrim memory move publish restore rpop rpoplpush rpush rpushx sadd scard
+      sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember smove sort sort_ro
+      spop srandmember srem sscan sunion sunionstore xack xadd xautoclaim xclaim xdel xgroup xinfo xlen
+      xpending xrange xread xreadgroup xrevrange xsetid xtrim zadd zcard zcount zdiff zdiffstore zincrby
+      zinter zintercard zinterstore zlexcount zmpop zmscore zpopmax zpopmin zrandmember zrange
+      zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore
+      zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
+      """
+    let levels = [(first, lowest), (scripts, 4), (collections, 5)].flatMap { names, level in
       names.split { $0.isWhitespace }.map { (String($0), level) }
     }
     return Dictionary(levels) { level, _ in level }

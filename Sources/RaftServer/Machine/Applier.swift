@@ -125,7 +125,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
       case .execute: break
       }
       revision = next
-      let context = ApplyContext(revision: revision.number, time: time, level: level)
+      var context = ApplyContext(revision: revision.number, time: time, level: level)
+      context.isOfFirstFormat = batch?.source == nil
       let outcome = machine.apply(command, at: context)
       if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
       return .outcome(outcome)

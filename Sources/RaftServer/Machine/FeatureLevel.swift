@@ -12,6 +12,6 @@ public enum FeatureLevel {
   /// The level supported by every version that can take part in a cluster with this one.
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, and
-  /// level 5 hashes, sets, sorted sets, and lists.
-  public static let highest: UInt8 = 5
+  /// level 5 hashes, sets, sorted sets, and lists. Level 6 is in development, and may change until its release.
+  public static let highest: UInt8 = 6
 }

@@ -83,6 +83,9 @@ public struct ApplyContext: Hashable, Sendable {
   public let time: UInt64
   /// The cluster's ``FeatureLevel`` at this point in the log.
   public let level: UInt8
+  /// Whether version 0.2 wrote the entry, in batch format 1. The level can't tell, because later versions also
+  /// write entries at level 1.
+  package var isOfFirstFormat = false
 
   /// Creates the context of one command.
   public init(revision: UInt64, time: UInt64, level: UInt8 = FeatureLevel.highest) {
