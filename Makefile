@@ -2,12 +2,33 @@
 
 .PHONY: help build release install package test-package test test-long api lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
 
-help: ## Show this list
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 20
+.DEFAULT_GOAL := help
+
+##@ Start here
+
+demo: ## Build, start a cluster of three nodes, write through one and read through another; SECURE=1 protects it with a key
+	@Scripts/prerequisites.sh
+	Scripts/build.sh --product raftnode
+	@SECURE=$(SECURE) Scripts/demo.sh start
+
+demo-stop: ## Stop the nodes that `make demo` started
+	@Scripts/demo.sh stop
+
+test: ## Build and run all quick tests; ONLY=TEXT runs those whose names contain TEXT
+	@Scripts/prerequisites.sh python3
+	@Scripts/test.py $(if $(ONLY),--only $(ONLY))
 
 build: ## Build everything, for debugging
 	@Scripts/prerequisites.sh
 	swift build
+
+format: ## Format all sources
+	swift format --in-place --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
+
+help: ## Show this list
+	@sed -n -e 's/^##@ \(.*\)/\1:/p' -e 's/^\([a-z-]*\):.*## \(.*\)/  make \1	\2/p' Makefile | expand -t 26
+
+##@ Install
 
 release: ## Build the optimized executable, .build/release/raftnode, with manual page and completions in .build/release/share
 	@Scripts/prerequisites.sh
@@ -23,13 +44,18 @@ package: ## Build a Debian package that needs no Swift toolchain, in .build/debi
 	@Scripts/prerequisites.sh dpkg-shlibdeps=dpkg-dev
 	@Scripts/package.sh
 
-test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
-	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
-	@Scripts/try-package.py .build/debian/raftnode_*.deb
+docs: ## Build all documentation as one site, in .build/docs
+	@Scripts/prerequisites.sh python3 markdown_py=python3-markdown
+	@Scripts/docs.py
 
-test: ## Build and run all quick tests; ONLY=TEXT runs those whose names contain TEXT
-	@Scripts/prerequisites.sh python3
-	@Scripts/test.py $(if $(ONLY),--only $(ONLY))
+clean: ## Stop the demo, and remove everything that was built
+	@Scripts/demo.sh stop
+	rm -rf .build Benchmarks/.build
+
+##@ Check a change
+
+lint: ## Check the formatting
+	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 test-long: ## Run the slow tests: soaks, real clusters with databases, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh python3
@@ -41,23 +67,19 @@ api: ## Check that programs written for the releases still work: compare the bui
 	python3 Scripts/api/test_api.py
 	@Scripts/api/api.py check
 
-lint: ## Check the formatting
-	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
+test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
+	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
+	@Scripts/try-package.py .build/debian/raftnode_*.deb
 
-format: ## Format all sources
-	swift format --in-place --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
+redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
+	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
+	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
 
-mutants: ## Check that the tests catch protocol bugs, one at a time (takes half an hour)
-	@python3 Scripts/mutants/mutants.py $(BUGS)
+apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill the leader halfway; ONLY=NAME runs one
+	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq
+	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
 
-mutants-simulated: ## Check that simulated clusters catch bugs in core, driver and store, one at a time (takes an hour)
-	@python3 Scripts/mutants/simulate.py $(BUGS)
-
-mutants-explored: ## Check that the explorer of requests catches bugs in the handling of batches (takes five minutes)
-	@python3 Scripts/mutants/simulate.py --requests $(BUGS)
-
-classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
-	@python3 Scripts/explore/classics.py
+##@ Search for bugs
 
 simulate: ## Simulate clusters under faults: fixed seeds, then new ones for DURATION seconds (60)
 	@Scripts/prerequisites.sh
@@ -77,11 +99,8 @@ torture: ## Cut the power of nodes with databases while clients write, ROUNDS ti
 	Scripts/build.sh --build-tests
 	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
 
-faults: release ## Make a node's disk fail in many ways, and write the results to Docs/faults.md (takes five minutes)
-	@python3 Scripts/faults/faults.py --document Docs/faults.md $(ARGUMENTS)
-
-bench: release ## Compare with etcd and Redis, in half an hour; QUICK=1 takes ten minutes; RECORD=1 updates Benchmarks/results, README and Docs
-	@python3 Benchmarks/compare/compare.py $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
+faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
+	@python3 Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)
 
 fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp peer tls", SEED
 	@Scripts/prerequisites.sh
@@ -91,15 +110,29 @@ fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alo
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/cluster.sh $(or $(SECONDS),600) $(or $(SEED),1)
 
+##@ Check the checks
+
+mutants: ## Check that the tests catch protocol bugs, one at a time (takes half an hour)
+	@python3 Scripts/mutants/mutants.py $(BUGS)
+
+mutants-simulated: ## Check that simulated clusters catch bugs in core, driver and store, one at a time (takes an hour)
+	@python3 Scripts/mutants/simulate.py $(BUGS)
+
+mutants-explored: ## Check that the explorer of requests catches bugs in the handling of batches (takes five minutes)
+	@python3 Scripts/mutants/simulate.py --requests $(BUGS)
+
+classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
+	@python3 Scripts/explore/classics.py
+
+##@ Measure
+
+bench: release ## Compare with etcd and Redis, in half an hour; QUICK=1 takes ten minutes; RECORD=1 updates Benchmarks/results, README and Docs
+	@python3 Benchmarks/compare/compare.py $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
+
 bench-core: ## Measure the core, in a release build; ARGUMENTS for the program: --check, --only TEXT, --rounds COUNT
 	@Scripts/prerequisites.sh
 	@swift build --package-path Benchmarks --configuration release --product bench-core
 	@SWIFT_VERSION_LINE="$$(swift --version 2>/dev/null | head -n 1)" Benchmarks/.build/release/bench-core $(ARGUMENTS)
-
-bench-sketches: ## Measure the errors of PFCOUNT and Bloom filters, in a release build (takes half a minute); ARGUMENTS: --elements COUNT
-	@Scripts/prerequisites.sh
-	@swift build --configuration release --product raftbench-sketches
-	@.build/release/raftbench-sketches $(ARGUMENTS)
 
 bench-store: ## Compare one node's durable writes with RocksDB alone; ARGUMENTS for the program
 	@Scripts/prerequisites.sh
@@ -107,29 +140,10 @@ bench-store: ## Compare one node's durable writes with RocksDB alone; ARGUMENTS 
 	@swift build --configuration release --product raftbench-store
 	@.build/release/raftbench-store $(ARGUMENTS)
 
+bench-sketches: ## Measure the errors of PFCOUNT and Bloom filters, in a release build (takes half a minute); ARGUMENTS: --elements COUNT
+	@Scripts/prerequisites.sh
+	@swift build --configuration release --product raftbench-sketches
+	@.build/release/raftbench-sketches $(ARGUMENTS)
+
 bench-backup: release ## Measure the cost of 1 GiB backups for clients and memory; ARGUMENTS for the program: --to s3, --rounds COUNT
 	@Scripts/bench-backup.py $(ARGUMENTS)
-
-apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill the leader halfway; ONLY=NAME runs one
-	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq
-	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
-
-redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
-	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
-	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
-
-docs: ## Build all documentation as one site, in .build/docs
-	@Scripts/prerequisites.sh python3 markdown_py=python3-markdown
-	@Scripts/docs.py
-
-demo: ## Build, start a cluster of three nodes, write through one and read through another; SECURE=1 protects it with a key
-	@Scripts/prerequisites.sh
-	Scripts/build.sh --product raftnode
-	@SECURE=$(SECURE) Scripts/demo.sh start
-
-demo-stop: ## Stop the nodes that `make demo` started
-	@Scripts/demo.sh stop
-
-clean: ## Stop the demo, and remove everything that was built
-	@Scripts/demo.sh stop
-	rm -rf .build Benchmarks/.build

@@ -7,15 +7,95 @@ struct DocumentTests {
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md"]
     + SourceTree.paths(below: "Docs", suffix: ".md")
 
-  @Test("every link to a file leads to one", arguments: documents)
-  func links(_ document: String) throws {
-    let folder = document.split(separator: "/").dropLast().joined(separator: "/")
-    for match in try SourceTree.text(document).matches(of: /\]\(([^)#\s]+)(#[^)]*)?\)/) {
-      let target = String(match.output.1)
-      guard !target.contains("://") else { continue }
-      let path = URL(filePath: "/\(folder)/\(target)").standardized.path
-      #expect(SourceTree.exists(String(path.dropFirst())), "\(document) links to \(target)")
+  /// The lines of a text outside of code blocks.
+  private static func prose(of text: String) -> [Substring] {
+    var isCode = false
+    return text.split(separator: "\n").filter { line in
+      if line.drop(while: { $0 == " " }).hasPrefix("```") { isCode.toggle() }
+      return !isCode
     }
+  }
+
+  /// The anchors that GitHub gives to the headings of a text.
+  private static func anchors(in text: String) -> [String] {
+    prose(of: text).filter { $0.hasPrefix("#") }.map { heading in
+      let title = heading.drop { $0 == "#" }.dropFirst().lowercased().replacing(" ", with: "-")
+      return title.filter { $0.isLetter || $0.isNumber || $0 == "-" || $0 == "_" }
+    }
+  }
+
+  /// The links of a document into the repository, with paths below the root.
+  private static func links(in document: String) throws -> [(path: String, anchor: String?)] {
+    let folder = document.split(separator: "/").dropLast().joined(separator: "/")
+    return try SourceTree.text(document).matches(of: /\]\(([^)#\s]*)(?:#([^)]*))?\)/).compactMap { match in
+      let (_, target, anchor) = match.output
+      guard !target.contains("://") else { return nil }
+      let path = URL(filePath: "/\(folder)/\(target)").standardized.path.drop { $0 == "/" }
+      return (target.isEmpty ? document : String(path), anchor.map { String($0) })
+    }
+  }
+
+  @Test("every link leads to a file, and to a heading if it has an anchor", arguments: documents)
+  func links(_ document: String) throws {
+    for (path, anchor) in try Self.links(in: document) {
+      #expect(SourceTree.exists(path), "\(document) links to \(path)")
+      guard let anchor, SourceTree.exists(path) else { continue }
+      let anchors = Self.anchors(in: try SourceTree.text(path))
+      #expect(anchors.contains(anchor), "\(document) links to \(path)#\(anchor)")
+    }
+  }
+
+  @Test("anchors come from headings, not from comments in code blocks")
+  func anchorsOfHeadings() {
+    let text = "# From version 0.2\n```sh\n# a comment\n```\n## The `--no-sync` option, again\n"
+    #expect(Self.anchors(in: text) == ["from-version-02", "the---no-sync-option-again"])
+  }
+
+  @Test("the manual's index lists every page")
+  func index() throws {
+    let listed = try Self.links(in: "Docs/README.md").map(\.path) + ["Docs/README.md"]
+    #expect(SourceTree.paths(below: "Docs", suffix: ".md").filter { !listed.contains($0) } == [])
+  }
+
+  @Test("a page has about 250 lines at most", arguments: documents.filter { $0 != "CHANGELOG.md" })
+  func length(_ document: String) throws {
+    let count = try SourceTree.text(document).count { $0 == "\n" }
+    #expect(count <= 260, "split \(document) by topic")
+  }
+
+  @Test(
+    "a page gives the fact in place, and cites no decision or issue",
+    arguments: documents + ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") })
+  func citations(_ document: String) throws {
+    let citation = /(?:[Dd]ecision|[Ii]ssue)s? #?\d+|decisions\/|\/(?:issues|pull)\/\d+|#\d+\b/
+    for line in Self.prose(of: try SourceTree.text(document)) where line.contains(where: \.isNumber) {
+      #expect(!line.contains(citation), "\(document): \(line)")
+    }
+  }
+
+  @Test("every page that a comment or a script names exists")
+  func pagesNamedInCode() throws {
+    let scripts = ["Scripts", "Benchmarks/compare"].flatMap { folder in
+      [".py", ".sh"].flatMap { SourceTree.paths(below: folder, suffix: $0) }
+    }
+    let articles = ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
+    for file in SourceTree.all.map(\.path) + scripts + articles + ["Makefile"] {
+      let text = try SourceTree.text(file)
+      guard text.has("Docs/") else { continue }
+      for match in text.matches(of: /Docs\/[\w\/-]+\.(?:md|yml|json)/) {
+        #expect(SourceTree.exists(String(match.output)), "\(file) names \(match.output)")
+      }
+    }
+  }
+
+  @Test("the figures of throughput are those of the recorded run")
+  func throughput() throws {
+    let page = try SourceTree.text("Docs/reference/benchmarks.md")
+    let section = try #require(page.components(separatedBy: "\n### ").first { $0.hasPrefix("Throughput") })
+    let rows = section.split(separator: "\n").filter { $0.hasPrefix("| ") }.dropFirst()
+    let report = try SourceTree.text("Benchmarks/results/compare.md")
+    #expect(!rows.isEmpty)
+    for row in rows { #expect(report.has(String(row)), "not in the recorded run: \(row)") }
   }
 
   @Test("every file that is named in a document exists", arguments: documents)
@@ -59,11 +139,12 @@ struct DocumentTests {
 
   @Test("every exit status is in the operating manual")
   func exitStatuses() throws {
-    let manual = try SourceTree.text("Docs/operating.md")
+    let manual = try SourceTree.text("Docs/operating/options.md")
     let declared = try SourceTree.text("Sources/Support/RaftProcess/ExitStatus.swift")
     for match in declared.matches(of: /case \w+ = (\d+)/) {
       #expect(
-        manual.contains("| \(match.output.1) |"), "Docs/operating.md does not name status \(match.output.1)")
+        manual.contains("| \(match.output.1) |"),
+        "Docs/operating/options.md does not name status \(match.output.1)")
     }
   }
 

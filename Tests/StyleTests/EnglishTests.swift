@@ -5,9 +5,9 @@ import Testing
 struct EnglishTests {
   private static let documents =
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md"]
-    // These two quote the names of tests and bugs.
+    // The scenarios quote the names of tests.
     + SourceTree.paths(below: "Docs", suffix: ".md").filter {
-      !["Docs/scenarios.md", "Docs/mutants.md"].contains($0)
+      $0 != ScenarioTests.document
     } + ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
 
   /// The comments of a source file, line by line. Lines without a comment are empty.
