@@ -11,7 +11,8 @@ import sys
 
 SITE = ".build/docs"
 LIBRARIES = ["RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftSimulation"]
-GUIDES = ["README.md", "Docs/operating.md", "Docs/redis-commands.md", "Docs/redis-protocol.md", "Docs/client-protocol.md"]
+GUIDES = ["README.md", "Docs/README.md"]
+FOLDERS = ["operating", "reference", "internals"]
 PAGE = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>{title} · raftnode</title>
@@ -30,7 +31,7 @@ table {{ border-collapse: collapse; display: block; overflow-x: auto }} td, th {
 def documents():
     """The paths of all documents, the guides first."""
     others = sorted(name for name in os.listdir(".") if name.endswith(".md"))
-    for folder in ("Docs", "Docs/decisions"):
+    for folder in (f"Docs/{name}" for name in FOLDERS):
         others += sorted(f"{folder}/{name}" for name in os.listdir(folder) if name.endswith(".md"))
     return GUIDES + [path for path in others if path not in GUIDES]
 
@@ -59,11 +60,10 @@ def navigation(page):
     def links(paths):
         return "".join(f'<a href="{relative(page_of(path), page)}">{html.escape(title_of(path))}</a>' for path in paths)
     paths = documents()
-    decisions = [path for path in paths if path.startswith("Docs/decisions/")]
+    sections = "".join(f"<b>{name.title()}</b>{links(path for path in paths if path.startswith(f'Docs/{name}/'))}" for name in FOLDERS)
     libraries = "".join(f'<a href="{relative(f"documentation/{name.lower()}/", page)}">{name}</a>' for name in LIBRARIES)
-    return (f"<b>Guides</b>{links(GUIDES)}<b>Libraries</b>{libraries}"
-            f"<b>Reference</b>{links(path for path in paths if path not in GUIDES and path not in decisions)}"
-            f"<details{' open' if page.startswith('Docs/decisions/') else ''}><summary>Decisions</summary>{links(decisions)}</details>")
+    return (f"<b>Guides</b>{links(GUIDES)}{sections}<b>Libraries</b>{libraries}"
+            f"<b>Project</b>{links(path for path in paths if path not in GUIDES and '/' not in path)}")
 
 
 def render(path):

@@ -1,4 +1,4 @@
-"""Writes the results as a Markdown report, charts, and sections of the README and of Docs/benchmarks.md."""
+"""Writes the results as a Markdown report, charts, and sections of the README and of Docs/reference/benchmarks.md."""
 import json
 import os
 
@@ -26,7 +26,7 @@ def write(results, folder, repository=None):
     if repository:
         update(os.path.join(repository, "README.md"),
                section(pictures, os.path.relpath(folder, repository)))
-        update(os.path.join(repository, "Docs/benchmarks.md"), targets(results, judged))
+        update(os.path.join(repository, "Docs/reference/benchmarks.md"), targets(results, judged))
 
 
 def table(head, lines):
@@ -74,7 +74,7 @@ def setting(results):
 
 def markdown(results, judged, pictures):
     lines = ["# Side by side", "", setting(results), ""]
-    lines += ["What each row means, and how it is measured: [Docs/benchmarks.md](../../Docs/benchmarks.md).", ""]
+    lines += ["What each row means, and how it is measured: [Docs/reference/benchmarks.md](../../Docs/reference/benchmarks.md).", ""]
     for failure in results["failures"]:
         lines += [f"**Not measured:** {failure}", ""]
     lines += [f"![{name}]({name})" for name in pictures]
@@ -169,7 +169,7 @@ def section(pictures, folder):
 
 
 def targets(results, judged):
-    """Returns the section for Docs/benchmarks.md."""
+    """Returns the section for Docs/reference/benchmarks.md."""
     return "\n".join([BEGIN, "", setting(results), "", *bound_table(judged), "", END])
 
 

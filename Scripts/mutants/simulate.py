@@ -1,7 +1,7 @@
 """Switches on bugs in the production code, one at a time, and lets simulated clusters find them.
 
 The bugs are those in mutants.txt and replica.txt. If no run reveals a bug in RaftCore, the explorer of small worlds
-searches for it. Prints a table as in Docs/mutants.md, and succeeds if every bug was caught, except for those marked as
+searches for it. Prints a table of the results, and succeeds if every bug was caught, except for those marked as
 not simulated. Arguments are numbers of bugs in that table, or ranges such as 77-100. By default, it tries all.
 
 With --requests, only the explorer of requests searches, and by default for the bugs in REQUEST_BUGS."""

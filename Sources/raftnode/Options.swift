@@ -6,7 +6,7 @@ import RaftServer
 import RaftStore
 import RaftTransport
 
-/// The options of a node. To add one, declare it here and describe it in `Docs/operating.md`.
+/// The options of a node. To add one, declare it here and describe it in `Docs/operating/options.md`.
 ///
 /// Most options set a value of ``NodeSettings`` and take their default from it. ``LaunchPlan`` reads the
 /// others.

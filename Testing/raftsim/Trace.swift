@@ -9,7 +9,7 @@ struct Trace: ParsableCommand {
   static let configuration = CommandConfiguration(
     abstract:
       "Writes traces of the shipped core that a published TLA+ specification can judge, one file a scenario.",
-    discussion: "See Docs/specification-traces.md.")
+    discussion: "See Docs/internals/specification-traces.md.")
 
   @Argument(help: "The folder to write to; it is made if it is not there.")
   var folder: String

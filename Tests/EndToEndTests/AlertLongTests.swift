@@ -8,7 +8,7 @@ extension EndToEnd {
       if: Interpreter.isInstalled("prometheus") && Interpreter.isInstalled("promtool"),
       "there is no prometheus"))
   struct AlertLongTests {
-    private static let alerts = BuiltProduct.packageFolder.appending(path: "Docs/alerts.yml")
+    private static let alerts = BuiltProduct.packageFolder.appending(path: "Docs/operating/alerts.yml")
 
     private struct Prometheus {
       let port: Port

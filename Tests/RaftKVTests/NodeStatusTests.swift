@@ -6,11 +6,12 @@ import Testing
 
 @Suite("A node's status as JSON")
 struct NodeStatusTests {
-  /// The section about the status in `Docs/client-protocol.md`.
+  /// The section about the status in `Docs/reference/json-administration.md`.
   private static func manual() throws -> String {
     let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
       .deletingLastPathComponent()
-    let text = try String(contentsOf: root.appending(path: "Docs/client-protocol.md"), encoding: .utf8)
+    let text = try String(
+      contentsOf: root.appending(path: "Docs/reference/json-administration.md"), encoding: .utf8)
     let start = try #require(text.range(of: "`status` answers on one line:")).upperBound
     return String(text[start...].prefix(upTo: text[start...].range(of: "\n## ")?.lowerBound ?? text.endIndex))
   }

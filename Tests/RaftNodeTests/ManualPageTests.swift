@@ -51,7 +51,11 @@ struct ManualPageTests {
   private static func operatingManual() throws -> String {
     let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
       .deletingLastPathComponent()
-    return try String(contentsOf: root.appending(path: "Docs/operating.md"), encoding: .utf8)
+    // The table of options comes first, so that no other table's row is taken for an option's.
+    let others = try FileManager.default.contentsOfDirectory(atPath: root.path + "/Docs/operating")
+      .filter { $0.hasSuffix(".md") && $0 != "options.md" }.sorted().map { "Docs/operating/\($0)" }
+    return try (["Docs/operating/options.md"] + others + ["Docs/reference/limits.md"])
+      .map { try String(contentsOf: root.appending(path: $0), encoding: .utf8) }.joined()
   }
 
   @Test("the operating manual lists every command and option, and no unknown option")

@@ -20,7 +20,7 @@ struct DiskFormatTests {
   /// The records in the document's example, by name. A value starts at `key` or `value`, and ends at `#`.
   private static func documented() throws -> [String: Record] {
     let document = URL(filePath: #filePath).deletingLastPathComponent().appending(
-      path: "../../Docs/disk-format.md")
+      path: "../../Docs/internals/disk-format-example.md")
     var records: [String: Record] = [:]
     var name: String?
     var isKey = false

@@ -16,7 +16,7 @@ package enum ClientAnswer: Sendable {
   /// The result of a ``ClientOperation/readStale(_:)``, and its maximum age in milliseconds; nil if the age
   /// is unknown.
   case readStale(Result<KeyValueAnswer, ReplicaError>, age: UInt64?)
-  /// The result of a ``ClientOperation/watch(_:)``, with the log index from which the client receives
+  /// The result of a ``ClientOperation/watch(_:)``, with the revision from which the client receives
   /// changes.
   case watching(WatchRequest, Result<UInt64, ReplicaError>)
   /// The result of a ``ClientOperation/unwatch(id:)``.

@@ -6,7 +6,7 @@ package struct WatchRequest: Hashable, Sendable {
   package var id: Bytes?
   /// The filter for the changes.
   package var filter: KeyFilter
-  /// The log index of the first change to send; nil for new changes only.
+  /// The revision of the first change to send; nil for new changes only.
   package var from: UInt64?
   /// Whether the client wants progress reports, even if there are no matching changes.
   package var hasProgress = false
@@ -21,7 +21,7 @@ extension FieldReader {
     var from: UInt64?
     if document.value(of: JSONRequest.Field.from) != nil {
       guard let index: UInt64 = document.wholeNumber(JSONRequest.Field.from), index < 1 << 53 else {
-        throw refusal(.badWatch, "'from' is a log index, as events tell it")
+        throw refusal(.badWatch, "'from' is a revision, as events tell it")
       }
       from = index
     }
@@ -182,7 +182,7 @@ struct WatchTable: Sendable {
   ///
   /// - Parameters:
   ///   - number: The number of the watch; nil for all of them.
-  ///   - index: The log index of the first such change since the last query.
+  ///   - index: The revision of the first such change since the last query.
   mutating func wake(_ number: UInt64?, from index: UInt64) {
     guard let number else {
       for position in list.indices { wake(at: position, from: index) }
@@ -289,7 +289,7 @@ extension JSONWriter {
   fileprivate mutating func writeEnd(ofWatch id: Bytes?, at index: UInt64, oldest: UInt64) {
     writeError(
       type: Bytes(#""watch""#.utf8), code: "compacted",
-      message: "not all changes from log index \(index) on are kept; read anew, and watch from there",
+      message: "not all changes from revision \(index) on are kept; read anew, and watch from there",
       mayBeExecuted: false
     ) { writer in
       writer.write(id: id)

@@ -81,7 +81,7 @@ public struct HistoryPosition: Hashable, Sendable {
   /// The number of changes at that index that the follower has already seen.
   public var seen: Int
 
-  /// Creates a position before the first change at a log index.
+  /// Creates a position before the first change at a revision.
   public init(index: UInt64, seen: Int = 0) {
     self.index = index
     self.seen = seen
@@ -202,7 +202,7 @@ public struct ChangePage: Hashable, Sendable {
   public struct Item: Hashable, Sendable {
     /// The change.
     public var event: KeyEvent
-    /// Whether more matching changes with the same log index follow.
+    /// Whether more matching changes with the same revision follow.
     public var hasMore = false
   }
 
@@ -215,14 +215,14 @@ public struct ChangePage: Hashable, Sendable {
 }
 
 extension ChangeHistory {
-  /// Returns all changes from a log index on, or nil if some of them are forgotten.
+  /// Returns all changes from a revision on, or nil if some of them are forgotten.
   ///
   /// - Complexity: O(log n + changes from there on).
   func events(from index: UInt64) -> [KeyEvent]? {
     isComplete(from: index) ? remembered(from: index) : nil
   }
 
-  /// Returns the changes from a log index on that aren't forgotten.
+  /// Returns the changes from a revision on that aren't forgotten.
   func remembered(from index: UInt64) -> [KeyEvent] { Array(events[firstPosition(from: index)...]) }
 
   /// Returns the changes from a position up to the applied index, or nil if some of them are forgotten.

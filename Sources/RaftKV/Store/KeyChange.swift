@@ -6,7 +6,7 @@ public struct KeyCondition: ByteCodable, Hashable {
   public var isAbsent = false
   /// The expected value, as a JSON text. Null also matches an absent key.
   public var value: Bytes?
-  /// The expected log index of the key's last change; 0 for an absent key.
+  /// The expected revision of the key's last change; 0 for an absent key.
   public var version: UInt64?
 
   /// Creates a condition that always holds.

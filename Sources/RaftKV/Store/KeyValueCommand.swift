@@ -171,7 +171,7 @@ public struct KeyValueCall: ByteCodable, Hashable {
 public struct WatchedKey: ByteCodable, Hashable {
   public var namespace: Bytes
   public var key: Bytes
-  /// The log index of its last change; 0 if there was no such key.
+  /// The revision of its last change; 0 if there was no such key.
   public var version: UInt64
 
   /// Creates a watched key.
@@ -273,11 +273,11 @@ public enum KeyValueQuery: Hashable, Sendable {
   case namespacePage(from: Bytes, limit: Int)
   /// The latest changes.
   case changes(ChangeQuery)
-  /// All changes from a log index on.
+  /// All changes from a revision on.
   case changed(from: UInt64)
-  /// The published messages that the replica remembers, from a log index on.
+  /// The published messages that the replica remembers, from a revision on.
   case messages(from: UInt64)
-  /// The log index of the current data.
+  /// The revision of the current data.
   case position
   /// The size of the data.
   case figures
@@ -305,7 +305,7 @@ public enum KeyValueAnswer: Hashable, Sendable {
   case clock(now: UInt64, nextExpiry: UInt64?)
   /// The value and metadata of a key.
   case found(KeyFinding)
-  /// All changes from a log index on, and the index up to which they go. The changes are nil if some of them
+  /// All changes from a revision on, and the revision up to which they go. The changes are nil if some of them
   /// are forgotten.
   case changed([KeyEvent]?, through: UInt64)
   /// Keys in the order of their bytes.
@@ -314,9 +314,9 @@ public enum KeyValueAnswer: Hashable, Sendable {
   case namespacePage(NamespacePage)
   /// Changes in log order.
   case changes(ChangePage)
-  /// Some of the changes are forgotten. The history is complete from this log index on.
+  /// Some of the changes are forgotten. The history is complete from this revision on.
   case forgotten(before: UInt64)
-  /// A log index.
+  /// A revision.
   case position(UInt64)
   /// The size of the data.
   case figures(KeyspaceFigures)

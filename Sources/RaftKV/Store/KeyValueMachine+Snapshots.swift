@@ -73,7 +73,8 @@ private struct RestoredPairs {
     {
       // The content isn't checked here, because a library is parsed again each time it runs.
     } else if KeyLayout.isReadableMember(key) || KeyLayout.splitGarbageKey(key) != nil {
-      // No content makes a command trap. Whether the records fit together isn't checked; see decision 080.
+      // No content makes a command trap. Whether the records fit together isn't checked, so a forged
+      // backup can make replicas disagree.
     } else if key == KeyLayout.collectionCountKey, value.count == 8, value.littleEndian(at: 0) < 1 << 62 {
       // New collections get higher numbers.
     } else if KeyLayout.isBackups(key, value) {

@@ -49,7 +49,7 @@ public struct KeyPage: Hashable, Sendable {
   public var items: [Item] = []
   /// The first key after the page; nil at the end of the range.
   public var next: Bytes?
-  /// The log index of the data.
+  /// The revision of the data.
   public var index: UInt64
 }
 

@@ -16,7 +16,7 @@ package struct Keyspace: Sendable {
   package var backend: NodeBackend
   /// The time of the log, in milliseconds since 1970.
   package var time: UInt64
-  /// The log index of the current command, which is the version of the values that it stores.
+  /// The revision of the current command, which is the version of the values that it stores.
   package var revision: UInt64
   /// The cluster's feature level, which limits the commands that scripts can run.
   var level = FeatureLevel.highest
@@ -129,7 +129,7 @@ extension Keyspace {
     try find(namespace, key, upTo: 0)?.header
   }
 
-  /// Returns the log index of the last change to a watched key, or 0 if the key is absent.
+  /// Returns the revision of the last change to a watched key, or 0 if the key is absent.
   mutating func version(of key: WatchedKey) throws(CommandError) -> UInt64 {
     try header(namespace: key.namespace, key: key.key)?.version ?? 0
   }

@@ -4,7 +4,7 @@ import RaftStore
 /// The storage for a node's data, which is in memory until the node provides its own store.
 ///
 /// The keyspace and the commands use this concrete type, not a protocol, so that the compiler can specialize
-/// the code. With a generic store, each write took a fifth longer.
+/// the code. With a generic store, each write takes a fifth longer.
 package struct NodeBackend: Sendable {
   private var memory = MemoryBackend()
   /// Whether it discards everything, to validate a snapshot without keeping it.

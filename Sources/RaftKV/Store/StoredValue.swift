@@ -1,7 +1,7 @@
 import RaftCore
 import RaftSystem
 
-/// The value of a stored key. It has a kind, the log index of its last change, and an optional expiry.
+/// The value of a stored key. It has a kind, the revision of its last change, and an optional expiry.
 ///
 /// Layout: the format (1 byte), the kind, flags (bit 0: it has an expiry), the version and the expiry (8
 /// bytes each, little-endian), and the payload up to the end.
@@ -28,7 +28,7 @@ public struct StoredValue: Hashable, Sendable {
 
   /// The kind of the payload.
   public var kind: Kind
-  /// The log index of the last change.
+  /// The revision of the last change.
   public var version: UInt64
   /// The time when the value expires, in milliseconds since 1970; nil if it doesn't.
   public var expiry: UInt64?

@@ -45,7 +45,7 @@ public struct User: ByteCodable, Hashable {
   var channels: [Bytes] = []
   /// The allowed databases by name, unless all are allowed.
   var databases: [Bytes] = []
-  /// The log index of the last change.
+  /// The revision of the last change.
   var generation: UInt64 = 0
   /// The lowest generation of a valid login. Since earlier logins, the user was off, or a different user had
   /// this name.

@@ -109,7 +109,7 @@ public struct UserTable: Sendable {
 
   // MARK: - Changing
 
-  /// Applies changes at a log index, either all of them or none.
+  /// Applies changes at a revision, either all of them or none.
   ///
   /// - Returns: Whether all users were as expected.
   /// - Throws: ``CommandError`` if there would be too many users, or no administrator.

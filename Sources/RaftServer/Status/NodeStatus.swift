@@ -68,7 +68,7 @@ public struct NodeStatus: Hashable, Sendable {
 
 extension NodeStatus: JSONRecord {
   /// Reads or writes the status, with one line for each property. Clients rely on these names, which
-  /// `Docs/client-protocol.md` explains.
+  /// `Docs/reference/json-administration.md` explains.
   package mutating func pass(_ fields: inout JSONFields) {
     var type = "status"
     fields.pass("type", &type)

@@ -46,7 +46,7 @@ public enum WireVersion {
   public static let features: UInt64 = 0
 }
 
-/// The 48-byte header of every frame. `Docs/wire-format.md` lists its fields.
+/// The 48-byte header of every frame. `Docs/internals/wire-format.md` lists its fields.
 public struct FrameHeader: Hashable, Sendable {
   /// The protocol version of the frame.
   public var version: UInt8 = 1

@@ -4,8 +4,8 @@ import RaftCore
 /// can then decide whether an independently written specification allows the core's behavior.
 ///
 /// A trace is newline-delimited JSON with one event per line. It covers all nodes, in causal order.
-/// `Docs/specification-traces.md` explains each line, and lists the deliberate differences of this core that
-/// the scenarios avoid.
+/// `Docs/internals/specification-traces.md` explains each line, and lists the deliberate differences of
+/// this core that the scenarios avoid.
 public struct SpecificationTrace {
   /// The scenario that a trace shows.
   public enum Scenario: String, CaseIterable, Hashable, Sendable {

@@ -16,7 +16,7 @@ struct CommandDocumentTests {
 
   private static func rows() throws -> [Row] {
     let text = try String(
-      contentsOf: folder.appendingPathComponent("Docs/redis-commands.md"), encoding: .utf8)
+      contentsOf: folder.appendingPathComponent("Docs/reference/redis-commands.md"), encoding: .utf8)
     let lines = text.split(separator: "\n", omittingEmptySubsequences: false)
     let start = try #require(lines.firstIndex { $0.hasPrefix("| command | options |") })
     return lines[(start + 2)...].prefix { $0.hasPrefix("|") }.map { line in

@@ -6,7 +6,8 @@ extension CommandInterpreter {
   /// A definition has the name, the number of words including the name (negative for a minimum), the flags,
   /// the positions of the keys, and the function. `write` sends a command through the log, and `denyoom`
   /// rejects it while the data is full. Permissions, limits and upgrades follow from the definition, and
-  /// `store` charges for the work. Besides a test, a new command only needs a row in `Docs/redis-commands.md`.
+  /// `store` charges for the work. Besides a test, a new command only needs a row in
+  /// `Docs/reference/redis-commands.md`.
   static let stringCommands: [CommandInfo] = [
     CommandInfo("get", 2, "readonly fast @string", keys: .one, run: get),
     CommandInfo("set", -3, "write denyoom @string", keys: .one, run: set),
