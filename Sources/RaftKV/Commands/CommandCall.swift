@@ -8,6 +8,8 @@ struct CommandCall {
   let namespace: Bytes
   /// The definition of the command.
   let info: CommandInfo
+  /// The rules of the log entry that contains the command.
+  var rules = Rules.latest
 
   /// The number of arguments, including the name.
   var count: Int { arguments.count }
@@ -17,7 +19,11 @@ struct CommandCall {
   subscript(index: Int) -> Bytes { arguments[index] }
 
   /// Returns an argument as an option name in uppercase.
-  func option(_ index: Int) -> String { arguments.slice(index).keyword.uppercased() }
+  func option(_ index: Int) -> String {
+    let word = arguments.slice(index)
+    guard !rules.limitsOptions, word.count <= 64 else { return word.keyword.uppercased() }
+    return String(decoding: word.map { (0x61...0x7A).contains($0) ? $0 - 0x20 : $0 }, as: UTF8.self)
+  }
 
   /// Returns an argument as an integer.
   func integer(_ index: Int) throws(CommandError) -> Int64 {

@@ -34,10 +34,12 @@ package enum CommandInterpreter {
   ) -> Reply {
     do throws(CommandError) {
       try keyspace.meter.charge(WorkMeter.commandUnits + arguments.count * WorkMeter.wordUnits)
-      guard let info, let body = info.body else { throw CommandError(CommandTable.unknownCommand(arguments)) }
+      guard let info, let body = info.body, keyspace.rules.knows(info) else {
+        throw CommandError(CommandTable.unknownCommand(arguments))
+      }
       guard info.accepts(argumentCount: arguments.count) else { throw .arity(info.name) }
       keyspace.command = info.name
-      let call = CommandCall(arguments: arguments, namespace: namespace, info: info)
+      let call = CommandCall(arguments: arguments, namespace: namespace, info: info, rules: keyspace.rules)
       let reply = try body(call, &keyspace)
       try keyspace.meter.admit(reply)
       keyspace.commit()

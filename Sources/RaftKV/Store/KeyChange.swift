@@ -29,11 +29,11 @@ public struct KeyCondition: ByteCodable, Hashable {
     if flags & 4 != 0 { version = try reader.readUInt64() }
   }
 
-  func holds(for found: StoredValue?) -> Bool {
+  func holds(for found: StoredValue?, rules: Rules) -> Bool {
     if isAbsent, !found.isNullOrAbsent { return false }
     if let version, version != found?.version ?? 0 { return false }
     guard let value else { return true }
-    let wanted = StoredValue(json: value)
+    let wanted = StoredValue(json: value, rules: rules)
     if wanted.isNull { return found.isNullOrAbsent }
     return found?.kind == wanted.kind && found?.payload == wanted.payload
   }

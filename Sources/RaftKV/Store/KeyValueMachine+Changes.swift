@@ -32,10 +32,10 @@ extension KeyValueMachine {
       (refusal.reason, refusal.version) = (reason, found?.version ?? 0)
       return nil
     }
-    guard change.condition.holds(for: found) else { return refuse(.condition) }
+    guard change.condition.holds(for: found, rules: keyspace.rules) else { return refuse(.condition) }
     switch change.action {
     case .put(let text, let milliseconds):
-      var value = StoredValue(json: text)
+      var value = StoredValue(json: text, rules: keyspace.rules)
       value.expiry = milliseconds.map { keyspace.time.addingReportingOverflow($0) }
         .map { $0.overflow ? .max : $0.partialValue }
       try keyspace.set(value, namespace: change.namespace, key: change.key)

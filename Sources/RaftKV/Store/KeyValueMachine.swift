@@ -41,9 +41,9 @@ public struct KeyValueMachine: StateMachine {
   public mutating func apply(_ command: KeyValueCommand, at context: ApplyContext) -> KeyValueOutcome {
     defer { keyspace.backend.keep(keyspace.counts, at: keyspace.time) }
     keyspace.revision = context.revision
-    keyspace.level = context.level
+    keyspace.rules = Rules(context)
     keyspace.history.begin(context.revision)
-    keyspace.meter = WorkMeter()
+    keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
     if context.time > keyspace.time {
       keyspace.time = context.time
       keyspace.storeTime()
@@ -68,9 +68,7 @@ public struct KeyValueMachine: StateMachine {
         guard let version = try? keyspace.version(of: key) else { break }
         guard version == key.version else { return .changed }
       }
-      let replies = calls.map {
-        CommandInterpreter.execute($0.arguments, namespace: $0.namespace, on: &keyspace)
-      }
+      let replies = execute(calls)
       keyspace.reclaimExpired(limit: reclaimedWithCommand)
       keyspace.reclaimMembers(limit: membersWithCommand)
       return .replies(replies)
@@ -88,6 +86,14 @@ public struct KeyValueMachine: StateMachine {
     return .done
   }
 
+  private mutating func execute(_ calls: [KeyValueCall]) -> [Reply] {
+    guard keyspace.rules.limitsWork else {
+      var budget = ByteBudget()
+      return calls.map { budget.execute($0, on: &keyspace) }
+    }
+    return calls.map { CommandInterpreter.execute($0.arguments, namespace: $0.namespace, on: &keyspace) }
+  }
+
   /// Answers a query from the state after the last command.
   public func read(_ query: KeyValueQuery) -> KeyValueAnswer {
     if case .by(let login, let query) = query { return answer(query, by: login) }
@@ -98,13 +104,13 @@ public struct KeyValueMachine: StateMachine {
   func answer(_ query: KeyValueQuery, with rights: Rights? = nil) -> KeyValueAnswer {
     let revision = keyspace.revision
     var view = keyspace
-    view.meter = WorkMeter(answerBytesMax: .max)
+    (view.meter, view.rules) = (WorkMeter(answerBytesMax: .max), .latest)
     switch query {
     case .get(let namespace, let key):
       guard let value = view.shown(namespace: namespace, key: key) else { return .value(nil) }
       return value.json.map { .value($0) } ?? .notText
     case .run(let calls):
-      (view.walk, view.bookmarks, view.rights, view.level) = (walk, bookmarks, rights, FeatureLevel.highest)
+      (view.walk, view.bookmarks, view.rights) = (walk, bookmarks, rights)
       var replies: [Reply] = []
       var bytes = 0
       for call in calls where bytes < AnswerLimit.readBytes {

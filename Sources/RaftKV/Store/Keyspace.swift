@@ -18,8 +18,8 @@ package struct Keyspace: Sendable {
   package var time: UInt64
   /// The revision of the current command, which is the version of the values that it stores.
   package var revision: UInt64
-  /// The cluster's feature level, which limits the commands that scripts can run.
-  var level = FeatureLevel.highest
+  /// The rules of the current log entry.
+  var rules = Rules.latest
   /// A lower bound for the next expiry. It only avoids scans, and doesn't affect when keys are removed.
   var nothingExpiresBefore: UInt64 = 0
   /// The latest changes.
@@ -29,6 +29,8 @@ package struct Keyspace: Sendable {
   var messages = ChangeHistory(bytesMax: 8 << 20)
   /// The work done so far for the current log entry or batch of reads.
   var meter = WorkMeter()
+  /// The size of the stored payloads, which ``ByteBudget`` reads and resets.
+  var storedBytes = 0
   /// The statistics about the data.
   var counts = KeyspaceCounts()
   /// The position of RANDOMKEY among the keys, for reads that only this node runs.
@@ -195,6 +197,7 @@ extension Keyspace {
   ) throws(CommandError) {
     try meter.charge((isUpdate ? WorkMeter.updateUnits : WorkMeter.changeUnits) + key.count + payload.count)
     if !isUpdate { try chargeForUndo(namespace, key) }
+    if !rules.limitsWork, expiry ?? .max > time { storedBytes &+= payload.count }
     let record = StoredValue.encoded(kind, payload, expiry: expiry, version: revision)
     changes.append(.set(record: record, expiry: expiry, namespace: namespace, key: key))
   }
@@ -206,7 +209,7 @@ extension Keyspace {
   mutating func remove(namespace: Bytes, key: Bytes) throws(CommandError) -> Bool {
     let isThere = try contains(namespace: namespace, key: key)
     // The same command may have a pending change that sets the key.
-    guard isThere || !changes.isEmpty else { return false }
+    guard isThere || !changes.isEmpty || !rules.leavesExpiredKeys else { return false }
     try meter.charge(WorkMeter.changeUnits + key.count)
     try chargeForUndo(namespace, key)
     changes.append(.remove(namespace: namespace, key: key))

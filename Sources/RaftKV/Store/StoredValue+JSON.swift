@@ -8,11 +8,11 @@ extension StoredValue {
   ///
   /// Another node may send invalid JSON. It becomes a string, so that a client never receives it as part of a
   /// JSON answer.
-  init(json text: Bytes) {
+  init(json text: Bytes, rules: Rules = .latest) {
     if let content = Self.content(ofString: text) {
       self.init(kind: .string, payload: content)
     } else {
-      self.init(kind: JSONParser.accepts(text) ? .json : .string, payload: text)
+      self.init(kind: !rules.checksJSON || JSONParser.accepts(text) ? .json : .string, payload: text)
     }
   }
 

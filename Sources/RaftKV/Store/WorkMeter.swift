@@ -31,7 +31,15 @@ struct WorkMeter: Hashable, Sendable {
   /// Removing a range of keys, however many there are.
   static let clearUnits = 512 << 10
 
+  /// A meter that counts and rejects nothing, for entries that were written without this limit.
+  static var unlimited: WorkMeter {
+    var meter = WorkMeter(answerBytesMax: .max)
+    meter.isCounting = false
+    return meter
+  }
+
   private(set) var units = 0
+  private var isCounting = true
   private var answerBytesLeft: Int
   private var longValues = LongValueReads()
   /// The texts of the scripts that this budget has most recently paid to compile.
@@ -50,6 +58,7 @@ struct WorkMeter: Hashable, Sendable {
   /// - Throws: The error for the command if the budget isn't sufficient, or if an earlier command was
   ///   rejected.
   mutating func charge(_ count: Int) throws(CommandError) {
+    guard isCounting else { return }
     if let refusal { throw refusal }
     guard count <= Self.unitsMax - units else { throw refuse(.tooMuchWork) }
     units += max(count, 0)
@@ -57,7 +66,7 @@ struct WorkMeter: Hashable, Sendable {
 
   /// Accounts for reading a stored value, of which the command may use only a part.
   mutating func note(loaded bytes: Int, at stored: Bytes) throws(CommandError) {
-    guard longValues.admit(stored, bytes: bytes) else { throw refuse(.tooMuchWork) }
+    guard !isCounting || longValues.admit(stored, bytes: bytes) else { throw refuse(.tooMuchWork) }
   }
 
   /// The remaining budget.

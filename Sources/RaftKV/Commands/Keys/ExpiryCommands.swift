@@ -90,8 +90,8 @@ private struct ExpiryCondition {
       case "GT": isLess = true
       case "LT": isGreater = true
       default:
-        throw CommandError(
-          "ERR Unsupported option \(String(decoding: call[index].prefix(256), as: UTF8.self))")
+        let shown = call[index].prefix(call.rules.limitsOptions ? 256 : .max)
+        throw CommandError("ERR Unsupported option \(String(decoding: shown, as: UTF8.self))")
       }
     }
     guard !isNone || !(isSome || isLess || isGreater) else {

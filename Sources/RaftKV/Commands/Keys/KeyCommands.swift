@@ -139,6 +139,7 @@ extension CommandInterpreter {
   /// Returns a random key. In a transaction, all replicas must return the same key. The choice then depends
   /// on the log, and considers only the first keys.
   private static func randomKey(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply {
+    guard store.rules.limitsRandomKey else { return try randomKeyAmongAll(call, &store) }
     let stepsMax = min(store.count(namespace: call.namespace), 1_000)
     guard stepsMax > 0 else { return .null }
     let (start, draw) = store.walk?.begin(in: call.namespace) ?? ([], UInt64(store.meter.units))
@@ -157,6 +158,24 @@ extension CommandInterpreter {
     guard let chosen else { return .null }
     store.walk?.end(at: chosen, in: call.namespace)
     return .bulk(chosen)
+  }
+
+  private static func randomKeyAmongAll(
+    _ call: CommandCall, _ store: inout Store
+  ) throws(CommandError) -> Reply {
+    let count = store.count(namespace: call.namespace)
+    guard count > 0 else { return .null }
+    var seed: Bytes = []
+    for number in [store.revision, store.time] { seed.append(littleEndian: number) }
+    var steps = Int(ByteHash.hash(seed, seed: 0) % UInt64(count))
+    var chosen: Bytes?
+    // The count includes expired keys. If the keys end too early, the first one is chosen.
+    try store.scanKeys(namespace: call.namespace) { key, _, _ in
+      if chosen == nil || steps == 0 { chosen = key }
+      steps -= 1
+      return steps >= 0
+    }
+    return chosen.map { .bulk($0) } ?? .null
   }
 
   private static func flush(_ call: CommandCall, _ store: inout Store) throws(CommandError) -> Reply {

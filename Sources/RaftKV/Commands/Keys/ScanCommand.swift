@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The options of SCAN after the cursor.
-private struct ScanOptions {
+struct ScanOptions {
   private(set) var pattern: GlobPattern?
   private(set) var count = 10
   /// The maximum number of keys to request at once. A reply may have a few more.
@@ -38,6 +38,10 @@ extension CommandInterpreter {
     try store.meter.charge(GlobPattern.work(toRead: call.arguments))
     guard let number = scanCursor(call[1]) else { throw CommandError("ERR invalid cursor") }
     let options = try ScanOptions(call)
+    guard store.rules.scansAlongPaths else {
+      let page = try PrefixCursor(number: number).page(options, in: call.namespace, &store)
+      return reply(page.next?.number ?? 0, page.keys[...])
+    }
     let landmarks = Landmarks(namespace: call.namespace, prefix: options.pattern?.prefix ?? [])
     let lower = try ScanCursor(number: number).place(among: landmarks, &store)
     // A page must end at a key that a cursor can describe. If there is none nearby, the page is longer.

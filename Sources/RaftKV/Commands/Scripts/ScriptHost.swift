@@ -128,7 +128,9 @@ final class ScriptHost {
   /// Looks up a command that all replicas know. Counter-example to allowing every command of this version: during
   /// an upgrade, a script runs a new command. Only the upgraded replicas store its result.
   func command(of words: Words) -> CommandInfo? {
-    CommandTable.command(of: words).flatMap { $0.isConnection || $0.level <= keyspace.level ? $0 : nil }
+    CommandTable.command(of: words).flatMap {
+      $0.isConnection || keyspace.rules.letsScriptsCall($0) ? $0 : nil
+    }
   }
 
   /// Runs a command for the script.
@@ -165,7 +167,8 @@ final class ScriptHost {
       try keyspace.meter.charge(WorkMeter.commandUnits + words.count * WorkMeter.wordUnits)
       try checkRights(words, info)
       keyspace.command = info.name
-      let reply = try body(CommandCall(arguments: words, namespace: namespace, info: info), &keyspace)
+      let call = CommandCall(arguments: words, namespace: namespace, info: info, rules: keyspace.rules)
+      let reply = try body(call, &keyspace)
       keyspace.makeChanges()
       return reply.withoutWaiting
     } catch {

@@ -19,7 +19,7 @@ package struct BloomFilter: Hashable, Sendable {
   /// The maximum number of parts. Each lookup checks all of them.
   static let partsMax = 1_100
   /// The minimum error rate. Every filter confuses two elements whose 64-bit hashes are equal.
-  static let smallestErrorRate = 1e-19
+  package static let smallestErrorRate = 1e-19
   /// The maximum number of bits per element in a stored part. ``smallestErrorRate`` leads to 64, but older
   /// filters may have parts whose error rates were halved until they underflowed.
   private static let storedHashesMax: UInt64 = 1_100
@@ -50,20 +50,22 @@ package struct BloomFilter: Hashable, Sendable {
   /// Creates an empty filter for `capacity` elements. Returns nil if it would be too large.
   ///
   /// - Parameters:
-  ///   - errorRate: The error rate, from ``smallestErrorRate`` to less than 1.
+  ///   - errorRate: The error rate, from `smallestRate` to less than 1.
   ///   - capacity: The number of elements.
   ///   - expansion: The growth factor from one part to the next; nil for a single part.
-  package init?(errorRate: Double, capacity: UInt64, expansion: UInt64?) {
-    guard errorRate >= Self.smallestErrorRate, errorRate < 1 else { return nil }
+  ///   - smallestRate: The minimum error rate of a part.
+  package init?(
+    errorRate: Double, capacity: UInt64, expansion: UInt64?, smallestRate: Double = smallestErrorRate
+  ) {
+    guard errorRate >= smallestRate, errorRate < 1 else { return nil }
     start = 0
     parts = []
     bytes = [1, expansion == nil ? 1 : 0, 0, 0]
     bytes += (0..<4).map { UInt8(truncatingIfNeeded: (expansion ?? 0) >> (8 * $0)) }
     bytes.append(littleEndian: 0)
     // If the error rates halve from part to part, their sum is at most twice the first one.
-    guard addPart(errorRate: expansion == nil ? errorRate : errorRate * 0.5, capacity: capacity) else {
-      return nil
-    }
+    let firstRate = expansion == nil ? errorRate : errorRate * 0.5
+    guard addPart(errorRate: max(firstRate, smallestRate), capacity: capacity) else { return nil }
   }
 
   /// Reads the filter in the bytes from `start` on, without copying them. Returns nil if they don't contain a
@@ -135,14 +137,15 @@ package struct BloomFilter: Hashable, Sendable {
     }
   }
 
-  /// Adds an element.
-  package mutating func insert(_ element: Bytes) -> Insertion {
+  /// Adds an element. A new part has an error rate of at least `smallestRate`.
+  package mutating func insert(_ element: Bytes, smallestRate: Double = smallestErrorRate) -> Insertion {
     guard !contains(element) else { return .present }
     guard let last = parts.last else { return .full }
     if last.count >= last.capacity {
       guard let expansion else { return .full }
       let (capacity, overflow) = last.capacity.multipliedReportingOverflow(by: expansion)
-      guard !overflow, addPart(errorRate: last.errorRate * 0.5, capacity: capacity) else { return .tooLarge }
+      let errorRate = max(last.errorRate * 0.5, smallestRate)
+      guard !overflow, addPart(errorRate: errorRate, capacity: capacity) else { return .tooLarge }
     }
     let hashes = Self.hashes(of: element)
     let index = parts.count - 1
@@ -174,7 +177,6 @@ package struct BloomFilter: Hashable, Sendable {
   ///
   /// - Returns: False if the filter can't have another part, or not one of this size.
   private mutating func addPart(errorRate: Double, capacity: UInt64) -> Bool {
-    let errorRate = max(errorRate, Self.smallestErrorRate)
     let hashCount = BloomFilterSize.hashCount(errorRate: errorRate)
     guard parts.count < Self.partsMax,
       let bitCount = BloomFilterSize.bitCount(errorRate: errorRate, capacity: capacity),

@@ -46,11 +46,17 @@ extension CommandInterpreter {
     let (errorRate, capacity) = (try errorRate(call), try capacity(call))
     let expansion = try expansion(call)
     guard try filter(call, &store) == nil else { throw CommandError("ERR item exists") }
-    guard let filter = BloomFilter(errorRate: errorRate, capacity: capacity, expansion: expansion) else {
-      throw CommandError("ERR could not create filter")
-    }
+    guard
+      let filter = BloomFilter(
+        errorRate: errorRate, capacity: capacity, expansion: expansion, smallestRate: smallestRate(call))
+    else { throw CommandError("ERR could not create filter") }
     try set(filter, expiry: nil, call, &store)
     return .ok
+  }
+
+  /// Returns the minimum error rate of a part. It is never 0, which would take an endless number of bits.
+  private static func smallestRate(_ call: CommandCall) -> Double {
+    call.rules.limitsErrorRates ? BloomFilter.smallestErrorRate : .leastNonzeroMagnitude
   }
 
   private static func errorRate(_ call: CommandCall) throws(CommandError) -> Double {
@@ -59,7 +65,7 @@ extension CommandInterpreter {
       last == UInt8(ascii: ".") || NumberText.digit(last) != nil, let rate = Double(text)
     else { throw CommandError("ERR bad error rate") }
     guard rate > 0, rate < 1 else { throw CommandError("ERR (0 < error rate range < 1)") }
-    guard rate >= BloomFilter.smallestErrorRate else {
+    guard rate >= smallestRate(call) else {
       throw CommandError("ERR the error rate is too small: 1e-19 is the least")
     }
     return rate
@@ -98,7 +104,7 @@ extension CommandInterpreter {
     var isChanged = false
     elements: for element in call.arguments.dropFirst(2) {
       try store.meter.charge(filter.work(for: element))
-      switch filter.insert(element) {
+      switch filter.insert(element, smallestRate: smallestRate(call)) {
       case .inserted:
         isChanged = true
         replies.append(.integer(1))

@@ -28,9 +28,9 @@ package struct HyperLogLog: Hashable, Sendable {
 
   /// Reads a count from its bytes. Returns nil if they have another format, or a longer run than a hash can
   /// have.
-  init?(_ bytes: Bytes) {
+  init?(_ bytes: Bytes, rules: Rules) {
     guard bytes.count == Self.length, bytes.starts(with: "HYLL".utf8), bytes[4] == 0,
-      !Self.hasTooLongRun(bytes)
+      !rules.checksRuns || !Self.hasTooLongRun(bytes)
     else { return nil }
     self.bytes = bytes
   }

@@ -15,7 +15,7 @@ extension CommandInterpreter {
   ) throws(CommandError) -> Reply {
     let old = try string(call.key, call, &store)
     try store.meter.charge(HyperLogLog.readingWork)
-    var count = try old.map(count) ?? HyperLogLog()
+    var count = try old.map { old throws(CommandError) in try Self.count(old, call.rules) } ?? HyperLogLog()
     var isChanged = old == nil
     for element in call.arguments.dropFirst(2) {
       try store.meter.charge(50 + element.count)
@@ -46,7 +46,7 @@ extension CommandInterpreter {
     for key in call.arguments.dropFirst() {
       guard let value = try string(key, call, &store) else { continue }
       try store.meter.charge(HyperLogLog.readingWork + HyperLogLog.visitingWork)
-      let next = try count(value)
+      let next = try count(value, call.rules)
       if merged == nil {
         merged = next
       } else {
@@ -56,8 +56,8 @@ extension CommandInterpreter {
     return merged
   }
 
-  private static func count(_ value: StoredValue) throws(CommandError) -> HyperLogLog {
-    guard let count = HyperLogLog(value.payload) else {
+  private static func count(_ value: StoredValue, _ rules: Rules) throws(CommandError) -> HyperLogLog {
+    guard let count = HyperLogLog(value.payload, rules: rules) else {
       throw CommandError("WRONGTYPE Key is not a valid HyperLogLog string value.")
     }
     return count

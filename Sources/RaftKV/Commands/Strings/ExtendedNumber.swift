@@ -171,6 +171,25 @@ extension ExtendedNumber {
   private static let smallestDigits: Bytes = [1, 8, 2, 2, 5, 9, 9, 7, 6, 5, 9, 4, 1, 2, 3, 7, 3, 0, 1, 2]
   private static let smallestPoint = -4_950
 
+  /// Whether a valid text stands for a number other than 0 whose magnitude is below 2 to the power of -16,445,
+  /// the smallest one in the 80-bit format.
+  static func isBelowSmallest(_ text: Bytes) -> Bool {
+    let rest = text.drop { $0 == 0x2B || $0 == 0x2D }
+    let isHexadecimal = rest.starts(with: "0x".utf8) || rest.starts(with: "0X".utf8)
+    guard let written = WrittenDigits(rest.dropFirst(isHexadecimal ? 2 : 0), isHexadecimal: isHexadecimal),
+      let first = written.digits.first
+    else { return false }
+    guard !isHexadecimal else {
+      let width = 8 - first.leadingZeroBitCount
+      return width + 4 * (written.point - 1) + written.binaryExponent <= -16_445
+    }
+    guard written.point == smallestPoint else { return false }
+    var (scaled, one) = (Magnitude(decimalDigits: written.digits[...]), Magnitude(1))
+    scaled.shiftLeft(16_445)
+    one.multiply(byPowerOfTen: written.digits.count - smallestPoint)
+    return scaled < one
+  }
+
   /// Converts decimal digits, or returns nil if the number is out of range. The cost has a limit that doesn't
   /// depend on the exponent.
   private static func decimal(_ written: WrittenDigits) -> ExtendedNumber? {

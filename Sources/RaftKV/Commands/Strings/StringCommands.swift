@@ -243,6 +243,9 @@ extension CommandInterpreter {
       try store.meter.charge(ExtendedNumber.work(ofRejected: text.prefix(longestFloat)))
       throw fault
     }
+    guard store.rules.acceptsNumbersBelowSmallest || !ExtendedNumber.isBelowSmallest(text) else {
+      throw fault
+    }
     try store.meter.charge(number.work)
     return number
   }
