@@ -1,0 +1,1 @@
+"""Real nodes and their clients, for scripts."""

@@ -1,0 +1,32 @@
+"""The contents of a snapshot of the key-value store."""
+
+import hashlib
+import io
+import struct
+
+# The tables that change while no client writes: the time of the log, and the results of backups.
+RESTLESS_TABLES = (4, 6)
+
+
+def header_length(snapshot: bytes) -> int:
+    """The length of level, last entry, time and revision. Version 0.2 wrote no revision."""
+    return 33 if snapshot[0] & 0x80 else 25
+
+
+def data_digest(snapshot: bytes) -> str:
+    """Returns the SHA-256 of all that clients have stored, sessions included, at whatever time and level."""
+    stream = io.BytesIO(snapshot[header_length(snapshot) :])
+
+    def number(layout: str) -> int:
+        return int(struct.unpack(layout, stream.read(struct.calcsize(layout)))[0])
+
+    def text() -> bytes:
+        return stream.read(number("<I"))
+
+    sessions = [(stream.read(24), [(number("<Q"), text()) for _ in range(number("<Q"))]) for _ in range(number("<Q"))]
+    digest = hashlib.sha256(repr(sessions).encode())
+    while number("B"):
+        key, value = text(), text()
+        if key[4] not in RESTLESS_TABLES:
+            digest.update(struct.pack("<II", len(key), len(value)) + key + value)
+    return digest.hexdigest()

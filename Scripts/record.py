@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Makes a released executable record logs, a volume, a snapshot and a backup, in Tests/Recorded/VERSION.
+
+It only writes files that are missing. A recording says what users have stored, so never replace one to make a
+test pass.
+"""
+
+import argparse
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+from harness.cluster import Cluster
+from recording import cases, files, level5, limits
+from recording.recorder import Recorder
+
+# The commit of each release.
+RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903"}
+
+
+def record_log(executable: Path, scene: Callable[[Recorder], None], path: Path) -> None:
+    environment = {"RAFTNODE_FEATURE_LEVEL": "4"} if scene is level5.level_4 else {}
+    with Cluster(executable, 1, environment=environment) as cluster:
+        recorder = Recorder(cluster.nodes[0])
+        scene(recorder)
+        recorder.save(path)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("version", choices=RELEASES)
+    parser.add_argument("executable", type=Path, help="raftnode, built from the release's commit")
+    options = parser.parse_args()
+    executable = options.executable.resolve()
+    with Cluster(executable, 1, store="memory") as cluster:
+        if (version := cluster.nodes[0].status().get("version", "0.2.0")) != options.version:
+            parser.error(f"{executable} is version {version}")
+    is_first = options.version == "0.2.0"
+
+    jobs: dict[str, Callable[[Path], None]] = {}
+    for name, text in cases.files(RELEASES[options.version]):
+        jobs[f"redis-{name}.entries.gz"] = partial(record_log, executable, partial(cases.record, text=text))
+    for scene in limits.SCENES + ([] if is_first else level5.SCENES):
+        jobs[scene.__name__.replace("_", "-") + ".entries.gz"] = partial(record_log, executable, scene)
+    for kind in ["volume", "snapshot"] + ([] if is_first else ["backup"]):
+        jobs[f"{kind}.tar.gz"] = partial(files.record, executable, kind)
+
+    folder = cases.ROOT / "Tests/Recorded" / options.version
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, job in jobs.items():
+        if not (path := folder / name).exists():
+            job(path)
+            print(f"{path.stat().st_size:8} bytes  {name}", flush=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""Makes a released executable record its log, its replies and its files."""

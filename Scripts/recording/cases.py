@@ -1,0 +1,67 @@
+"""The requests with which a release's own tests compare it with Redis. They use nearly every option and error."""
+
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+from .recorder import Recorder
+
+ROOT = Path(__file__).resolve().parents[2]
+FOLDER = "Tests/EndToEndTests/Redis/cases"
+# These files are about connections, which the log knows nothing of.
+LEFT_OUT = ("command-info", "connection", "users", "wire")
+OF_CONNECTIONS = set(
+    b"""acl auth client cluster command config discard echo exec hello info latency multi namespaces ping psubscribe
+    pubsub punsubscribe quit readonly readwrite replicaof reset select slaveof slowlog subscribe time unsubscribe
+    unwatch wait watch""".split()
+)
+DIRECTIONS = re.compile(rb"\s+(@\d )?((any|but-id|shape|fields|sorted|first6|~\d+) )?(send )?((?P<times>\d+) times )?")
+NO_REQUEST = re.compile(rb"(reply|blocked|end|closed|wait|inline|raw|raw-repeat|redis|node|\d+ replies)( |$)")
+
+
+def git(*arguments: str) -> bytes:
+    return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, check=True).stdout
+
+
+def files(commit: str) -> Iterator[tuple[str, bytes]]:
+    for path in git("ls-tree", "--name-only", commit, FOLDER + "/").decode().split():
+        if Path(path).stem not in LEFT_OUT:
+            yield Path(path).stem, git("show", f"{commit}:{path}")
+
+
+def words(line: bytes) -> list[bytes]:
+    """Splits a line as redis-cli does."""
+
+    def unquoted(quoted: re.Match[bytes]) -> bytes:
+        return quoted[1].decode("unicode_escape").encode("latin-1")
+
+    text = rb'"((?:\\.|[^"\\])*)"'
+    return [re.sub(text, unquoted, word[0]) for word in re.finditer(rb'(?:[^ "]|' + text + rb")+", line)]
+
+
+def record(recorder: Recorder, text: bytes) -> None:
+    """Runs each case in a namespace of its own, so that the digest of the state covers all of them.
+
+    Each protocol hides some differences between replies, so the cases run in both.
+    """
+    for protocol in (3, 2):
+        recorder.use_protocol(protocol)
+        for number, line in enumerate(text.splitlines()):
+            directions = DIRECTIONS.match(line)
+            if not directions:
+                if line and not line.startswith(b"#"):
+                    recorder.namespace = f"case-{protocol}-{number}"
+            elif not NO_REQUEST.match(line, directions.end()):
+                run(recorder, words(line[directions.end() :]), int(directions["times"] or 1))
+
+
+def run(recorder: Recorder, command: list[bytes], times: int) -> None:
+    name = command[0].lower()
+    if name == b"select" and len(command) == 2 and command[1] in [b"%d" % number for number in range(16)]:
+        recorder.namespace = command[1]
+    if name == b"flushall" and recorder.protocol == 3:
+        recorder.note_state()
+    # In version 0.2, the connection answered FUNCTION.
+    if name not in OF_CONNECTIONS and (name != b"function" or recorder.has_collections):
+        recorder.together([command] * min(times, 100))

@@ -1,0 +1,122 @@
+"""Volumes, snapshot files and backups of a release, and what a node that opens them has to answer."""
+
+import json
+import os
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+from harness.clients import JSON, JSONClient, RedisClient
+from harness.cluster import Cluster, Node
+from harness.state import data_digest
+
+from .level5 import LIBRARY, back_up
+from .limits import many_keys
+
+# Version 0.2 doesn't know the later ones of these commands, so they are not asked of its files.
+WRITES = """SET text# value; INCRBY count 7; SET timed# v EXAT 7258118400; PFADD visitors a b #; BF.MADD filter a #
+    SETBIT bits 1# 1; HSET hash f# v; SADD set m#; ZADD zset # m#; RPUSH list e#; XADD stream #-1 f v
+    XGROUP CREATE stream g# 0; XREADGROUP GROUP g# c STREAMS stream >"""
+READS = """DBSIZE; MGET text1 text2 count json1 json2 after k19999; EXPIRETIME timed1; EXPIRETIME timed2
+    PFCOUNT visitors; BF.MEXISTS filter 1 2 3; BITCOUNT bits; HGETALL hash; SMEMBERS set; ZRANGE zset 0 -1 WITHSCORES
+    LRANGE list 0 -1; XRANGE stream - +; XPENDING stream g2; FCALL_RO look 1 count; AUTH app secret; ACL WHOAMI"""
+
+
+def commands(text: str) -> list[str]:
+    return [line.strip() for line in text.replace(";", "\n").splitlines()]
+
+
+def write(node: Node, number: int) -> None:
+    with node.redis() as redis, node.json() as client:
+        redis.pipeline(command.split() for command in commands(WRITES.replace("#", str(number))))
+        session = client.insist({"type": "session"})["session"]
+        client.insist({"type": "put", "key": f"json{number}", "value": {"a": [number]}, "session": session, "seq": 1})
+
+
+def answers(client: RedisClient, questions: list[str]) -> dict[str, str]:
+    return {question: client.call(*question.split()).raw.decode("latin-1") for question in questions}
+
+
+def administrator(node: Node) -> JSONClient:
+    """Returns a client that may copy the data. The login fails where there are no users, and isn't needed there."""
+    client = node.json()
+    client.ask({"type": "login", "user": "app", "password": "secret"})
+    return client
+
+
+def observe(node: Node, questions: list[str]) -> JSON:
+    with node.redis() as redis, administrator(node) as client:
+        return {"replies": answers(redis, questions), "digest": data_digest(client.snapshot()[1])}
+
+
+def pack(source: Path, expected: JSON, path: Path) -> None:
+    def anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo:
+        member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
+        return member
+
+    with tarfile.open(path, "w:gz") as archive:
+        archive.add(source, "content", filter=anonymous)
+    expectation(path).write_text(json.dumps(expected, indent=2) + "\n")
+
+
+def expectation(archive: Path) -> Path:
+    return archive.with_name(archive.name.replace(".tar.gz", ".json"))
+
+
+def record(executable: Path, kind: str, path: Path) -> None:
+    """Writes a `volume`, a `snapshot` or a `backup`. The volume has entries that are only in its log."""
+    with Cluster(executable, 1) as cluster:
+        node = cluster.nodes[0]
+        write(node, 1)
+        node.stop()
+        cluster.start()
+        write(node, 2)
+        with node.redis() as client:
+            questions = commands(READS)
+            has_users = not client.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all").is_error
+            if has_users:
+                client.insist("FUNCTION", "LOAD", LIBRARY)
+            else:
+                questions = questions[: questions.index("HGETALL hash")]
+            if kind == "volume":
+                client.call(*many_keys(20_000))
+            client.insist("SET", "after", 1)
+        expected = observe(node, questions)
+        source = node.folder / {"volume": "data", "snapshot": "saved", "backup": "backups"}[kind]
+        if kind == "snapshot":
+            run(executable, "snapshot", "save", source, "--ip", node.address, *["--user", "app"] * has_users)
+        elif kind == "backup":
+            with administrator(node) as operator:
+                back_up(node, operator)
+        node.kill()
+        pack(source, expected, path)
+
+
+def reopen(executable: Path, path: Path) -> list[str]:
+    """Starts a node from a recorded archive, and returns its differences from the node that wrote it."""
+    expected = json.loads(expectation(path).read_text())
+    with Cluster(executable, 1, starts=False) as cluster:
+        node = cluster.nodes[0]
+        subprocess.run(["tar", "-xzf", path, "-C", node.folder], check=True)
+        content = node.folder / "content"
+        if path.name.startswith("volume"):
+            shutil.move(content, node.volume)
+            run(executable, "check", node.volume)
+        else:
+            source = content.as_uri() if content.is_dir() else content
+            run(executable, "snapshot", "restore", source, "--volume", node.volume, "--ip", node.address)
+        cluster.start()
+        found = observe(node, list(expected["replies"]))
+    compared = [(question, reply, found["replies"][question]) for question, reply in expected["replies"].items()]
+    compared.append(("the digest of the data", expected["digest"], found["digest"]))
+    return [f"{what}: {now!r}, and was {then!r}" for what, then, now in compared if now != then]
+
+
+def run(executable: Path, *arguments: str | Path) -> None:
+    environment = {**os.environ, "RAFTNODE_PASSWORD": "secret"}
+    result = subprocess.run(
+        [executable, *arguments], env=environment, check=False, capture_output=True, text=True, timeout=120
+    )
+    if result.returncode:
+        raise RuntimeError(f"{arguments[0]} ended with status {result.returncode}: {result.stdout}{result.stderr}")

@@ -1,0 +1,172 @@
+"""Sends requests to one node, and writes down its entries, its replies and digests of its state.
+
+A recording is a sequence of records, each with a mark (1 byte), a length (4 bytes, little-endian) and content:
+
+    E  an entry of the log, as in the disk format
+    2  the replies to the next request of that entry in RESP2, and likewise 3 in RESP3
+    O  the outcome of the next request in words, as far as the reply shows it
+    -  the next request is the node's own, and has no reply
+    S  the number of header bytes to skip, and the SHA-256 of the rest of a snapshot after that entry
+"""
+
+import gzip
+import hashlib
+import struct
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from harness.clients import JSON, Command, Reply, Word
+from harness.cluster import Cluster, Node
+from harness.state import header_length
+
+from .entries import LogFollower, operations
+
+PUT, DELETE, TICK, BACKUP = 1, 2, 4, 8
+
+# SRANDMEMBER is seeded by the work that its entry has been charged so far. After a command, its 16 random bits
+# therefore pin the command's charges to the unit.
+WORK_PROBE: list[Command] = [["SELECT", "probe"], ["SADD", "p", 0, 1], ["SRANDMEMBER", "p", -16]]
+# A write, so that reads go through the log too.
+LOG_PROBE: list[Command] = [["SELECT", "probe"], ["DEL", "none"]]
+
+
+@dataclass
+class Entry:
+    content: bytes
+    records: list[tuple[bytes, bytes]] = field(default_factory=list)
+    state: bytes | None = None
+
+
+class Recorder:
+    def __init__(self, node: Node) -> None:
+        self.node = node
+        self.follower = LogFollower(node.volume)
+        self.entries: list[Entry] = []
+        self.namespace: Word = 0
+        self.protocol = 3
+        self.copies = 0
+        self.connect()
+        self.has_collections = not self.client.call("SCARD", "none").is_error
+
+    def connect(self) -> None:
+        self.client, self.json = self.node.redis(), self.node.json()
+        self.use_protocol(self.protocol)
+
+    def use_protocol(self, version: int) -> None:
+        self.protocol = version
+        self.client.insist("HELLO", version)
+
+    def run(self, *words: Word) -> Reply:
+        """Runs one command in an entry of its own."""
+        return self.together([words])[0]
+
+    def each(self, text: str) -> None:
+        """Runs commands that are separated by semicolons or line breaks, and have no spaces in their words."""
+        for line in text.replace(";", "\n").splitlines():
+            if line.strip():
+                self.run(*line.split())
+
+    def together(self, commands: Iterable[Command], probe: Sequence[Command] | None = None) -> list[Reply]:
+        """Runs commands in one entry, and returns their replies, or the reason why they weren't proposed."""
+        if probe is None:
+            probe = WORK_PROBE if self.has_collections and self.protocol == 3 else LOG_PROBE
+        sent: list[Command] = [["SELECT", self.namespace], *commands, *probe]
+        reply = self.client.transaction(sent)
+        if not reply.items:
+            if reply.is_error and not reply.text.startswith(b"EXECABORT"):
+                raise RuntimeError(f"{sent[1]!r:.200} got {reply.text!r}")
+            self.collect(lambda _: (b"O", b"changed"))
+            return [reply]
+        replies = [item for item, command in zip(reply.items, sent, strict=True) if command[0] != "SELECT"]
+        if not self.collect(lambda _: (b"%d" % self.protocol, b"".join(item.raw for item in replies))):
+            raise RuntimeError(f"no entry holds {sent[1]!r:.200}")
+        return replies
+
+    def change_users(self, *words: Word) -> None:
+        self.client.insist("ACL", *words)
+        self.collect(lambda _: (b"O", b"made []"))
+
+    def ask(self, request: JSON) -> JSON:
+        """Sends a JSON request."""
+        reply = self.json.ask(request)
+        self.collect(lambda operation: (b"O", outcome(reply, operation).encode()))
+        return reply
+
+    def collect(self, describe: Callable[[int], tuple[bytes, bytes]] | None = None) -> bool:
+        """Takes the new entries, and returns whether they hold the request that `describe` has the reply to."""
+        is_found = False
+        for index, content in self.follower.new_entries():
+            if index != len(self.entries) + 1:
+                raise RuntimeError(f"entry {index} follows entry {len(self.entries)}")
+            self.entries.append(entry := Entry(content))
+            for operation in operations(content):
+                if operation in (TICK, BACKUP):
+                    entry.records.append((b"-", b""))
+                elif describe is None or is_found:
+                    raise RuntimeError(f"entry {index} has a request without a reply")
+                else:
+                    entry.records.append(describe(operation))
+                    is_found = True
+        return is_found
+
+    def note_state(self) -> None:
+        if self.copies == 2:
+            self.restart()
+        self.copies += 1
+        index, snapshot = self.json.snapshot()
+        self.collect()
+        # The header of version 0.2 lacks the revision, which a replay's snapshot has.
+        kept, skipped = (snapshot, 0) if header_length(snapshot) == 33 else (snapshot[25:], 33)
+        self.entries[index - 1].state = bytes([skipped]) + hashlib.sha256(kept).digest()
+
+    def restart(self) -> None:
+        self.node.stop()
+        self.collect()
+        self.node.start()
+        self.node.await_ready()
+        self.copies = 0
+        self.connect()
+
+    def edge(self, commands: Callable[[int], list[Command]], accepted: int, refused: int) -> None:
+        """Records the commands just below and just above a limit. A node that isn't recorded finds the place.
+
+        The commands must set up what they need, and the last one must be the one that the limit refuses.
+        """
+        with Cluster(self.node.executable, 1, store="memory") as scratch, scratch.nodes[0].redis() as client:
+            while refused - accepted > 1:
+                middle = (accepted + refused) // 2
+                client.insist("FLUSHALL")
+                client.insist("SELECT", self.namespace)
+                is_refused = client.transaction(commands(middle)).items[-1].is_error
+                accepted, refused = (accepted, middle) if is_refused else (middle, refused)
+        for number in (accepted, refused):
+            self.run("FLUSHALL")
+            if self.together(commands(number), probe=[])[-1].is_error != (number == refused):
+                raise RuntimeError(f"the limit is not between {accepted} and {refused}")
+        self.run("FLUSHALL")
+
+    def save(self, path: Path) -> None:
+        self.note_state()
+        content = bytearray()
+        for entry in self.entries:
+            state = [(b"S", entry.state)] if entry.state else []
+            for mark, text in [(b"E", entry.content), *entry.records, *state]:
+                content += mark + struct.pack("<I", len(text)) + text
+        path.write_bytes(gzip.compress(content, mtime=0))
+
+
+def outcome(reply: JSON, operation: int) -> str:
+    """Describes the outcome behind a JSON reply in the words of the replay test."""
+    if error := reply.get("error"):
+        if error["code"] == "session_expired":
+            return "expired"
+        words = ["refused", error["code"], error.get("operation", 0), error.get("version")]
+    elif reply["type"] == "session":
+        words = ["opened", reply["session"]] if "session" in reply else ["closed"]
+    elif operation in (PUT, DELETE):
+        words = ["done"]
+    else:
+        numbers = [result["value"] for result in reply.get("results", [reply]) if result["type"] == "incr"]
+        words = ["made", numbers, reply.get("version")]
+    return " ".join(str(word) for word in words if word is not None)
