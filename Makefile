@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-long api lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -60,6 +60,11 @@ lint: ## Check the formatting
 test-long: ## Run the slow tests: soaks, real clusters with databases, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh python3
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
+
+test-upgrade: ## Upgrade clusters under load from the last release, which it builds once, and take them back; OLD=PATH names its executable
+	@Scripts/prerequisites.sh python3
+	Scripts/build.sh --product raftnode
+	@Scripts/test-upgrade.py .build/debug/raftnode $(if $(OLD),--old "$(OLD)")
 
 api: ## Check that programs written for the releases still work: compare the build with the lists in API/
 	@Scripts/prerequisites.sh python3

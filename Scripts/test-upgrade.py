@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Upgrades clusters from the last release while clients write, and takes them back.
+
+No acknowledged write may be lost, and all replicas must end with the same data.
+"""
+
+import argparse
+import itertools
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from harness.cluster import Cluster, NeverHappened, Node, eventually
+from harness.load import Load, Violation
+
+ROOT = Path(__file__).resolve().parent.parent
+# The last release, and its highest feature level.
+COMMIT, LEVEL = "cb5f903", 5
+HOLD = ["--hold-level", str(LEVEL)]
+TOO_OLD = 76
+ROLES = ("leader", "follower 1", "follower 2")
+
+
+def build_release() -> Path:
+    """Builds the release from the history, unless an earlier run has."""
+    folder = ROOT / ".build" / f"release-{COMMIT}"
+    executable = folder / ".build/debug/raftnode"
+    if not executable.exists():
+        sources = subprocess.run(["git", "archive", COMMIT], cwd=ROOT, stdout=subprocess.PIPE, check=False)
+        if sources.returncode:
+            sys.exit(f"the history lacks commit {COMMIT}: run 'git fetch --unshallow', or name its executable as OLD")
+        folder.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["tar", "-x"], cwd=folder, input=sources.stdout, check=True)
+        # CI makes warnings errors, and a release can't follow newer compilers.
+        environment = {name: value for name, value in os.environ.items() if name != "CI"}
+        subprocess.run(["Scripts/build.sh", "--product", "raftnode"], cwd=folder, env=environment, check=True)
+    return executable
+
+
+@dataclass
+class Trial:
+    """A cluster of the old version under load."""
+
+    cluster: Cluster
+    load: Load
+    old: Path
+    new: Path
+
+    def replace(self, node: Node, executable: Path, extra: Sequence[str] = ()) -> None:
+        if status := node.stop():
+            raise Violation(f"{node.address} has shut down with status {status}")
+        self.load.await_writes()
+        node.start(executable, extra)
+        node.await_ready()
+        eventually("all nodes vote", self.do_all_vote)
+        self.load.await_writes()
+
+    def do_all_vote(self) -> bool:
+        """A memory node returns as a new member, and the next node may only stop once this one has a vote."""
+        voters = {
+            member["id"] for member in self.cluster.await_leader().status()["members"] if member["role"] == "voter"
+        }
+        return voters == {node.status()["id"] for node in self.cluster.nodes}
+
+    def expect_old_level(self) -> None:
+        if (levels := {node.status()["level"] for node in self.cluster.nodes}) != {LEVEL}:
+            raise Violation(f"the nodes are at the levels {levels}, and should be at {LEVEL}")
+
+    def await_new_level(self) -> None:
+        eventually("the level rises", lambda: all(node.status()["level"] > LEVEL for node in self.cluster.nodes))
+        self.load.await_writes()
+
+    def one_by_one(self, order: Sequence[int]) -> None:
+        leader = self.cluster.await_leader()
+        nodes = sorted(self.cluster.nodes, key=lambda node: node is not leader)
+        for position in order:
+            self.expect_old_level()
+            self.replace(nodes[position], self.new)
+        self.await_new_level()
+
+    def all_at_once(self) -> None:
+        """One follower is killed early, so the new version applies entries there that the old one has elsewhere."""
+        leader = self.cluster.await_leader()
+        next(node for node in self.cluster.nodes if node is not leader).kill()
+        self.load.await_writes(20)
+        self.cluster.kill()
+        self.cluster.start(self.new)
+        self.await_new_level()
+
+    def there_and_back(self) -> None:
+        for executable, extra in ((self.new, HOLD), (self.old, [])):
+            for node in self.cluster.nodes:
+                self.replace(node, executable, extra)
+                self.expect_old_level()
+            self.load.await_writes(20)
+            self.expect_old_level()
+
+    def too_late(self) -> None:
+        self.cluster.kill()
+        self.cluster.start(self.new, HOLD)
+        for node in self.cluster.nodes:
+            self.expect_old_level()
+            self.replace(node, self.new)
+        self.await_new_level()
+        node = self.cluster.nodes[0]
+        node.stop()
+        node.start(self.old)
+        if (status := node.await_end()) != TOO_OLD:
+            raise Violation(f"the old version has ended with status {status} after the level has risen")
+        node.start(self.new)
+
+
+def run(old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], None]) -> bool:
+    start = time.monotonic()
+    try:
+        with Cluster(old, store=store) as cluster:
+            with Load(cluster) as load:
+                load.await_writes(10)
+                steps(Trial(cluster, load, old, new))
+            count = load.check()
+    except (Violation, NeverHappened) as error:
+        print(f"FAILED {name}: {error}", flush=True)
+        return False
+    print(f"ok {time.monotonic() - start:5.1f} s, {count:4} writes  {name}", flush=True)
+    return True
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("new", type=Path, help="the executable to upgrade to")
+    parser.add_argument("--old", type=Path, help=f"the executable of {COMMIT}; by default, it is built below .build")
+    parser.add_argument("--only", default="", help="run the trials whose names contain this text")
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
+    old, new = (options.old or build_release()).resolve(), options.new.resolve()
+
+    trials: list[tuple[str, str, Callable[[Trial], None]]] = [
+        ("there and back while the level is held, in memory", "memory", Trial.there_and_back),
+        ("there and back while the level is held", "database", Trial.there_and_back),
+        ("no way back once the hold has ended", "database", Trial.too_late),
+        ("all at once after kill -9", "database", Trial.all_at_once),
+    ]
+    for order in itertools.permutations(range(3)):
+        name = "one by one: " + ", ".join(ROLES[position] for position in order)
+        trials.append((name, "database", partial(Trial.one_by_one, order=order)))
+    trials = [trial for trial in trials if options.only in trial[0]]
+    if not trials:
+        parser.error(f"no trial has '{options.only}' in its name")
+    # The trials mostly wait for elections, so two of them share the processors.
+    pool = ThreadPoolExecutor(2)
+    try:
+        results = list(pool.map(lambda trial: run(old, new, *trial), trials))
+    finally:
+        pool.shutdown(cancel_futures=True)
+    print(f"{sum(results)} passed, {results.count(False)} failed")
+    sys.exit(not all(results))
+
+
+if __name__ == "__main__":
+    main()

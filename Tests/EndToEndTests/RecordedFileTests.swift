@@ -1,0 +1,21 @@
+import Foundation
+import Testing
+
+extension EndToEnd {
+  @Suite("Files of released versions")
+  struct RecordedFileTests {
+    @Test(
+      "open with all of their data, also that of entries that are only in the log",
+      arguments: ["0.2.0/volume", "0.2.0/snapshot", "0.3.0/volume", "0.3.0/snapshot", "0.3.0/backup"])
+    func reopen(_ name: String) throws {
+      let root = BuiltProduct.packageFolder.path
+      let script = try ChildProcess(
+        "python3",
+        [
+          "\(root)/Scripts/reopen.py", try BuiltProduct.path("raftnode"),
+          "\(root)/Tests/Recorded/\(name).tar.gz",
+        ])
+      #expect(try script.awaitEnd(within: 300) == .exited(0), "\(script.errors)")
+    }
+  }
+}

@@ -1,0 +1,139 @@
+import Foundation
+import RaftBackup
+import RaftCore
+import RaftKV
+import RaftServer
+import Testing
+
+/// A log that a released executable wrote, with its replies and digests of its state.
+/// `Scripts/recording/recorder.py` describes the format.
+struct Recording: Sendable, CustomTestStringConvertible {
+  let version: String
+  let name: String
+
+  private static let folder = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
+    .deletingLastPathComponent().appending(path: "Recorded")
+  private static let suffix = ".entries.gz"
+
+  /// The recordings of one version, in alphabetical order.
+  static func all(of version: String) -> [Recording] {
+    let names =
+      (try? FileManager.default.contentsOfDirectory(atPath: folder.appending(path: version).path)) ?? []
+    return names.filter { $0.hasSuffix(suffix) }.sorted().map {
+      Recording(version: version, name: String($0.dropLast(suffix.count)))
+    }
+  }
+
+  var testDescription: String { "\(version)/\(name)" }
+
+  enum Record {
+    case entry(Entry<Bytes>)
+    /// The replies to the entry's next request, in a version of RESP.
+    case replies(Bytes, version: Int)
+    /// The first words that describe the outcome of the next request.
+    case outcome(String)
+    /// A request of the node itself, which no client got a reply to.
+    case unanswered
+    /// The SHA-256 of a snapshot without its first bytes.
+    case state(skipping: Int, digest: Bytes)
+  }
+
+  func records() throws -> [Record] {
+    var reader = ByteReader(try unpacked())
+    var records: [Record] = []
+    while reader.remaining > 0 {
+      let mark = Unicode.Scalar(try reader.readUInt8())
+      let content = try reader.readBytes()
+      switch mark {
+      case "E": records.append(.entry(try Self.entry(content)))
+      case "2", "3": records.append(.replies(content, version: mark == "2" ? 2 : 3))
+      case "O": records.append(.outcome(String(decoding: content, as: UTF8.self)))
+      case "-": records.append(.unanswered)
+      case "S": records.append(.state(skipping: Int(content[0]), digest: Bytes(content[1...])))
+      default: throw MalformedBytes("a record with the mark \(mark)", offset: reader.offset)
+      }
+    }
+    return records
+  }
+
+  private func unpacked() throws -> Bytes {
+    let (process, output) = (Process(), Pipe())
+    process.executableURL = URL(filePath: "/usr/bin/env")
+    process.arguments = ["gzip", "-dc", Self.folder.appending(path: testDescription + Self.suffix).path]
+    process.standardOutput = output
+    try process.run()
+    let content = try output.fileHandleForReading.readToEnd() ?? Data()
+    process.waitUntilExit()
+    try #require(process.terminationStatus == 0, "\(testDescription) can't be unpacked")
+    return Bytes(content)
+  }
+
+  private static func entry(_ bytes: Bytes) throws -> Entry<Bytes> {
+    var reader = ByteReader(bytes)
+    let id = try EntryID(from: &reader)
+    let size = try reader.readUInt32()
+    switch try reader.readUInt8() {
+    case 0: return Entry(id: id, content: .empty, bytes: size)
+    case 1: return Entry(id: id, content: .configuration(try Configuration(from: &reader)), bytes: size)
+    default: return Entry(id: id, content: .payload(try reader.readBytes()), bytes: size)
+    }
+  }
+
+  /// Applies the log to an empty machine, and returns the first difference from the release; nil if there is none.
+  func firstDifference() throws -> String? {
+    var applier = Applier(KeyValueMachine(), options: ReplicaOptions())
+    var effects: ArraySlice<Applier<KeyValueMachine>.Effect> = []
+    var (payload, digests) = (Bytes(), 0)
+    for record in try records() {
+      var difference: String?
+      switch record {
+      case .entry(let entry):
+        try #require(effects.isEmpty, "every request has a record")
+        if case .payload(let bytes) = entry.content { payload = bytes }
+        try applier.begin(entry)
+        while !applier.isBetweenEntries, let step = try applier.next() { effects.append(step.effect) }
+      case .replies(let recorded, let version):
+        let replies = try Answers.replies(in: effects.popFirst(), version: version)
+        if replies != recorded { difference = Self.contrast(replies, recorded) }
+      case .outcome(let recorded):
+        let words = try Answers.words(for: effects.popFirst())
+        if !(words + " ").hasPrefix(recorded + " ") { difference = "is '\(words)', and was '\(recorded)'" }
+      case .unanswered: _ = effects.popFirst()
+      case .state(let skipped, let digest):
+        digests += 1
+        if SHA256Digest.of(Bytes(applier.snapshot()[skipped...])) != digest {
+          return "the state after entry \(applier.last) has other bytes"
+        }
+      }
+      if let difference {
+        let request = try Self.calls(in: payload).prefix(3).map { call in
+          call.arguments.prefix(8).map { Self.shown($0.prefix(80)) }.joined(separator: " ")
+        }
+        return "the answer to entry \(applier.last) \(difference); its first commands are \(request)"
+      }
+    }
+    return digests > 0 ? nil : "the recording has no digest"
+  }
+
+  /// Returns the Redis commands in the payload of an entry.
+  static func calls(in payload: Bytes) throws -> [KeyValueCall] {
+    var (batch, calls) = (try BatchReader(payload), [KeyValueCall]())
+    while var operation = try batch.next() {
+      guard operation.kind == .command else { continue }
+      var command = try KeyValueCommand(from: &operation.command)
+      if case .by(_, let inner) = command { command = inner }
+      if case .run(let found, _) = command { calls += found }
+    }
+    return calls
+  }
+
+  private static func contrast(_ replies: Bytes, _ recorded: Bytes) -> String {
+    let start = max(zip(replies, recorded).prefix { $0 == $1 }.reduce(-20) { count, _ in count + 1 }, 0)
+    return "has from byte \(start) on '\(shown(replies[start...].prefix(120)))', "
+      + "and had '\(shown(recorded[start...].prefix(120)))'"
+  }
+
+  private static func shown(_ bytes: ArraySlice<UInt8>) -> String {
+    String(decoding: bytes.map { $0 < 0x20 ? 0x20 : $0 }, as: UTF8.self)
+  }
+}
