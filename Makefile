@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -122,6 +122,9 @@ mutants: ## Check that the tests catch protocol bugs, one at a time (takes half 
 
 mutants-simulated: ## Check that simulated clusters catch bugs in core, driver and store, one at a time (takes an hour)
 	@python3 Scripts/mutants/simulate.py $(BUGS)
+
+mutants-machine: ## Check that the tests catch bugs in the key-value machine, one at a time
+	@python3 Scripts/mutants/machine.py $(BUGS)
 
 mutants-explored: ## Check that the explorer of requests catches bugs in the handling of batches (takes five minutes)
 	@python3 Scripts/mutants/simulate.py --requests $(BUGS)

@@ -93,11 +93,15 @@ let package = Package(
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
     library("Sources/RaftServer", "RaftCore RaftStore RaftTransport RaftSystem DequeModule"),
     library(
+      "Sources/RaftKVMachine",
+      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftDigest DequeModule"),
+    library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftSystem RaftBackup RaftScript RaftCOpenSSL DequeModule"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftCOpenSSL DequeModule"
+    ),
     program(
       "Sources/raftnode",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
     ),
 
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
@@ -115,21 +119,27 @@ let package = Package(
       providers: [.apt(["libssl-dev"]), .brew(["openssl@3"])]),
     library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
-    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftSystem RaftCOpenSSL"),
-    library("Sources/Support/RaftProcess", "RaftCore RaftTransport RaftServer RaftKV RaftSystem Logging"),
+    library("Sources/Support/RaftJSON", "RaftCore"),
+    library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
+    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftSystem RaftCOpenSSL"),
+    library(
+      "Sources/Support/RaftProcess",
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem Logging"),
     library(
       "Sources/Support/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftSystem RaftBackup RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftBench RaftProcess ArgumentParser"
     ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer"),
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     program("Testing/raftsim", "RaftCore RaftServer RaftSystem RaftSimulation RaftExplorer ArgumentParser"),
-    program("Testing/raftfuzz", "RaftCore RaftTransport RaftServer RaftKV RaftSystem ArgumentParser"),
+    program(
+      "Testing/raftfuzz",
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem ArgumentParser"),
 
     library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
-    program("Benchmarks/bench-sketches", "RaftCore RaftKV ArgumentParser"),
+    program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 
     program("Examples/BringYourOwnTransport", "RaftCore"),
@@ -145,16 +155,19 @@ let package = Package(
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
-    tests("RaftKVTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftBackup"),
+    tests(
+      "RaftKVTests",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBackup RaftDigest"),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV raftnode RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
     ),
     tests("RaftScriptTests", "RaftCore RaftScript"),
-    tests("RaftBackupTests", "RaftCore RaftBackup"),
+    tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest"),
     tests(
       "RaftOperatorTests",
-      "RaftCore RaftTransport RaftServer RaftKV RaftBench RaftProcess RaftOperator ArgumentParser"),
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBench RaftProcess RaftOperator ArgumentParser"
+    ),
     tests("RaftSimulationTests", "RaftCore RaftServer RaftSimulation RaftExplorer"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.

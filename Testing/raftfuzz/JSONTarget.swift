@@ -14,7 +14,7 @@ struct JSONTarget: FuzzTarget {
   init() {}
 
   mutating func take(_ pieces: [Bytes]) throws(FuzzFailure) {
-    var connection = ClientConnection()
+    var connection = JSONConnection()
     var arrived = 0
     var steps = 0
     answeredBytes = 0
@@ -30,7 +30,7 @@ struct JSONTarget: FuzzTarget {
     try pump(&connection, &steps)
   }
 
-  private mutating func pump(_ connection: inout ClientConnection, _ steps: inout Int) throws(FuzzFailure) {
+  private mutating func pump(_ connection: inout JSONConnection, _ steps: inout Int) throws(FuzzFailure) {
     while true {
       while let (number, operation) = connection.nextOperation() {
         steps += 1
@@ -42,7 +42,7 @@ struct JSONTarget: FuzzTarget {
   }
 
   private mutating func carryOut(
-    _ operation: ClientOperation, _ number: UInt64, on connection: inout ClientConnection
+    _ operation: ClientOperation, _ number: UInt64, on connection: inout JSONConnection
   ) {
     switch operation {
     case .write(let command), .writeOnce(let command, _):

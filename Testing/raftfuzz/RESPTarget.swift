@@ -32,7 +32,7 @@ struct RESPTarget: FuzzTarget {
 
   private mutating func pump(_ connection: inout RESPConnection, _ steps: inout Int) throws(FuzzFailure) {
     while true {
-      let step = connection.next { RESPFacts() }
+      let step = connection.next { ServerInfo() }
       let output = connection.takeOutput()
       guard output.count < 64 << 20 else { throw FuzzFailure(reason: "it answers without end") }
       if let step {

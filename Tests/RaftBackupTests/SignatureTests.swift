@@ -1,4 +1,5 @@
 import RaftCore
+import RaftDigest
 import Testing
 
 @testable import RaftBackup

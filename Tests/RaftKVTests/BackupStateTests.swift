@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 @Suite("The backup schedule as replicated state")

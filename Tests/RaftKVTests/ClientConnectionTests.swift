@@ -3,6 +3,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private let ping = #"{"type":"ping"}"#
 private let pong = #"{"type":"ping","is_alive":true,"addr":"10.0.0.2:5000"}"#

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("The memory of clients")
 struct ClientMemoryTests {

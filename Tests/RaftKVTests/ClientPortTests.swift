@@ -2,26 +2,33 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("The client port for all protocols")
 struct ClientPortTests {
   @Test(
     "the first bytes determine the protocol",
     arguments: [
-      ("{\"type\"", Language.known(.json)), ("[", .known(.json)), ("-0", .known(.json)),
+      ("{\"type\"", DetectedProtocol.known(.json)), ("[", .known(.json)), ("-0", .known(.json)),
       ("*2\r\n", .known(.resp)),
       ("ping", .known(.resp)), ("GET key\r\n", .known(.resp)), ("GET / HTTP/1.1\r\n", .known(.http)),
       ("HEAD / HTTP/1.0\r\n", .known(.http)), ("GET /", .undecided), ("H", .undecided), ("", .undecided),
       (" ", .undecided), ("\r\n", .undecided), ("é", .unknown),
     ])
-  func languages(text: String, language: Language) {
-    #expect(Language(of: Bytes(text.utf8)) == language)
+  func languages(text: String, language: DetectedProtocol) {
+    #expect(DetectedProtocol(of: Bytes(text.utf8)) == language)
   }
 
   @Test("a client gets the connection limit error in its own protocol")
   func refusals() {
     func told(_ refusal: ClientRefusal, _ client: ClientProtocol) -> String {
-      String(decoding: refusal.text(in: client), as: UTF8.self)
+      let text =
+        switch client {
+        case .json: RequestRefusal(closing: refusal).line
+        case .resp: RESPWriter.encoded(closing: refusal)
+        case .http: HTTPResponse(closing: refusal).encoded(isLast: true)
+        }
+      return String(decoding: text, as: UTF8.self)
     }
     #expect(told(.tooManyClients, .resp) == "-ERR max number of clients reached\r\n")
     for refusal in [ClientRefusal.tooManyClients, .plainText, .memory] {

@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
@@ -12,7 +13,7 @@ struct DataLimitTests {
   private struct Client {
     var connection = RESPConnection(id: 7)
     var machine = TestMachine()
-    var facts = RESPFacts()
+    var facts = ServerInfo()
     private var index: UInt64 = 0
 
     mutating func send(_ text: String) -> String {
@@ -123,7 +124,7 @@ struct DataLimitTests {
       #expect(stats.contains("|\(line)|"), "\(line) in \(stats)")
     }
     // A node without process information doesn't report any.
-    client.facts = RESPFacts()
+    client.facts = ServerInfo()
     let rest = client.send("INFO\n")
     for name in ["process_id", "used_memory_rss", "expired_keys", "used_cpu"] {
       #expect(!rest.contains(name))

@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 @Suite("Expiry as replicated state")

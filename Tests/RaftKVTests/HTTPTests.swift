@@ -4,6 +4,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 

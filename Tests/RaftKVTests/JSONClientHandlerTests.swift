@@ -5,6 +5,7 @@ import RaftTransport
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 /// A client with a blocking socket, like the documented one. It connects, sends and reads.
 private struct SocketClient: ~Copyable {

@@ -1,7 +1,9 @@
 import RaftCore
 import Testing
 
+@testable import RaftJSON
 @testable import RaftKV
+@testable import RaftKVMachine
 
 /// Parses `text` in pieces of `size` bytes.
 private func parse(

@@ -3,6 +3,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func isRefusal(_ answer: String, _ type: String, _ code: String) -> Bool {
   answer.hasPrefix(#"{"type":"\#(type)","data":false,"error":{"code":"\#(code)","message":""#)

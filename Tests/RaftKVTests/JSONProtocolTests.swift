@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 private func refusal(_ type: String, _ code: String, in answer: String) -> Bool {

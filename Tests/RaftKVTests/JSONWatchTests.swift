@@ -3,6 +3,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("The JSON protocol: watches")
 struct JSONWatchTests {

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 @Suite("A replica's data counters")

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("Rate limits")
 struct RateLimitTests {

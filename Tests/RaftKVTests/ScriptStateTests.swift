@@ -3,6 +3,7 @@ import RaftStore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 @Suite("Scripts in replicated state")
@@ -70,8 +71,8 @@ struct ScriptStateTests {
     var log = Log()
     let replies = log.run(["SET", "a", "1"], ["EVAL", Self.endless, "0"], ["SET", "b", "1"])
     #expect(replies[0] == .ok)
-    #expect(WorkMeter.isRefusal(replies[1]))
-    #expect(WorkMeter.isRefusal(replies[2]))
+    #expect(replies[1].isOverBudget)
+    #expect(replies[2].isOverBudget)
     #expect(log.run(["EXISTS", "a", "b"]) == [.integer(1)])
   }
 
@@ -110,10 +111,12 @@ struct ScriptStateTests {
   func rights() throws {
     var user = User(name: Bytes("app".utf8))
     try user.apply(["on", "nopass", "~app:*", "+eval", "+get", "+set"].map { Bytes($0.utf8) })
-    let rights = Rights(user)
     var log = Log()
     _ = log.run(["SET", "secret", "1"])
-    log.machine.keyspace.rights = rights
+    log.index += 1
+    let change = UserChange(name: user.name, expected: 0, user: user)
+    _ = log.machine.apply(.users([change]), at: ApplyContext(revision: log.index, time: 0))
+    log.login = Login(user: user.name, generation: log.index)
     let calls = [
       ("redis.call('get', 'secret')", "NOPERM"), ("redis.call('del', 'app:a')", "NOPERM"),
       ("redis.call('set', 'app:a', '1')", "OK"),

@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 @Suite("Untrusted snapshots of the key-value store")
@@ -32,10 +33,10 @@ struct SnapshotContentTests {
   func derivedTables() throws {
     let value = StoredValue(kind: .string, payload: [1], expiry: 5_000).encoded
     var machine = try Self.restored([
-      (Self.key, value), (KeyLayout.expiryKey(at: 1, of: Self.later), []),
-      (KeyLayout.expiryKey(at: 2, of: [0, 0, 0, 0, 1]), []),
-      (KeyLayout.countKey(namespace: Self.namespace), Self.number(UInt64(Int64.max))),
-      (KeyLayout.timeKey, Self.number(4_000)),
+      (Self.key, value), (ExpiryIndex.key(at: 1, of: Self.later), []),
+      (ExpiryIndex.key(at: 2, of: [0, 0, 0, 0, 1]), []),
+      (NamespaceCounts.key(of: Self.namespace), Self.number(UInt64(Int64.max))),
+      (StoredTable.time.prefix, Self.number(4_000)),
     ])
     #expect(machine.keyspace.count(namespace: Self.namespace) == 1)
     #expect(machine.keyspace.nextExpiry == 5_000)
@@ -56,7 +57,8 @@ struct SnapshotContentTests {
     let bad: [[(Bytes, Bytes)]] = [
       [(Self.later, value), (Self.key, value)], [(Self.key, value), (Self.key, value)], [(Self.key, [])],
       [(Self.key, [1, 9] + value.dropFirst(2))], [(Self.key, filter)], [(Self.key, json)], [([], [])],
-      [(Self.key.dropLast(2), value)], [(KeyLayout.timeKey, [1])], [(KeyLayout.timeKey, Self.number(.max))],
+      [(Self.key.dropLast(2), value)], [(StoredTable.time.prefix, [1])],
+      [(StoredTable.time.prefix, Self.number(.max))],
       [([0, 0, 0, 0, 9], value)],
     ]
     for pairs in bad { #expect(throws: MalformedBytes.self, "\(pairs)") { try Self.restored(pairs) } }

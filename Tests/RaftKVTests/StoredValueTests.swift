@@ -2,7 +2,9 @@ import RaftCore
 import RaftServer
 import Testing
 
+@testable import RaftJSON
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 

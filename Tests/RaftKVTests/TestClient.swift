@@ -1,6 +1,7 @@
 import RaftCore
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 typealias TestMachine = KeyValueMachine
@@ -8,7 +9,7 @@ typealias TestMachine = KeyValueMachine
 /// A client's connection to a node that consists only of a state machine. Operations run immediately, or are
 /// held until the test releases them.
 struct TestClient {
-  var connection: ClientConnection
+  var connection: JSONConnection
   var machine = TestMachine()
   var status = TestClient.status(leader: "10.0.0.1:5000")
   /// The time in milliseconds.
@@ -30,7 +31,7 @@ struct TestClient {
   var unsentBytes = 0
 
   init(options: JSONProtocolOptions = JSONProtocolOptions()) {
-    connection = ClientConnection(options: options)
+    connection = JSONConnection(options: options)
   }
 
   static func status(leader: String?) -> NodeStatus {

@@ -1,9 +1,10 @@
-import RaftBackup
 import RaftCore
+import RaftDigest
 import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 private func words(_ text: String) -> [Bytes] { text.split(separator: " ").map { bytes(String($0)) } }
@@ -193,7 +194,7 @@ struct UserHistoryTests {
     let change = UserChange(name: User.defaultName, expected: log.index - 2, user: nil)
     #expect(log.apply(.by(.keyHolder, .users([change]))) == .made(version: log.index, []))
     #expect(log.apply(set("a")) == done)
-    #expect(!RESPConnection.isUserName(Login.keyHolder.user))
+    #expect(!User.isName(Login.keyHolder.user))
   }
 
   @Test("commands that arrive together are judged one by one, and those in a batch together")

@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("The queue of waiting clients")
 struct WaitingClientsTests {

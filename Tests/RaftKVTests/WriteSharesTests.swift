@@ -2,6 +2,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("Pending writes of clients")
 struct WriteSharesTests {

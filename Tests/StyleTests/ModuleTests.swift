@@ -6,7 +6,10 @@ struct ModuleTests {
   private static let toolchain = [
     ("Darwin Glibc Musl", "RaftSystem"),
     ("Dispatch", "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz"),
-    ("Synchronization", "RaftSystem RaftStore RaftTransport RaftServer RaftKV RaftProcess RaftOperator"),
+    (
+      "Synchronization",
+      "RaftSystem RaftStore RaftTransport RaftServer RaftKVMachine RaftKV RaftProcess RaftOperator"
+    ),
   ]
 
   /// The modules that each module may import, as named in Package.swift and above.
@@ -36,6 +39,23 @@ struct ModuleTests {
     }
   }
 
+  @Test("the key-value machine can reach no socket, thread or clock")
+  func machineIsWalledIn() throws {
+    let imports = try #require(Self.allowed.first { $0.module == "RaftKVMachine" }).imports
+    for module in ["RaftTransport", "RaftBackup", "RaftCOpenSSL", "RaftCSystem", "Dispatch", "Glibc"] {
+      #expect(!imports.contains(module), "RaftKVMachine may import \(module)")
+    }
+    for file in SourceTree.sources where file.module == "RaftKVMachine" {
+      for line in file.codeLines where line.has("RaftSystem") {
+        // The whole module would bring the C library with it.
+        #expect(line == "import struct RaftSystem.ByteFiller", "\(file.path) has '\(line)'")
+      }
+      let words = FolderTests.words(in: file.code)
+      #expect(
+        words.isDisjoint(with: ["Replica", "Task", "async", "await"]), "\(file.path) leaves its thread")
+    }
+  }
+
   @Test("a module is where the package says it is")
   func everyModuleHasSources() {
     for rule in Self.allowed {
@@ -53,10 +73,11 @@ struct ModuleTests {
   }
 
   /// Code whose observable behavior depends only on its inputs: the protocol, the driver around it, state
-  /// machines, and the simulation.
+  /// machines with their commands, users and scripts, and the simulation.
   static let deterministic = SourceTree.sources.filter { file in
-    ["RaftCore", "RaftSimulation", "RaftExplorer"].contains(file.module)
-      || ["/Machine/", "/Driving/", "/Batches/", "/Cluster/Cluster+", "RaftKV/Store/"].contains {
+    ["RaftCore", "RaftKVMachine", "RaftScript", "RaftJSON", "RaftDigest", "RaftSimulation", "RaftExplorer"]
+      .contains(file.module)
+      || ["/Machine/", "/Driving/", "/Batches/", "/Cluster/"].contains {
         file.path.contains($0)
       }
   }
@@ -65,7 +86,7 @@ struct ModuleTests {
     "what has to be deterministic looks things up in a Dictionary or Set at most, and never goes through one")
   func hashedCollectionsAreNotIterated() {
     for file in Self.deterministic {
-      let names = file.codeLines.compactMap { Self.hashedCollection(in: $0) }.filter { !$0.isEmpty }
+      let names = file.codeLines.flatMap { Self.hashedNames(in: $0) }
       for (index, line) in file.codeLines.enumerated() {
         for name in names where Self.iterates(line, over: name) {
           Issue.record("\(file.path):\(index + 1) goes through '\(name)', a Dictionary or Set")
@@ -79,13 +100,15 @@ struct ModuleTests {
   func noClockAndNoRandomness() {
     let clocks = [
       "SystemRandomNumberGenerator", "ContinuousClock", "SuspendingClock", "clock_gettime", "DispatchTime",
+      "SystemClock", "gettimeofday", "hashValue", "Hasher()",
     ]
     for file in Self.deterministic {
       for (index, line) in file.codeLines.enumerated() {
         let clock = clocks.first { line.has($0) }
         #expect(clock == nil, "\(file.path):\(index + 1) uses \(clock ?? "")")
       }
-      for call in CodeTests.calls(of: ["random", "shuffled", "shuffle", "randomElement"], in: file) {
+      for call in CodeTests.calls(of: ["random", "shuffled", "shuffle", "randomElement"], in: file)
+where !file.codeLines[call.line - 1].has("func random(") {
         #expect(
           call.arguments.contains("using:"), "\(file.path):\(call.line) draws from the system's randomness")
       }
@@ -101,6 +124,17 @@ struct ModuleTests {
       || line.has("[:]")
     guard isHashed else { return nil }
     return line.firstMatch(of: /\b(?:let|var)\s+(\w+)/).map { String($0.output.1) } ?? ""
+  }
+
+  /// The names of all Dictionaries and Sets that a line declares, also in a tuple.
+  static func hashedNames(in line: Substring) -> [String] {
+    guard let name = hashedCollection(in: line) else { return [] }
+    guard let tuple = line.firstMatch(of: /\b(?:let|var) \(([\w, ]+)\) = \((.*)\)/) else {
+      return name.isEmpty ? [] : [name]
+    }
+    return zip(tuple.1.split(separator: ", "), tuple.2.split(separator: "), ")).compactMap { name, value in
+      hashedCollection(in: value) == nil ? nil : String(name)
+    }
   }
 
   /// Whether a line iterates over the elements of a collection, in their order.
@@ -124,6 +158,7 @@ struct ModuleTests {
     #expect(Self.hashedCollection(in: "  private var leaders: [UInt64: NodeID] = [:]") == "leaders")
     #expect(Self.hashedCollection(in: "  var blocked: Set<Int> = []") == "blocked")
     #expect(Self.hashedCollection(in: "  var list: [Int] = [a, b]") == nil)
+    #expect(Self.hashedNames(in: "  var (found, seen) = ([Bytes](), Set<Bytes>())") == ["seen"])
     #expect(Self.hashedCollection(in: "  f(a ? [x: 1] : y[z])") == nil)
     #expect(Self.iterates("    for (id, leader) in leaders {", over: "leaders"))
     #expect(Self.iterates("    let all = leaders.values.count", over: "leaders"))

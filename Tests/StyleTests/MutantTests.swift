@@ -5,7 +5,10 @@ import Testing
 struct MutantTests {
   @Test(
     "the text that a bug replaces occurs exactly once in its file",
-    arguments: [("mutants.txt", "Sources/RaftCore"), ("replica.txt", "Sources")])
+    arguments: [
+      ("mutants.txt", "Sources/RaftCore"), ("replica.txt", "Sources"),
+      ("machine.txt", "Sources/RaftKVMachine"),
+    ])
   func texts(_ list: String, _ folder: String) throws {
     let bugs = try SourceTree.text("Scripts/mutants/\(list)").components(separatedBy: "\n== ").dropFirst()
     #expect(!bugs.isEmpty)

@@ -1,3 +1,4 @@
+import RaftBackup
 import RaftCore
 import RaftServer
 
@@ -42,4 +43,9 @@ extension BackupState {
       return matches.0 == matches.1 ? one.id > other.id : matches.0 < matches.1
     }?.id
   }
+}
+
+extension BackupState.Schedule {
+  /// The allowed numbers of backups to keep.
+  package static let keepAllowed = UInt64(BackupName.keptMin)...10_000
 }

@@ -97,7 +97,7 @@ public final class BackupRunner: @unchecked Sendable {
     let work = BackupWork(replica, run, schedule, name, address)
     self.work = work
     (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)
-    SnapshotRequest.take.carryOut(on: replica) { [weak self] result in
+    replica.holdCurrentSnapshot { [weak self] result in
       guard let self else { return }
       if case .failure(.notExecuted(.diskFull)) = result {
         let reason = ReplicaError.Reason.diskFull.explanation
@@ -105,7 +105,7 @@ public final class BackupRunner: @unchecked Sendable {
           .fail(run: run.index, attempt: run.attempt, .init(node: address, time: 0, reason: reason)), of: work
         )
       }
-      guard case .success(.taken(let copy)) = result else {
+      guard case .success(let copy) = result else {
         // The node is starting, has no leader, or holds other snapshots.
         self.work = nil
         waitsUntil = replica.loop.milliseconds &+ 2_000

@@ -9,7 +9,9 @@ import RaftTransport
 class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   let replica: KeyValueReplica
   let connection: StreamConnection
-  let port: ClientPort
+  let context: ClientContext
+  /// The maximum time for a request to arrive, and for a write to wait for its turn, in milliseconds.
+  let timeout: UInt64
   private let language: ClientProtocol
   private var account: ClientMemory.Account?
   private var timer: LoopTimer?
@@ -20,12 +22,13 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   init(
     _ language: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,
-    at port: ClientPort
+    in context: ClientContext, timeout: UInt64
   ) {
-    (self.language, self.connection, self.replica, self.port) = (language, connection, replica, port)
-    port.statistics.connect(language, to: replica)
-    port.access.attach(to: replica)
-    account = port.memory.open(for: self, from: connection.origin)
+    (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
+    self.timeout = timeout
+    context.statistics.connect(language, to: replica)
+    context.access.attach(to: replica)
+    account = context.memory.open(for: self, from: connection.origin)
   }
 
   // MARK: - Overridden by each protocol
@@ -45,6 +48,9 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Releases everything held for the client, because it's no longer served.
   func forget() {}
 
+  /// Returns the last message to a client that the node turns away.
+  func text(of refusal: ClientRefusal) -> Bytes { [] }
+
   // MARK: - Shared by all protocols
 
   func drained(_ connection: StreamConnection) { pump() }
@@ -57,12 +63,12 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   func closed(_ connection: StreamConnection, reason: String) {
     stop()
-    port.statistics.disconnect(language)
+    context.statistics.disconnect(language)
     forget()
-    if let account { port.memory.close(account) }
+    if let account { context.memory.close(account) }
   }
 
-  private func end(_ refusal: ClientRefusal) { end(telling: refusal.text(in: language), refusal.reason) }
+  private func end(_ refusal: ClientRefusal) { end(telling: text(of: refusal), refusal.reason) }
 
   /// Closes the connection at once. The client receives the reason only if all of its requests are answered.
   /// The client may take the text for the answer to a request that has not arrived yet, and for that request
@@ -91,7 +97,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   }
 
   /// Updates the memory that the client uses. This may close the connection.
-  func countMemory() { if let account { port.memory.note(heldBytes, for: account) } }
+  func countMemory() { if let account { context.memory.note(heldBytes, for: account) } }
 
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {
@@ -117,10 +123,9 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     _ command: KeyValueCommand, once stamp: SessionStamp = .none,
     then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
   ) {
-    let (writes, origin, bytes) = (port.writes, connection.origin, command.payloadBytes)
+    let (writes, origin, bytes) = (context.writes, connection.origin, command.payloadBytes)
     let loop = connection.loop
-    let patience = language == .json ? port.json.receiveMillisecondsMax : port.resp.receiveMillisecondsMax
-    let deadline = loop.milliseconds &+ patience
+    let deadline = loop.milliseconds &+ timeout
     writes.begin(bytes, from: origin, until: deadline) { [self] refusal in
       if let refusal { return handler(.failure(.notExecuted(refusal))) }
       guard !isOver else { return writes.end(bytes, from: origin, at: loop.milliseconds) }

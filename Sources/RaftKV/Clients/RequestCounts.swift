@@ -88,18 +88,3 @@ extension RequestOutcome {
     }
   }
 }
-
-extension ClientAnswer {
-  var counted: (kind: RequestKind, outcome: RequestOutcome) {
-    switch self {
-    case .written(let result): (.write, RequestOutcome(result))
-    case .session(let result): (.write, RequestOutcome(result))
-    case .read(let result), .readStale(let result, _): (.read, RequestOutcome(result))
-    case .watching(_, let result): (.other, RequestOutcome(result))
-    case .users(let result): (.other, RequestOutcome(result))
-    case .snapshot(let result): (.other, RequestOutcome(result))
-    case .backup(let result): (.other, RequestOutcome(result))
-    case .status, .administered, .unwatched, .leases, .loggedIn: (.other, .ok)
-    }
-  }
-}

@@ -29,10 +29,8 @@ extension HTTPClientHandler {
       writer.write(raw: #","status":"#)
       writer.write(replica.currentStatus.json)
       writer.write(raw: #","backup":"#)
-      if let backups = replica.latestBackups,
-        case .state(let state, let time, let runner) = replica.reply(of: backups)
-      {
-        writer.write(state, at: time, runner: runner)
+      if let backups = replica.latestBackups {
+        writer.write(replica.report(of: backups))
       } else {
         writer.write(raw: "null")
       }
@@ -55,7 +53,7 @@ extension HTTPClientHandler {
     text.write(replica.currentStatus)
     text.write(replica.currentMetrics)
     if let backups = replica.latestBackups { text.write(backups) }
-    text.write(port, keys: figures?.keys)
+    text.write(context, keys: figures?.keys)
     return text.text
   }
 
@@ -64,7 +62,7 @@ extension HTTPClientHandler {
   /// Checks whether the client may see the state of the cluster. Users need the right to `INFO`, which every
   /// role has.
   private func admit(_ request: HTTPRequest, then handler: @escaping (_ refusal: HTTPResponse?) -> Void) {
-    let access = port.access
+    let access = context.access
     let own = access.login(of: connection)
     guard let field = request.authorization else { return handler(refusal(of: own)) }
     guard let credentials = Credentials(basic: field) else {
@@ -79,7 +77,7 @@ extension HTTPClientHandler {
       case .failure(.notReady): handler(HTTPResponse(.unavailable, "the node does not know the users yet"))
       case .failure(.busy): handler(HTTPResponse(.unavailable, "too many logins are waiting"))
       case .failure(.wrong), .failure(.notNeeded):
-        port.statistics.denials.note(
+        context.statistics.denials.note(
           .init(
             reason: "auth", context: "toplevel", object: "login", user: credentials.user,
             client: "addr=\(connection.remoteAddress) cmd=http", time: replica.proposalTime &* 1_000))
@@ -89,7 +87,7 @@ extension HTTPClientHandler {
   }
 
   private func refusal(of login: Login) -> HTTPResponse? {
-    let access = port.access
+    let access = context.access
     let required = HTTPResponse(.unauthorized, "log in as a user with the role monitor")
     guard !access.needsKey(login) else { return required }
     guard let users = access.source?.users() else { return nil }

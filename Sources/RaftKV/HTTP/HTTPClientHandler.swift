@@ -6,6 +6,8 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
+  /// The size of unsent answers at which the node stops answering.
+  private let outputBytesMax: Int
   private var parser = HTTPParser()
   /// Whether a request is in progress. The next one has to wait.
   private var isAnswering = false
@@ -13,8 +15,12 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   /// The deadline for the rest of an incomplete request, in milliseconds.
   private var deadline: UInt64?
 
-  init(_ connection: StreamConnection, of replica: KeyValueReplica, at port: ClientPort) {
-    super.init(.http, connection, of: replica, at: port)
+  init(
+    _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
+    outputBytesMax: Int, timeout: UInt64
+  ) {
+    self.outputBytesMax = outputBytesMax
+    super.init(.http, connection, of: replica, in: context, timeout: timeout)
   }
 
   override var heldBytes: Int { parser.heldBytes + connection.pendingBytes }
@@ -34,14 +40,18 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   override func deadlinePassed() {
     refuse(
       HTTPResponse(
-        .timeout, "the request did not arrive whole within \(port.resp.receiveMillisecondsMax) milliseconds"))
+        .timeout, "the request did not arrive whole within \(timeout) milliseconds"))
+  }
+
+  override func text(of refusal: ClientRefusal) -> Bytes {
+    HTTPResponse(closing: refusal).encoded(isLast: true)
   }
 
   // MARK: - Requests
 
   override func pump() {
     guard !isOver else { return }
-    if !isAnswering, connection.pendingBytes < port.resp.outputBytesMax {
+    if !isAnswering, connection.pendingBytes < outputBytesMax {
       do throws(HTTPRefusal) {
         if let request = try parser.next() {
           isAnswering = true
@@ -58,7 +68,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
 
   func send(_ response: HTTPResponse, to request: HTTPRequest) {
     guard !isOver else { return }
-    port.statistics.requests.note(.http, .other)
+    context.statistics.requests.note(.http, .other)
     connection.write(response.encoded(withoutBody: request.isHead, isLast: request.isLast))
     guard !request.isLast else { return finish() }
     // Other clients get their turn between two requests of this one.
@@ -72,9 +82,9 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
     countMemory()
     guard !isOver else { return }
     let wantsReading =
-      parser.heldBytes <= HTTPParser.headBytesMax && connection.pendingBytes < port.resp.outputBytesMax
+      parser.heldBytes <= HTTPParser.headBytesMax && connection.pendingBytes < outputBytesMax
     let isWaiting = parser.isUnfinished && !isAnswering && wantsReading
-    deadline = isWaiting ? deadline ?? connection.loop.milliseconds &+ port.resp.receiveMillisecondsMax : nil
+    deadline = isWaiting ? deadline ?? connection.loop.milliseconds &+ timeout : nil
     settle(wantsReading: wantsReading, deadline: deadline)
   }
 

@@ -71,29 +71,13 @@ extension Credentials {
   }
 }
 
-extension Bytes {
-  /// Decodes base64 text, or returns nil if it's invalid.
-  package init?(base64 text: some BidirectionalCollection<UInt8>) {
-    self = []
-    var bits: UInt32 = 0
-    var count = 0
-    let padding = text.reversed().prefix { $0 == UInt8(ascii: "=") }.count
-    guard text.count % 4 == 0, padding <= 2 else { return nil }
-    for byte in text.dropLast(padding) {
-      let digit: UInt8
-      switch byte {
-      case UInt8(ascii: "A")...UInt8(ascii: "Z"): digit = byte - UInt8(ascii: "A")
-      case UInt8(ascii: "a")...UInt8(ascii: "z"): digit = byte - UInt8(ascii: "a") + 26
-      case UInt8(ascii: "0")...UInt8(ascii: "9"): digit = byte - UInt8(ascii: "0") + 52
-      case UInt8(ascii: "+"): digit = 62
-      case UInt8(ascii: "/"): digit = 63
-      default: return nil
-      }
-      bits = (bits << 6 | UInt32(digit)) & 0xFFFF
-      count += 6
-      guard count >= 8 else { continue }
-      count -= 8
-      append(UInt8(truncatingIfNeeded: bits >> UInt32(count)))
+extension HTTPResponse {
+  /// Creates the response for a connection that the node closes.
+  init(closing refusal: ClientRefusal) {
+    switch refusal {
+    case .tooManyClients: self.init(.unavailable, "this node has as many clients as it can serve")
+    case .plainText: self.init(.forbidden, "this node takes encrypted connections only; use https")
+    case .memory: self.init(.unavailable, "the clients of this node have it hold too much")
     }
   }
 }

@@ -157,7 +157,7 @@ struct MetricsText {
 
   // MARK: - Clients and process
 
-  mutating func write(_ clients: ClientPort, keys: Int?) {
+  mutating func write(_ clients: ClientContext, keys: Int?) {
     write("raftnode_keys", .gauge, "Keys in all namespaces.", keys)
     write(
       "raftnode_connections", .gauge, "Connected clients.", by: "protocol",

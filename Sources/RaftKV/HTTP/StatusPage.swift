@@ -1,5 +1,5 @@
-import RaftBackup
 import RaftCore
+import RaftDigest
 
 /// The page that shows the state of the cluster, as known to one node. It loads nothing from other servers.
 enum StatusPage {

@@ -2,7 +2,7 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-/// Serves a JSON client. This is a thin shell around a ``ClientConnection``, and makes no decisions of its
+/// Serves a JSON client. This is a thin shell around a ``JSONConnection``, and makes no decisions of its
 /// own.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
@@ -10,7 +10,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
   let clients: JSONClients
   /// The client's number on this node.
   let number: UInt64
-  var client: ClientConnection
+  var client: JSONConnection
   /// The user who is logged in on the connection.
   var login = Login.anonymous
   /// The time when bytes last arrived, in milliseconds.
@@ -20,12 +20,15 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
   private var isPumping = false
   private var isPumpScheduled = false
 
-  init(_ connection: StreamConnection, of replica: KeyValueReplica, at port: ClientPort) {
-    clients = port.jsonClients
+  init(
+    _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
+    among clients: JSONClients
+  ) {
+    self.clients = clients
     number = clients.nextNumber()
-    client = ClientConnection(options: port.json)
-    super.init(.json, connection, of: replica, at: port)
-    login = port.access.login(of: connection)
+    client = JSONConnection(options: clients.options)
+    super.init(.json, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
+    login = context.access.login(of: connection)
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
@@ -50,10 +53,12 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
+  override func text(of refusal: ClientRefusal) -> Bytes { RequestRefusal(closing: refusal).line }
+
   override func forget() {
     client.endWatches()
     noteWatches()
-    client = ClientConnection(options: client.options)
+    client = JSONConnection(options: client.options)
   }
 
   private func end(_ refusal: RequestRefusal) { end(telling: refusal.line, refusal.message) }
@@ -131,7 +136,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
 
   /// Runs an operation that the connection's user has the right to request.
   func carryOut(_ operation: ClientOperation, _ number: UInt64) {
-    port.statistics.countCommand()
+    context.statistics.countCommand()
     if replica.isDataFull, let refusal = operation.refusalWhenFull {
       return answer(number, .written(.failure(refusal)))
     }
@@ -226,7 +231,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
   func answer(_ number: UInt64, _ answer: ClientAnswer) {
     guard !isOver else { return }
     let (kind, outcome) = answer.counted
-    port.statistics.requests.note(
+    context.statistics.requests.note(
       .json, kind, outcome, nanoseconds: connection.loop.nanoseconds &- client.arrival(of: number))
     client.answer(number, with: answer)
     guard !isPumping, !isPumpScheduled else { return }

@@ -6,7 +6,8 @@ import RaftServer
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class JSONClients: ChangeFollower, @unchecked Sendable {
-  private let watchesMax: Int
+  let options: JSONProtocolOptions
+  private var watchesMax: Int { options.watchesMax }
   private var lastNumber: UInt64 = 0
   /// The clients with watches. Each stays alive while it has any, at most until its connection ends.
   private var followers: [UInt64: JSONClientHandler] = [:]
@@ -21,8 +22,8 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   var isTestingBackups = false
   private var isRefreshing = false
 
-  init(watchesMax: Int, feed: ChangeFeed) {
-    (self.watchesMax, self.feed) = (watchesMax, feed)
+  init(options: JSONProtocolOptions, feed: ChangeFeed) {
+    (self.options, self.feed) = (options, feed)
     feed.followers.append(self)
   }
 

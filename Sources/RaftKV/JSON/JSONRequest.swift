@@ -331,3 +331,17 @@ struct FieldReader {
     return Bytes(document.text[range])
   }
 }
+
+extension ClientOperation {
+  /// The error for an operation that the node rejects while its data is full; nil if it accepts the
+  /// operation.
+  ///
+  /// An earlier copy of a session's write may have run. Only other writes are certain to have no effect.
+  var refusalWhenFull: ReplicaError? {
+    switch self {
+    case .write(let command) where command.mayGrowData: .notExecuted(.dataFull)
+    case .writeOnce(let command, _) where command.mayGrowData: .unknown(.dataFull)
+    default: nil
+    }
+  }
+}

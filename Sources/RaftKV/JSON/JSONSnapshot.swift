@@ -53,10 +53,7 @@ extension SnapshotRequest {
   ) {
     switch self {
     case .take:
-      replica.read(.clock, .linearizable, within: nil) { result in
-        if case .failure(let error) = result { return handler(.failure(error)) }
-        replica.holdSnapshot { handler($0.map { .taken($0) }) }
-      }
+      replica.holdCurrentSnapshot { handler($0.map { .taken($0) }) }
     case .read(let id, let offset):
       replica.readSnapshot(id, from: offset) { result in
         handler(result.map { $0.map { .piece(id: id, offset: offset, $0) } ?? .unknown })
@@ -97,28 +94,5 @@ extension JSONWriter {
         message: "the node holds no snapshot of this id, or not any more; take another one",
         mayBeExecuted: false)
     }
-  }
-}
-
-extension Bytes {
-  private static let base64Digits = Bytes(
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-
-  /// The bytes in padded base64.
-  var base64: Bytes {
-    let digits = Self.base64Digits
-    var text: Bytes = []
-    text.reserveCapacity((count + 2) / 3 * 4)
-    for start in stride(from: 0, to: count, by: 3) {
-      let left = count - start
-      let group =
-        UInt32(self[start]) << 16 | (left > 1 ? UInt32(self[start + 1]) << 8 : 0)
-        | (left > 2 ? UInt32(self[start + 2]) : 0)
-      text.append(digits[Int(group >> 18)])
-      text.append(digits[Int(group >> 12 & 63)])
-      text.append(left > 1 ? digits[Int(group >> 6 & 63)] : UInt8(ascii: "="))
-      text.append(left > 2 ? digits[Int(group & 63)] : UInt8(ascii: "="))
-    }
-    return text
   }
 }

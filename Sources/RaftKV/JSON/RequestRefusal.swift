@@ -100,9 +100,13 @@ struct RequestRefusal: Error, Hashable, Sendable {
   /// The answer's type if the request's type is unknown.
   static let unknownType = Bytes(#""error""#.utf8)
 
-  static func busy() -> RequestRefusal {
-    RequestRefusal(
-      .busy, "the clients of this node have it hold too much, and this one the most; ask for less at a time")
+  /// Creates the error for a connection that the node closes.
+  init(closing refusal: ClientRefusal) {
+    switch refusal {
+    case .tooManyClients: self.init(.tooManyConnections, refusal.reason)
+    case .plainText: self.init(.tlsRequired, refusal.reason)
+    case .memory: self.init(.busy, refusal.reason)
+    }
   }
 
   init(_ code: Code, _ message: String, type: Bytes = Self.unknownType) {

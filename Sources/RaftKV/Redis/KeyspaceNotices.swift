@@ -34,7 +34,7 @@ struct KeyspaceNotices: Equatable {
 
   private func messages(of event: KeyEvent, named name: String) -> [(channel: Bytes, message: Bytes)] {
     guard let namespace = event.namespace else { return [] }
-    let database = CommandTable.database(of: namespace).map { Bytes("\($0)".utf8) } ?? namespace
+    let database = Databases.number(of: namespace).map { Bytes("\($0)".utf8) } ?? namespace
     var messages: [(Bytes, Bytes)] = []
     if classes.contains(UInt8(ascii: "K")) {
       messages.append(

@@ -7,6 +7,7 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 final class RESPClientHandler: ClientHandler, @unchecked Sendable {
+  private let clients: RedisClients
   private var client: RESPConnection
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
@@ -26,14 +27,18 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   private var messages: Bytes = []
   private static let messageBytesMax = 4 << 10
 
-  init(_ connection: StreamConnection, of replica: KeyValueReplica, at port: ClientPort) {
+  init(
+    _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
+    among clients: RedisClients
+  ) {
+    self.clients = clients
     client = RESPConnection(
-      id: port.redisClients.nextID(), options: port.resp, statistics: port.statistics,
-      channels: port.redisClients.channels)
+      id: clients.nextID(), options: clients.options, statistics: context.statistics,
+      channels: clients.channels, settings: clients.settings)
     connectedAt = connection.loop.milliseconds
-    super.init(.resp, connection, of: replica, at: port)
-    client.session.login = port.access.login(of: connection)
-    port.redisClients.add(self, client.id)
+    super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
+    client.session.login = context.access.login(of: connection)
+    clients.add(self, client.id)
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
@@ -62,8 +67,10 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
+  override func text(of refusal: ClientRefusal) -> Bytes { RESPWriter.encoded(closing: refusal) }
+
   override func forget() {
-    client.leaveAll()
+    client.unsubscribeAll()
     endAsking()
     (client.waiting, isServed) = (nil, false)
     noteWaiting()
@@ -71,7 +78,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   }
 
   override func closed(_ connection: StreamConnection, reason: String) {
-    port.redisClients.remove(client.id)
+    clients.remove(client.id)
     super.closed(connection, reason: reason)
   }
 
@@ -82,7 +89,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   func deliver(_ message: inout ChannelMessage, for pattern: Bytes?, about event: KeyEvent?) {
     guard !isOver else { return }
     // The user may have changed since the client subscribed.
-    if let users = port.access.users(for: client.session.login, at: connection.loop.milliseconds) {
+    if let users = context.access.users(for: client.session.login, at: connection.loop.milliseconds) {
       var meter = WorkMeter.forRights
       guard let rights = users.entry(for: client.session.login)?.rights,
         (try? rights.checkChannel(pattern ?? message.channel, isPattern: pattern != nil, &meter)) != nil
@@ -111,17 +118,17 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   private func noteWaiting() {
     if let waiter, client.waiting == nil {
       self.waiter = nil
-      port.redisClients.waiting.end(waiter, isServed: isServed)
+      clients.waiting.end(waiter, isServed: isServed)
     } else if let waiter, client.waiting?.isWoken == false {
-      port.redisClients.waiting.goOn(waiter)
+      clients.waiting.goOn(waiter)
     } else if waiter == nil, let awaited = client.waiting?.awaited {
-      waiter = port.redisClients.waiting.begin(awaited) { [weak self] in self?.wake() }
-      port.redisClients.follow(replica)
+      waiter = clients.waiting.begin(awaited) { [weak self] in self?.wake() }
+      clients.follow(replica)
     }
   }
 
   private func endAsking() {
-    if isAsking { port.redisClients.waiting.askingCount -= 1 }
+    if isAsking { clients.waiting.askingCount -= 1 }
     isAsking = false
   }
 
@@ -142,7 +149,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, client.waiting == nil { noteWaiting() }
       client.isDataFull = replica.isDataFull
-      client.users = port.access.users(for: client.session.login, at: client.arrival)
+      client.users = context.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)
       let output = client.takeOutput()
       connection.write(output)
@@ -182,8 +189,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     let login = client.session.login
     switch step {
     case .write(let calls) where client.mayHaveToWait:
-      port.redisClients.waiting.askingCount += 1
-      port.redisClients.follow(replica)
+      clients.waiting.askingCount += 1
+      clients.follow(replica)
       isAsking = true
       write(login.marking(.run(calls)), calls.count)
     case .write(let calls):
@@ -210,7 +217,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
         pump()
       }
     case .access(let step):
-      port.access.carryOut(step, as: login, from: connection.origin) { [self] answer in
+      context.access.carryOut(step, as: login, from: connection.origin) { [self] answer in
         guard !isOver else { return }
         client.answer(access: answer)
         pump()
@@ -226,8 +233,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   private func answered(_ result: Result<KeyValueOutcome, ReplicaError>, _ count: Int, reads: Int) {
     guard !isOver else { return }
     let (outcome, nanoseconds) = (RequestOutcome(result), connection.loop.nanoseconds &- arrival)
-    port.statistics.requests.note(.resp, .read, outcome, times: reads, nanoseconds: nanoseconds)
-    port.statistics.requests.note(.resp, .write, outcome, times: count - reads, nanoseconds: nanoseconds)
+    context.statistics.requests.note(.resp, .read, outcome, times: reads, nanoseconds: nanoseconds)
+    context.statistics.requests.note(.resp, .write, outcome, times: count - reads, nanoseconds: nanoseconds)
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(nanoseconds / 1_000)
     // The request may be large, and no longer counts as memory of the client.
@@ -248,13 +255,13 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
 
   /// Adds a slow request to the log, unless the client was waiting on purpose.
   private func noteSlow(_ microseconds: UInt64) {
-    let settings = port.statistics.settings
+    let settings = clients.settings
     guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
       client.waiting == nil,
       let latest
     else { return }
     settings.slow.note(
-      latest, microseconds: microseconds, at: port.wallMicroseconds() / 1_000_000,
+      latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
       by: connection.remoteAddress,
       client.session.shortName, max: settings.slowCountMax)
   }
@@ -263,21 +270,21 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     countMemory()
     guard !isOver else { return }
     noteWaiting()
-    if client.subscriptions.count > 0 { port.redisClients.follow(replica) }
-    port.statistics.note(connection.loop.milliseconds)
+    if client.subscriptions.count > 0 { clients.follow(replica) }
+    context.statistics.note(connection.loop.milliseconds)
     if client.isFinished { return finish(client.takeOutput()) }
     settle(
       wantsReading: client.wantsReading && connection.pendingBytes < client.options.outputBytesMax,
       deadline: client.nextDeadline)
   }
 
-  private func facts() -> RESPFacts {
+  private func facts() -> ServerInfo {
     let status = replica.currentStatus
-    var facts = RESPFacts()
+    var facts = ServerInfo()
     facts.address = status.address
     facts.clientAddress = connection.remoteAddress
     facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
-    facts.users = { [port] in port.access.knownUsers }
+    facts.users = { [context] in context.access.knownUsers }
     facts.isLeader = status.role == .leader
     facts.leaderAddress = status.leaderAddress
     facts.members = status.members.count
@@ -286,20 +293,20 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     facts.dataBytes = status.dataBytes
     facts.dataBytesMax = status.dataBytesMax
     facts.uptimeSeconds =
-      (connection.loop.milliseconds - min(port.startedAt, connection.loop.milliseconds)) / 1_000
-    facts.wallMicroseconds = port.wallMicroseconds()
+      (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
+    facts.wallMicroseconds = context.wallMicroseconds()
     facts.isDurable = status.store == .durable
     facts.id = status.id.description
     facts.term = status.term.rawValue
     facts.applied = status.appliedIndex.rawValue
     facts.usage = { [self] in usage() }
-    facts.waitingClients = port.redisClients.waiting.count
+    facts.waitingClients = clients.waiting.count
     facts.others = { [self] in
-      port.redisClients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }
+      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }
     }
     facts.end = { [self] id, isWaiting, isError in
       // This client is running the command, so it isn't waiting, and its state is in use.
-      guard let other = port.redisClients[id], other !== self else { return false }
+      guard let other = clients[id], other !== self else { return false }
       return other.end(isWaiting: isWaiting, isError: isError)
     }
     return facts
@@ -307,7 +314,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
 
   /// The description of this client for CLIENT LIST.
   private func description(at address: String) -> ClientDescription {
-    var facts = RESPFacts()
+    var facts = ServerInfo()
     let now = connection.loop.milliseconds
     (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
     (facts.clientSeconds, facts.idleSeconds) = (
@@ -330,8 +337,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
 
   private func usage() -> NodeUsage {
     var usage = NodeUsage()
-    usage.process = port.process()
-    usage.commandsPerSecond = port.statistics.commandsPerSecond(at: connection.loop.milliseconds)
+    usage.process = context.process()
+    usage.commandsPerSecond = context.statistics.commandsPerSecond(at: connection.loop.milliseconds)
     replica.read(.figures, .stale, within: nil) { answer in
       if case .success(.figures(let figures)) = answer { usage.figures = figures }
     }

@@ -25,8 +25,4 @@ public struct RESPOptions: Hashable, Sendable {
 
   public init() {}
 
-  init(like json: JSONProtocolOptions) {
-    (keyBytesMax, valueBytesMax) = (json.keyBytesMax, json.valueBytesMax)
-    receiveMillisecondsMax = json.receiveMillisecondsMax
-  }
 }

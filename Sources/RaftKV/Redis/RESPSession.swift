@@ -29,3 +29,84 @@ struct RESPSession: Hashable, Sendable {
   /// The memory use of these settings in bytes.
   var bytes: Int { namespace.count + name.count + library.count + libraryVersion.count }
 }
+
+// MARK: - Commands
+
+extension RESPSession {
+  static let badName = "ERR Client names cannot contain spaces, newlines or special characters."
+
+  static func isName(_ name: Bytes) -> Bool { name.allSatisfy { (0x21...0x7E).contains($0) } }
+
+  private static let helloNeedsLogin =
+    "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
+    + "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+
+  mutating func select(_ word: Bytes) -> Reply {
+    guard word.count <= 1_024, !word.isEmpty else { return .error("ERR invalid DB index") }
+    if let number = NumberText.integer(word) {
+      guard let named = Databases.namespace(of: Int(number)) else {
+        return .error("ERR DB index is out of range")
+      }
+      namespace = named
+      database = Int(number)
+    } else {
+      namespace = word
+      database = 0
+    }
+    return .ok
+  }
+
+  mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool) -> Reply {
+    var version = self.version
+    if request.count > 1 {
+      guard let asked = NumberText.integer(request[1]) else {
+        return .error("ERR Protocol version is not an integer or out of range")
+      }
+      guard asked == 2 || asked == 3 else { return .error("NOPROTO unsupported protocol version") }
+      version = Int(asked)
+    }
+    var position = 2
+    while position < request.count {
+      switch request[position].lowered {
+      case "setname" where position + 1 < request.count:
+        guard Self.isName(request[position + 1]) else { return .error(Self.badName) }
+        name = request[position + 1]
+        position += 2
+      default:
+        return .error(
+          "ERR Syntax error in HELLO option '\(String(decoding: request[position], as: UTF8.self))'")
+      }
+    }
+    guard isLoggedIn else { return .error(Self.helloNeedsLogin) }
+    self.version = version
+    return .map([
+      .init(.bulk("server"), .bulk("redis")), .init(.bulk("version"), .bulk(CommandTable.redisVersion)),
+      .init(.bulk("proto"), .integer(Int64(version))), .init(.bulk("id"), .integer(Int64(id))),
+      .init(.bulk("mode"), .bulk("standalone")), .init(.bulk("role"), .bulk("master")),
+      .init(.bulk("modules"), .array([])),
+    ])
+  }
+
+  mutating func setInfo(_ request: Words) -> Reply {
+    guard Self.isName(request[3]) else {
+      let option = request[2].lowered
+      return .error("ERR \(option) cannot contain spaces, newlines or special characters.")
+    }
+    switch request[2].lowered {
+    case "lib-name": library = request[3]
+    case "lib-ver": libraryVersion = request[3]
+    default: return .error("ERR Unrecognized option '\(String(decoding: request[2], as: UTF8.self))'")
+    }
+    return .ok
+  }
+
+  mutating func setReplyMode(_ request: Words) -> Reply {
+    switch request[2].lowered {
+    case "on": replyMode = .on
+    case "off": replyMode = .off
+    case "skip": replyMode = .skip
+    default: return .error("ERR syntax error")
+    }
+    return .ok
+  }
+}

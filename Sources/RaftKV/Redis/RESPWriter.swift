@@ -26,7 +26,7 @@ struct RESPWriter: Sendable {
 
   /// Writes the answer to a transaction. It combines the answers of the connection with those of the data, in
   /// the order of the commands.
-  mutating func write(_ queued: [RESPConnection.Queued], _ replies: [Reply]) {
+  mutating func write(_ queued: [Transaction.Queued], _ replies: [Reply]) {
     guard isExpected else { return }
     var rest = replies[...]
     writeLine("*", String(queued.count))

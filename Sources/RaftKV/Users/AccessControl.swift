@@ -1,5 +1,5 @@
-import RaftBackup
 import RaftCore
+import RaftDigest
 import RaftServer
 import RaftTransport
 

@@ -22,12 +22,6 @@ package enum AccessError: Error, Hashable, Sendable {
   /// The cluster did not make the change, or the outcome is unknown.
   case failed(ReplicaError)
 
-  var text: String {
-    switch self {
-    case .refused(let text): text
-    case .failed(let error): RESPConnection.text(of: error)
-    }
-  }
 }
 
 /// The result of an ``AccessStep``.

@@ -1,6 +1,6 @@
-import RaftBackup
 import RaftCOpenSSL
 import RaftCore
+import RaftDigest
 
 /// The digests and random bytes for secrets, in addition to ``SHA256Digest``.
 enum Digests {
@@ -29,29 +29,17 @@ enum Digests {
   }
 }
 
-/// A password in its stored form, which is a salt and the scrypt digest of the password's SHA-256 digest.
-///
-/// The inner digest supports the `#` rules of Redis, which identify a password by it.
-struct PasswordHash: Hashable, Sendable {
-  static let saltBytes = 16
-
-  let salt: Bytes
-  let digest: Bytes
-
+extension PasswordHash {
   /// Hashes a password, given as its SHA-256 digest. Returns nil if there isn't enough memory.
   init?(sha256: Bytes, salt: Bytes) {
     guard let digest = Digests.scrypt(sha256, salt: salt) else { return nil }
-    self.salt = salt
-    self.digest = digest
+    self.init(salt + digest)
   }
+}
 
-  /// Reads the salt and the digest, in this order.
-  init?(_ bytes: Bytes) {
-    guard bytes.count == Self.saltBytes + SHA256Digest.bytes else { return nil }
-    salt = Bytes(bytes.prefix(Self.saltBytes))
-    digest = Bytes(bytes.dropFirst(Self.saltBytes))
+extension Login {
+  /// The owner number of this user's sessions.
+  var owner: UInt64 {
+    isAnonymous ? 0 : SHA256Digest.of(user).prefix(8).reduce(0) { $0 << 8 | UInt64($1) } | 1
   }
-
-  /// The salt and the digest, in this order.
-  var bytes: Bytes { salt + digest }
 }

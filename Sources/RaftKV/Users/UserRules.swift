@@ -1,5 +1,5 @@
-import RaftBackup
 import RaftCore
+import RaftDigest
 
 /// The reason why a rule is invalid, in the words of Redis.
 struct RuleError: Error, Hashable {
@@ -208,7 +208,7 @@ extension User {
   private mutating func add(databases names: ArraySlice<UInt8>) throws(RuleError) {
     try Self.check(Bytes(names))
     let words = names.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false).map { Bytes($0) }
-    let named = words.compactMap { CommandTable.namespace(named: $0) }
+    let named = words.compactMap { Databases.namespace(named: $0) }
     guard named.count == words.count else { throw .syntax }
     flags.remove(.allDatabases)
     for name in named where !databases.contains(name) { databases.append(name) }
@@ -231,11 +231,9 @@ extension User {
   }
 }
 
-extension CommandTable {
-  /// Returns the namespace of a database, given as a number or a name, or nil if there is none.
-  static func namespace(named word: Bytes) -> Bytes? {
-    guard !word.isEmpty, word.count <= 1_024 else { return nil }
-    guard let number = NumberText.integer(word) else { return word }
-    return namespace(ofDatabase: Int(number))
+extension User {
+  /// Whether a user can have a name.
+  static func isName(_ name: Bytes) -> Bool {
+    (1...256).contains(name.count) && !name.contains { $0 == 0 || $0 == 0x20 || (0x09...0x0D).contains($0) }
   }
 }

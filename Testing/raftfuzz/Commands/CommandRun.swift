@@ -62,7 +62,7 @@ struct CommandRun {
       bytes[random.below(bytes.count)] = random.element(of: [0, 1, 2, 0x7F, 0xFF]) ?? 0
     }
     return [
-      Bytes("restore".utf8), CommandMaker.key(&random), [0x30], CommandInterpreter.sealed(dump: bytes),
+      Bytes("restore".utf8), CommandMaker.key(&random), [0x30], DumpCommands.sealed(dump: bytes),
       Bytes("REPLACE".utf8),
     ]
   }
@@ -76,7 +76,7 @@ struct CommandRun {
   private mutating func request(_ number: Int) throws(FuzzFailure) {
     let request = RequestMaker.request(&random)
     LastWords.note("\(place) entry \(number), request:", [request])
-    var connection = ClientConnection()
+    var connection = JSONConnection()
     connection.received(request + [0x0A], at: 0)
     while let (number, operation) = connection.nextOperation() {
       switch operation {

@@ -3,6 +3,7 @@ import RaftStore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 @testable import RaftServer
 
 @Suite("Collections store each member separately")
@@ -147,7 +148,7 @@ struct CollectionTests {
     #expect(run("SMOVE", "s", "l", "a") == .wrongType)
     let endless =
       "redis.call('RPUSH','l','x') redis.call('DEL','s') redis.call('ZADD','z',1,'m') while true do end"
-    #expect(WorkMeter.isRefusal(run("EVAL", endless, "0")))
+    #expect(run("EVAL", endless, "0").isOverBudget)
     #expect(run("LRANGE", "l", "0", "-1") == .bulks("a", "b", "c"))
     #expect(run("SMEMBERS", "s") == .set([.bulk("a")]))
     #expect(pairs() == before)

@@ -2,10 +2,12 @@ import RaftCore
 import RaftStore
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 /// Runs commands, written as a user would type them, on an in-memory store.
 final class CommandBench {
   var keyspace = Keyspace(time: 1_700_000_000_000, revision: 1)
+  var context = CommandContext()
   var namespace = Bytes("default".utf8)
 
   /// Runs a command whose words contain no spaces.
@@ -17,7 +19,7 @@ final class CommandBench {
   func run(_ words: [Bytes]) -> Reply {
     keyspace.revision += 1
     keyspace.meter = WorkMeter()
-    return CommandInterpreter.execute(Words(words), namespace: namespace, on: &keyspace)
+    return CommandInterpreter.execute(Words(words), namespace: namespace, in: context, on: &keyspace)
   }
 
   /// Advances the time.

@@ -2,6 +2,7 @@ import Foundation
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("The table of Redis commands")
 struct CommandDocumentTests {

@@ -3,6 +3,7 @@ import RaftStore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("The command table")
 struct CommandTableTests {

@@ -3,6 +3,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("80-bit numbers")
 struct ExtendedNumberTests {

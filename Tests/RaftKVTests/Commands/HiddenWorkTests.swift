@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("Work that a reply doesn't show")
 struct HiddenWorkTests {
@@ -22,11 +23,11 @@ struct HiddenWorkTests {
     for key in ["a", "b"] { try store(.string, Bytes(repeating: 1, count: 16 << 20), at: key) }
     #expect(bench.run("EXISTS" + String(repeating: " a", count: 100)) == .integer(100))
     #expect(bench.run("EXISTS a b a b") == .integer(4))
-    #expect(WorkMeter.isRefusal(bench.run("EXISTS" + String(repeating: " a b", count: 50))))
-    #expect(WorkMeter.isRefusal(run("EVAL", "for i = 1, 50 do redis.call('keys', '*') end", "0")))
+    #expect(bench.run("EXISTS" + String(repeating: " a b", count: 50)).isOverBudget)
+    #expect(run("EVAL", "for i = 1, 50 do redis.call('keys', '*') end", "0").isOverBudget)
     #expect(bench.run("PEXPIRE a 1") == .integer(1))
     bench.wait(2)
-    #expect(WorkMeter.isRefusal(bench.run("MGET" + String(repeating: " a", count: 100))))
+    #expect(bench.run("MGET" + String(repeating: " a", count: 100)).isOverBudget)
   }
 
   @Test(
@@ -53,7 +54,7 @@ struct HiddenWorkTests {
   @Test("errors of scripts and headers of libraries have limits")
   func texts() {
     #expect(run("FUNCTION", "LOAD", "#!lua name=e\nerror(('x'):rep(1e5), 0)").bytes < 5_000)
-    #expect(WorkMeter.isRefusal(run("EVAL", "redis.error_reply(('x'):rep(3e3):rep(1e3))", "0")))
+    #expect(run("EVAL", "redis.error_reply(('x'):rep(3e3):rep(1e3))", "0").isOverBudget)
     #expect(
       run("FUNCTION", "LOAD", "#!lua name=l" + String(repeating: " ", count: 2_000))
         == .error("ERR Library metadata is longer than 1024 bytes"))
@@ -107,7 +108,7 @@ struct HiddenWorkTests {
     let script = "redis.pcall('subscribe', ('a'):rep(2000))"
     _ = run("EVAL_RO", script, "0")
     let unchecked = units
-    bench.keyspace.rights = Rights(user)
+    bench.context = CommandContext(rights: Rights(user))
     _ = run("EVAL_RO", script, "0")
     #expect(units > unchecked + 100_000)
   }

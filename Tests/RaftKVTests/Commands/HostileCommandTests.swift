@@ -3,6 +3,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func split(_ line: String) -> [Bytes] { line.split(separator: " ").map { Bytes($0.utf8) } }
 private func times(_ count: Int, _ text: String) -> String { String(repeating: text, count: count) }
@@ -168,7 +169,7 @@ struct HostileCommandTests {
   private func started(_ text: String) -> RESPConnection {
     var connection = RESPConnection(id: 1)
     connection.received(Bytes(text.utf8), at: 0)
-    _ = connection.next { RESPFacts() }
+    _ = connection.next { ServerInfo() }
     return connection
   }
 
@@ -177,7 +178,7 @@ struct HostileCommandTests {
     var connection = started("BLMOVE a b LEFT LEFT 1\r\n")
     connection.answer(.success(.replies([.null])), count: 1)
     connection.wake()
-    _ = connection.next { RESPFacts() }
+    _ = connection.next { ServerInfo() }
     connection.advance(to: 2_000, isReading: true)
     #expect(connection.nextDeadline == nil)
     connection.answer(.success(.replies([.wrongType])), count: 1)
@@ -225,7 +226,7 @@ struct HostileCommandTests {
   @Test("A transaction describes the node only so often")
   func describingTransaction() {
     var connection = started("MULTI\r\n" + times(513, "SLOWLOG LEN\r\n") + "EXEC\r\n")
-    while connection.hasMore { _ = connection.next { RESPFacts() } }
+    while connection.hasMore { _ = connection.next { ServerInfo() } }
     connection.answer(.success(.replies([])), count: 1)
     let output = String(decoding: connection.takeOutput(), as: UTF8.self)
     #expect(output.hasSuffix(":0\r\n-\(CommandError.tooMuchWork.text)\r\n"))
@@ -246,10 +247,10 @@ struct HostileCommandTests {
     let refusal = Reply.error(CommandError.answersTooLong.text)
     connection.answer(.success(.replies([.ok, refusal, refusal, refusal])), count: 4)
     for count in [2, 1] {
-      _ = connection.next { RESPFacts() }
+      _ = connection.next { ServerInfo() }
       connection.answer(.success(.replies([.null])), count: count)
     }
-    guard case .write? = connection.next({ RESPFacts() }) else {
+    guard case .write? = connection.next({ ServerInfo() }) else {
       Issue.record("the last step is no write")
       return
     }
@@ -262,7 +263,7 @@ struct HostileCommandTests {
     for kind in [StoredValue.Kind.json, .list] {
       let size = kind == .json ? 10 : 3 << 19
       _ = bench.run([Bytes("RPUSH".utf8), [108], Bytes(repeating: 0, count: size)])
-      #expect(bench.keyspace.shown(namespace: bench.namespace, key: [108])?.kind == kind)
+      #expect(JSONView.value(of: [108], in: bench.namespace, &bench.keyspace)?.kind == kind)
     }
   }
 
@@ -270,7 +271,7 @@ struct HostileCommandTests {
   func readsAfterFailure() {
     var connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))
     connection.answer(.failure(.notExecuted(.noLeader)), count: 1)
-    let step = connection.next { RESPFacts() }
+    let step = connection.next { ServerInfo() }
     var count = 0
     if case .read(let calls)? = step { count = calls.count }
     #expect(count == 20)

@@ -3,6 +3,7 @@ import RaftStore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("Everyday commands stay cheap in large collections")
 struct LargeCollectionTests {

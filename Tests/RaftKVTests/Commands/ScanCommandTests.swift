@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 @Suite("SCAN")
 struct ScanCommandTests {
@@ -77,7 +78,7 @@ struct ScanCommandTests {
       else { return nil }
       return (next, keys)
     }
-    bench.keyspace.bookmarks = ScanBookmarks()
+    bench.context = CommandContext(bookmarks: ScanBookmarks())
     var (cursor, found) = (Bytes("00".utf8), [Reply]())
     while cursor != [0x30], found.count < 4_000, let (next, keys) = page(cursor) {
       (cursor, found) = (next, found + keys)
@@ -85,8 +86,8 @@ struct ScanCommandTests {
     #expect(found.count == 3_002 && Set(found).count == 3_002)
     let unknown = ScanCursor(bookmarking: Bytes("elsewhere".utf8))
     #expect(page(Bytes("\(unknown.number)".utf8))?.keys.first == .bulk("a"))
-    bench.keyspace.bookmarks = nil
-    #expect(WorkMeter.isRefusal(bench.run("SCAN \(unknown.number)")))
+    bench.context = CommandContext()
+    #expect(bench.run("SCAN \(unknown.number)").isOverBudget)
   }
 
   @Test("A key of zeros is returned, too")

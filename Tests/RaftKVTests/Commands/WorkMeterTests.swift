@@ -4,6 +4,7 @@ import RaftStore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 /// The cost of commands is limited in units of work, not in seconds.
 @Suite("The work of one entry")
@@ -80,7 +81,7 @@ struct WorkMeterTests {
     let line = command == "RENAME a a2" ? ["RENAME a c", "RENAME c a"] : [command]
     let replies = log.run((0..<5_000).map { line[$0 % line.count] } + ["SET last 1"])
     #expect(log.units <= WorkMeter.unitsMax)
-    guard let first = replies.firstIndex(where: WorkMeter.isRefusal) else {
+    guard let first = replies.firstIndex(where: \.isOverBudget) else {
       Issue.record("all of it has run")
       return
     }

@@ -3,6 +3,7 @@ import RaftServer
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 
@@ -25,7 +26,7 @@ struct RESPConnectionTests {
       var output: Bytes = []
       while true {
         connection.users = machine.users.isOpen && connection.session.login.isAnonymous ? nil : machine.users
-        let step = connection.next { RESPFacts() }
+        let step = connection.next { ServerInfo() }
         let piece = connection.takeOutput()
         largestPiece = max(largestPiece, piece.count)
         output += piece
@@ -273,13 +274,13 @@ struct RESPConnectionTests {
   func failures() {
     var client = Client()
     client.connection.received(bytes("SET a 1\r\nSET b 1\r\nGET a\r\n"), at: 0)
-    #expect(client.connection.next { RESPFacts() } != nil)
+    #expect(client.connection.next { ServerInfo() } != nil)
     client.connection.answer(.failure(.unknown(.snapshot)), count: 3)
-    #expect(client.connection.next { RESPFacts() } != nil, "the read behind the writes is asked by itself")
+    #expect(client.connection.next { ServerInfo() } != nil, "the read behind the writes is asked by itself")
     client.connection.answer(.failure(.notExecuted(.noLeader)), count: 1)
     let lines = String(decoding: client.connection.takeOutput(), as: UTF8.self).split(separator: "\r\n")
     #expect(lines.map { $0.prefix(9) } == ["-UNKNOWN ", "-UNKNOWN ", "-TRYAGAIN"])
-    #expect(RESPConnection.text(of: .notExecuted(.tooLarge)).hasPrefix("ERR not executed"))
+    #expect(Reply.text(of: .notExecuted(.tooLarge)).hasPrefix("ERR not executed"))
   }
 
   @Test("oversized keys and values are rejected, and the connection stays open")
@@ -334,7 +335,7 @@ struct RESPConnectionTests {
     connection.received(Bytes((first + String(repeating: "PING\r\n", count: 1_000)).utf8), at: 0)
     var (turns, answers) = (0, 0)
     repeat {
-      #expect(connection.next { RESPFacts() } == nil)
+      #expect(connection.next { ServerInfo() } == nil)
       let output = connection.takeOutput()
       #expect(output.count <= 64 * 7)
       (turns, answers) = (turns + 1, answers + output.count / 7)

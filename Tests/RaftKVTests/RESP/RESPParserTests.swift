@@ -2,6 +2,7 @@ import RaftCore
 import Testing
 
 @testable import RaftKV
+@testable import RaftKVMachine
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 

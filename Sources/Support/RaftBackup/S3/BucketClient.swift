@@ -1,4 +1,5 @@
 import RaftCore
+import RaftDigest
 import RaftSystem
 
 /// Sends signed requests to an S3-compatible object store, and retries those that may succeed later.

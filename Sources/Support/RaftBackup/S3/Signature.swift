@@ -1,5 +1,5 @@
-import RaftCOpenSSL
 import RaftCore
+import RaftDigest
 
 /// Credentials for an object store. Their descriptions contain no secret.
 package struct Credentials: Hashable, Sendable, CustomStringConvertible, CustomDebugStringConvertible {
@@ -103,34 +103,5 @@ package struct RequestSigner: Sendable {
     return fields.dropFirst().map { (name: $0.0, value: $0.1) } + [
       (name: "authorization", value: authorization)
     ]
-  }
-}
-
-/// The SHA-256 digest, as computed by OpenSSL.
-package enum SHA256Digest {
-  package static let bytes = 32
-  /// The digest of no bytes.
-  static let ofNothing = hexadecimal(of: [])
-
-  package static func of(_ content: Bytes) -> Bytes { content.withUnsafeBytes { of($0) } }
-
-  private static func of(_ content: UnsafeRawBufferPointer) -> Bytes {
-    var digest = Bytes(repeating: 0, count: bytes)
-    EVP_Digest(content.baseAddress, content.count, &digest, nil, EVP_sha256(), nil)
-    return digest
-  }
-
-  static func hexadecimal(of content: Bytes) -> String { hexadecimal(of(content)) }
-
-  static func hexadecimal(of content: UnsafeRawBufferPointer) -> String { hexadecimal(of(content)) }
-
-  package static func hmac(_ message: Bytes, key: Bytes) -> Bytes {
-    var digest = Bytes(repeating: 0, count: bytes)
-    _ = HMAC(EVP_sha256(), key, Int32(clamping: key.count), message, message.count, &digest, nil)
-    return digest
-  }
-
-  static func hexadecimal(_ digest: Bytes) -> String {
-    digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
   }
 }

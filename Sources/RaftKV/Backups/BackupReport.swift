@@ -1,0 +1,106 @@
+import RaftCore
+import RaftServer
+
+/// The schedule and the results of backups, as both the JSON protocol and the health page show them.
+package struct BackupReport: Hashable, Sendable {
+  let state: BackupState
+  /// The time of the log.
+  let time: UInt64
+  /// The address of the node that is working on a backup.
+  let runner: String?
+}
+
+extension KeyValueReplica {
+  /// The backup schedule and results as known to this node; nil if it knows nothing yet.
+  var latestBackups: BackupState? {
+    var backups: BackupState?
+    read(.backups, .stale, within: nil) { answer in
+      if case .success(.backups(let known)) = answer { backups = known }
+    }
+    return backups
+  }
+
+  /// Returns the report on a state.
+  func report(of state: BackupState) -> BackupReport {
+    let runner = state.run.flatMap { run in currentStatus.members.first { $0.id == run.runner }?.address }
+    return BackupReport(state: state, time: proposalTime, runner: runner)
+  }
+
+  /// Takes and holds a snapshot that includes everything committed before the call.
+  func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
+    read(.clock, .linearizable, within: nil) { [self] result in
+      if case .failure(let error) = result { return handler(.failure(error)) }
+      holdSnapshot { handler($0) }
+    }
+  }
+}
+
+extension JSONWriter {
+  /// Writes the schedule and the results of backups as an object. Times are in milliseconds since 1970.
+  mutating func write(_ report: BackupReport) {
+    let state = report.state
+    write(raw: #"{"to":"#)
+    if let schedule = state.schedule {
+      write(schedule.place)
+      write(raw: #","every":"#)
+      write(schedule.seconds)
+      write(raw: #","copies":"#)
+      write(UInt64(schedule.keep))
+    } else {
+      write(raw: "null")
+    }
+    write(raw: #","now":"#)
+    write(report.time)
+    write(raw: #","next":"#)
+    write(state.next.json)
+    write(raw: #","running":"#)
+    write(state.run, on: report.runner)
+    write(raw: #","last":"#)
+    write(state.success)
+    write(raw: #","failures":"#)
+    write(state.failures)
+    write(raw: #","failing":"#)
+    write(state.isFailing)
+    write(raw: #","failure":"#)
+    if let failure = state.failure {
+      write(raw: #"{"node":"#)
+      write(failure.node)
+      write(raw: #","time":"#)
+      write(failure.time)
+      write(raw: #","reason":"#)
+      write(failure.reason)
+      write(raw: "}")
+    } else {
+      write(raw: "null")
+    }
+    write(raw: "}")
+  }
+
+  private mutating func write(_ run: BackupState.Run?, on runner: String?) {
+    guard let run, !run.hasFailed else { return write(raw: "null") }
+    write(raw: #"{"node":"#)
+    write(runner ?? run.runner.description)
+    write(raw: #","attempt":"#)
+    write(UInt64(run.attempt))
+    write(raw: #","begin":"#)
+    write(run.begin)
+    write(raw: #","bytes":"#)
+    write(run.bytes)
+    write(raw: "}")
+  }
+
+  private mutating func write(_ success: BackupState.Success?) {
+    guard let success else { return write(raw: "null") }
+    write(raw: #"{"name":"#)
+    write(success.name)
+    write(raw: #","index":"#)
+    write(success.index)
+    write(raw: #","time":"#)
+    write(success.time)
+    write(raw: #","bytes":"#)
+    write(success.bytes)
+    write(raw: #","complaint":"#)
+    write(success.complaint)
+    write(raw: "}")
+  }
+}

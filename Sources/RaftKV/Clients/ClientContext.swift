@@ -1,0 +1,35 @@
+import RaftServer
+import RaftSystem
+
+/// A protocol that clients use.
+package enum ClientProtocol: String, CaseIterable, Sendable {
+  case json
+  case resp
+  case http
+}
+
+/// The state that all clients of a node share, whatever their protocol.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+final class ClientContext: @unchecked Sendable {
+  let statistics = ClientStatistics()
+  let memory: ClientMemory
+  let writes = WriteShares()
+  let access = AccessControl()
+  let feed = ChangeFeed()
+  /// The start time by the loop's clock, in milliseconds.
+  let startedAt = SystemClock.microseconds(SystemClock.continuous) / 1_000
+  /// The start time in seconds since 1970.
+  let startSeconds = SystemClock.microseconds(CLOCK_REALTIME) / 1_000_000
+  /// Describes the process for `INFO` and metrics.
+  let process: @Sendable () -> NodeUsage.Process?
+
+  /// - Parameter bytesMax: The maximum memory for all clients together.
+  init(bytesMax: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
+    memory = ClientMemory(bytesMax: bytesMax)
+    self.process = process
+  }
+
+  /// Returns the time in microseconds since 1970.
+  func wallMicroseconds() -> UInt64 { SystemClock.microseconds(CLOCK_REALTIME) }
+}

@@ -1,0 +1,20 @@
+/// The reason why the node closes the connection of a client that has not violated its protocol. Each protocol has
+/// its own form of it.
+enum ClientRefusal {
+  /// The node has reached its limit of clients.
+  case tooManyClients
+  /// The connection must be encrypted, but isn't.
+  case plainText
+  /// The node's clients use too much memory, and this one uses the most.
+  case memory
+
+  /// The message for people.
+  var reason: String {
+    switch self {
+    case .tooManyClients: "this node has as many clients as it can serve; try another one, or try again later"
+    case .plainText: "this node takes encrypted connections only; connect by TLS"
+    case .memory:
+      "the clients of this node have it hold too much, and this one the most; ask for less at a time"
+    }
+  }
+}

@@ -1,0 +1,99 @@
+import RaftCore
+import RaftServer
+
+/// Statistics about a node's clients, for all protocols.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+package final class ClientStatistics: @unchecked Sendable {
+  /// The number of connected clients.
+  var connected: Int { connectedBy.values.reduce(0, +) }
+  /// The number of connected clients by protocol.
+  private(set) var connectedBy: [ClientProtocol: Int] = [:]
+
+  // The following counts start with the node, or with the last reset.
+  private(set) var connections: UInt64 = 0
+  private(set) var commands: UInt64 = 0
+  /// The number of values found by Redis clients outside of transactions.
+  private(set) var hits: UInt64 = 0
+  /// The number of values that they requested but that were absent.
+  private(set) var misses: UInt64 = 0
+  /// The number of keys that had expired at the last reset.
+  private(set) var expiredBefore: UInt64 = 0
+
+  /// The latest requests that were rejected because of missing rights.
+  var denials = DenialLog()
+
+  /// The requests answered since the node started, for metrics.
+  var requests = RequestCounts()
+
+  private var rate = CommandRate()
+
+  package init() {}
+
+  /// Counts a client, and gives the replica access to the request durations.
+  func connect(_ client: ClientProtocol, to replica: KeyValueReplica) {
+    replica.measureClients { [weak self] in self?.requests.durations ?? RequestDurations() }
+    connectedBy[client, default: 0] += 1
+    connections &+= 1
+  }
+
+  func disconnect(_ client: ClientProtocol) { connectedBy[client, default: 1] -= 1 }
+
+  func countCommand() { commands &+= 1 }
+
+  /// Counts hits and misses among the replies to reads.
+  func count(_ replies: [Reply], to calls: [KeyValueCall]) {
+    for (call, reply) in zip(calls, replies) {
+      switch reply {
+      case .bulk: hits &+= 1
+      case .null: misses &+= 1
+      case .array(let values) where CommandTable.command(of: call.arguments)?.name == "mget":
+        let found = values.count { $0 != .null }
+        hits &+= UInt64(found)
+        misses &+= UInt64(values.count - found)
+      default: break
+      }
+    }
+  }
+
+  /// Resets the counts, except for the number of connected clients.
+  func reset(expired: UInt64) {
+    (connections, commands, hits, misses) = (0, 0, 0, 0)
+    expiredBefore = expired
+    rate = CommandRate()
+  }
+
+  /// Records the current number of commands for ``commandsPerSecond(at:)``.
+  func note(_ milliseconds: UInt64) { rate.note(commands, at: milliseconds) }
+
+  /// Returns the number of commands in the last second.
+  func commandsPerSecond(at milliseconds: UInt64) -> UInt64 {
+    rate.note(commands, at: milliseconds)
+    return rate.perSecond(at: milliseconds)
+  }
+}
+
+/// The growth rate of a count over the last second. It combines the current calendar second with the matching
+/// share of the previous one.
+struct CommandRate: Hashable, Sendable {
+  private var second: UInt64 = 0
+  /// The count at the start of the current second, and the latest count.
+  private var first: UInt64 = 0
+  private var latest: UInt64 = 0
+  /// The growth during the previous second.
+  private var before: UInt64 = 0
+
+  mutating func note(_ count: UInt64, at milliseconds: UInt64) {
+    let now = milliseconds / 1_000
+    if now != second {
+      before = now == second + 1 ? latest - first : 0
+      first = latest
+      second = now
+    }
+    latest = count
+  }
+
+  func perSecond(at milliseconds: UInt64) -> UInt64 {
+    latest - first + before * (1_000 - milliseconds % 1_000) / 1_000
+  }
+}

@@ -1,0 +1,3 @@
+// Because of these exports, programs only need `import RaftKV`.
+@_exported import RaftJSON
+@_exported import RaftKVMachine

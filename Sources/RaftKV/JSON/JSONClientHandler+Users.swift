@@ -1,0 +1,204 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+extension JSONClientHandler {
+  /// Runs an operation if the connection's user has the right to request it.
+  func admit(_ operation: ClientOperation, _ number: UInt64) {
+    switch operation {
+    case .logIn(let credentials):
+      return logIn(credentials, number, operation) { $0.answer(number, .loggedIn) }
+    case .authenticated(let credentials, let inner):
+      return logIn(credentials, number, operation) { $0.admit(inner, number) }
+    default: break
+    }
+    let access = context.access
+    let users =
+      operation.isAdministrative ? access.source?.users() : access.users(for: login, at: arrival)
+    if operation.isAdministrative {
+      // Until the node knows the users, it can't check any rights.
+      guard users != nil || access.source == nil else {
+        let refusal = RequestRefusal(.notReady, "this node does not know the users yet; try again later")
+        return client.refuse(number, refusal, insteadOf: operation)
+      }
+      guard !access.needsKey(login) else {
+        return client.refuse(
+          number, RequestRefusal(.forbidden, RequestRefusal.needsKey), insteadOf: operation)
+      }
+    }
+    guard let users, users.isTouched || !login.isAnonymous else { return carryOut(operation, number) }
+    let denial = users.denial(of: operation, by: login)
+    // Administrative requests are checked against the latest users, even if this node would allow them.
+    guard denial != nil || operation.isAdministrative else {
+      return carryOut(operation.marked(by: login), number)
+    }
+    guard !login.isAnonymous else { return conclude(operation, number, denial) }
+    client.isHeld = true
+    access.confirm { [self] in
+      guard !isOver else { return }
+      client.isHeld = false
+      conclude(operation, number, access.source?.users()?.denial(of: operation, by: login))
+      pump()
+    }
+  }
+
+  private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: Denial?) {
+    guard let denial else { return carryOut(operation.marked(by: login), number) }
+    if denial != .loginRequired { note(denial.reason, operation.name, login.user) }
+    let refusal =
+      denial == .loginRequired
+      ? RequestRefusal(.loginRequired, RequestRefusal.loginRequired)
+      : RequestRefusal(
+        .forbidden, operation.isAdministrative ? RequestRefusal.needsAdministrator : RequestRefusal.forbidden)
+    client.refuse(number, refusal, insteadOf: operation)
+  }
+
+  /// Logs the connection in, and then runs `body`. No other operation of the client starts before that.
+  private func logIn(
+    _ credentials: Credentials, _ number: UInt64, _ operation: ClientOperation,
+    then body: @escaping (JSONClientHandler) -> Void
+  ) {
+    client.isHeld = true
+    context.access.logIn(credentials, from: connection.origin) { [self] result in
+      guard !isOver else { return }
+      client.isHeld = false
+      switch result {
+      case .success(let login):
+        self.login = login
+        body(self)
+      case .failure(let refusal):
+        if refusal == .wrong { note("auth", "login", credentials.user) }
+        client.refuse(number, RequestRefusal(refusal), insteadOf: operation)
+      }
+      pump()
+    }
+  }
+
+  /// Records a rejected request for `ACL LOG`.
+  private func note(_ reason: String, _ object: String, _ user: Bytes) {
+    context.statistics.denials.note(
+      .init(
+        reason: reason, context: "toplevel", object: object, user: user,
+        client: "addr=\(connection.remoteAddress) cmd=json", time: replica.proposalTime &* 1_000))
+  }
+
+  /// Lists or changes users.
+  func carryOut(_ request: UserRequest, _ number: UInt64) {
+    func end(_ result: Result<[User]?, AccessError>) {
+      guard !isOver else { return }
+      switch result {
+      case .success(let users): answer(number, .users(.success(users)))
+      case .failure(.failed(let error)): answer(number, .users(.failure(error)))
+      case .failure(.refused(let text)):
+        client.refuse(number, RequestRefusal(.badUser, text), insteadOf: .users(request))
+        pump()
+      }
+    }
+    switch request {
+    case .list:
+      context.access.carryOut(.users, as: login, from: connection.origin) { answer in
+        if case .users(let result) = answer { end(result.map(\.all)) }
+      }
+    case .change(let name, let rules):
+      context.access.change(name, by: rules, as: login) { [self] result in
+        if case .success(let generation) = result, name == login.user { login.generation = generation }
+        end(result.map { _ in nil })
+      }
+    case .remove(let name):
+      context.access.remove([name], as: login) { result in
+        end(
+          result.flatMap { count in
+            count > 0 ? .success(nil) : .failure(.refused("there is no such user"))
+          })
+      }
+    }
+  }
+}
+
+extension RequestRefusal {
+  fileprivate static let needsKey =
+    "this needs the key of the cluster, as --key FILE, or a user with the role admin, who has logged in"
+  static let needsAdministrator =
+    "this needs a user with the role admin, who has logged in; if there is none: raftnode user add NAME --role admin"
+
+  fileprivate init(_ refusal: LoginRefusal) {
+    switch refusal {
+    case .wrong, .notNeeded:
+      self.init(.wrongPassword, "there is no such user, it is off, or has another password")
+    case .busy: self.init(.busy, "too many logins are waiting; try again later")
+    case .notReady: self.init(.notReady, "this node does not know the users yet; try again later")
+    }
+  }
+}
+
+extension ClientOperation {
+  /// Whether the operation concerns the cluster, not its data.
+  fileprivate var isAdministrative: Bool {
+    switch self {
+    case .backup(.show): false
+    case .administer, .snapshot, .users, .backup: true
+    default: false
+    }
+  }
+
+  /// The name of the operation in `ACL LOG`.
+  fileprivate var name: String {
+    switch self {
+    case .write, .writeOnce: "write"
+    case .read, .readStale: "read"
+    case .watch: "watch"
+    case .administer: "member"
+    case .snapshot: "snapshot"
+    case .users: "user"
+    case .backup: "backup"
+    case .session, .unwatch, .leases, .status, .ping, .logIn, .authenticated: "other"
+    }
+  }
+
+  /// Attributes the operation to a user.
+  fileprivate func marked(by login: Login) -> ClientOperation {
+    switch self {
+    case .write(let command): .write(login.marking(command))
+    case .writeOnce(let command, let stamp): .writeOnce(login.marking(command), stamp)
+    case .read(let query): .read(login.marking(query))
+    case .readStale(let query): .readStale(login.marking(query))
+    default: self
+    }
+  }
+}
+
+extension UserTable {
+  /// Returns the reason why a client has no right to an operation, or nil if it has.
+  fileprivate func denial(of operation: ClientOperation, by login: Login) -> Denial? {
+    if case .ping = operation { return nil }
+    guard let entry = entry(for: login) else { return .loginRequired }
+    var meter = WorkMeter.forRights
+    do throws(Denial) {
+      switch operation {
+      case .write(let command), .writeOnce(let command, _): try entry.rights.check(command, &meter)
+      case .read(let query), .readStale(let query): try entry.rights.check(query, &meter)
+      case .watch(let request):
+        let position = HistoryPosition(index: 0)
+        try entry.rights.check(
+          .changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
+      case .backup(.show): break
+      case .administer, .snapshot, .backup:
+        guard entry.rights.isAdministrator, !entry.user.hasNoPassword else { return .command("admin") }
+      case .users:
+        // If no administrator can log in, any client with all rights can create the first one.
+        guard entry.rights.isAdministrator, !entry.user.hasNoPassword || !hasAdministrator else {
+          return .command("admin")
+        }
+      case .session(closing: nil):
+        // Because sessions are limited, a new one may close another user's session.
+        guard ["set", "del", "incrby"].contains(where: { entry.rights.allows($0) }) else {
+          return .command("session")
+        }
+      case .leases, .status, .ping, .unwatch, .session, .logIn, .authenticated: break
+      }
+      return nil
+    } catch {
+      return error
+    }
+  }
+}

@@ -1,0 +1,167 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+/// The entry point for a node's clients. It detects the protocol of each client from the first bytes, and
+/// holds the state that all clients share.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+public final class ClientPort: @unchecked Sendable {
+  let context: ClientContext
+  let jsonClients: JSONClients
+  let redisClients: RedisClients
+
+  /// Creates the port of a node. Pass ``accept(_:_:_:)`` to `Replica.start` as `clients`.
+  ///
+  /// - Parameters:
+  ///   - json: The limits of the JSON protocol.
+  ///   - resp: The limits of the Redis protocol and of HTTP. By default, keys, values and the time for a
+  ///     request have the same limits as in `json`.
+  ///   - process: Describes the process for `INFO`.
+  /// - Throws: ``JSONProtocolOptionsError`` if the options are invalid.
+  public init(
+    _ json: JSONProtocolOptions = JSONProtocolOptions(), _ resp: RESPOptions? = nil,
+    process: @escaping @Sendable () -> NodeUsage.Process? = { nil }
+  ) throws(JSONProtocolOptionsError) {
+    let json = try json.validated()
+    context = ClientContext(bytesMax: json.clientBytesMax, process: process)
+    jsonClients = JSONClients(options: json, feed: context.feed)
+    redisClients = RedisClients(options: resp ?? RESPOptions(like: json), feed: context.feed)
+  }
+
+  /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
+  public func accept(
+    _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes
+  ) -> (any StreamHandler)? {
+    switch DetectedProtocol(of: firstBytes) {
+    case .known(let client): handler(for: client, connection, of: replica)
+    case .undecided: UndecidedClient(connection, of: replica, at: self)
+    case .unknown: nil
+    }
+  }
+
+  fileprivate func handler(
+    for client: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica
+  ) -> any StreamHandler {
+    switch client {
+    case .json: JSONClientHandler(connection, of: replica, in: context, among: jsonClients)
+    case .resp: RESPClientHandler(connection, of: replica, in: context, among: redisClients)
+    case .http:
+      HTTPClientHandler(
+        connection, of: replica, in: context, outputBytesMax: redisClients.options.outputBytesMax,
+        timeout: redisClients.options.receiveMillisecondsMax)
+    }
+  }
+}
+
+/// The protocol detected from a client's first bytes.
+enum DetectedProtocol: Hashable {
+  case known(ClientProtocol)
+  /// More bytes are needed.
+  case undecided
+  /// No protocol starts with these bytes.
+  case unknown
+
+  init(of bytes: Bytes) {
+    guard let first = bytes.first, !Self.isWhiteSpace(first) else {
+      self = .undecided
+      return
+    }
+    switch first {
+    // Requests of the Redis protocol start with `*`, or with a letter if they are inline commands. HTTP
+    // requests also start with a letter.
+    case UInt8(ascii: "*"), 0x41...0x5A, 0x61...0x7A:
+      self = HTTPParser.speaksHTTP(bytes).map { .known($0 ? .http : .resp) } ?? .undecided
+    case 0x80...: self = .unknown
+    default: self = .known(.json)
+    }
+  }
+
+  static func isWhiteSpace(_ byte: UInt8) -> Bool {
+    byte == 0x20 || byte == 0x09 || byte == 0x0D || byte == 0x0A
+  }
+}
+
+/// Holds the first bytes of a client until its protocol is known. That takes more than white space, and the
+/// whole line if it may be HTTP.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sendable {
+  private let replica: KeyValueReplica
+  private let connection: StreamConnection
+  private let port: ClientPort
+  private var account: ClientMemory.Account?
+  private var timer: LoopTimer?
+  private var bytes: Bytes = []
+
+  var heldBytes: Int { bytes.count }
+
+  init(_ connection: StreamConnection, of replica: KeyValueReplica, at port: ClientPort) {
+    (self.connection, self.replica, self.port) = (connection, replica, port)
+    account = port.context.memory.open(for: self, from: connection.origin)
+  }
+
+  func received(_ new: Bytes, on connection: StreamConnection) {
+    // White space before the first request is ignored, and takes no memory.
+    bytes += bytes.isEmpty ? Bytes(new.drop(while: DetectedProtocol.isWhiteSpace)) : new
+    guard !bytes.isEmpty else { return }
+    switch DetectedProtocol(of: bytes) {
+    case .known(let client): handOver(to: client)
+    // The JSON handler replies that this isn't a request.
+    case .unknown: handOver(to: .json)
+    case .undecided:
+      if timer == nil { limitTime() }
+      if let account { port.context.memory.note(heldBytes, for: account) }
+    }
+  }
+
+  private func limitTime() {
+    let limit = port.redisClients.options.receiveMillisecondsMax
+    timer = connection.loop.schedule(after: limit) { [connection] in
+      let text = "ERR the request did not arrive whole within \(limit) milliseconds"
+      connection.write(RESPWriter.encoded(.error(text), version: 2))
+      connection.closeAfterFlush()
+    }
+  }
+
+  func inputEnded(on connection: StreamConnection) {
+    guard !bytes.isEmpty else { return connection.close("closed by the other side") }
+    handOver(to: .resp)
+    connection.handler?.inputEnded(on: connection)
+  }
+
+  private func handOver(to client: ClientProtocol) {
+    let received = bytes
+    end()
+    let handler = port.handler(for: client, connection, of: replica)
+    connection.handler = handler
+    handler.received(received, on: connection)
+  }
+
+  func giveWay(on connection: StreamConnection) { turnAway(.tooManyClients) }
+  func refusePlainText(on connection: StreamConnection) { turnAway(.plainText) }
+  func letGo() { turnAway(.memory) }
+
+  /// A client that has sent only white space gets no message, because its protocol is unknown.
+  private func turnAway(_ refusal: ClientRefusal) {
+    if !bytes.isEmpty { connection.write(RESPWriter.encoded(closing: refusal)) }
+    end()
+    connection.closeAfterFlush()
+  }
+
+  func closed(_ connection: StreamConnection, reason: String) { end() }
+
+  private func end() {
+    timer?.cancel()
+    if let account = account.take() { port.context.memory.close(account) }
+    bytes = []
+  }
+}
+
+extension RESPOptions {
+  init(like json: JSONProtocolOptions) {
+    self.init()
+    (keyBytesMax, valueBytesMax) = (json.keyBytesMax, json.valueBytesMax)
+    receiveMillisecondsMax = json.receiveMillisecondsMax
+  }
+}

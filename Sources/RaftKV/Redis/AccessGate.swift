@@ -1,0 +1,141 @@
+import RaftCore
+
+/// Logs a client in, and checks its rights to commands that touch no data. The state machine checks access to data.
+struct AccessGate: Sendable {
+  let statistics: ClientStatistics
+  /// The users, if requests need checks.
+  var users: UserTable?
+  /// Whether the node knows the latest users, for a request that is checked again.
+  var isCurrent = false
+  /// The client's description for `ACL LOG`, and the time, while its password is checked.
+  var loginNote: (client: String, time: UInt64)?
+
+  /// Whether the client belongs to a user, as far as this node knows.
+  func isLoggedIn(_ session: RESPSession) -> Bool {
+    users.map { $0.entry(for: session.login) != nil } ?? true
+  }
+
+  /// Returns the reason why the user has no right to send a request. Returns nil if it's allowed, as far as
+  /// this node knows.
+  func denial(of request: Words, _ info: CommandInfo, _ session: RESPSession) -> Denial? {
+    guard let users, !info.needsNoLogin, info.accepts(argumentCount: request.count) else { return nil }
+    guard let entry = users.entry(for: session.login) else { return .loginRequired }
+    var meter = WorkMeter.forRights
+    do throws(Denial) {
+      try entry.rights.check(request, info, in: session.namespace, &meter)
+      return nil
+    } catch {
+      return error
+    }
+  }
+
+  /// Records a rejected request for `ACL LOG`.
+  func note(_ denial: Denial, of name: String, by client: ClientDescription, isQueued: Bool, at time: UInt64)
+  {
+    let object: String =
+      switch denial {
+      case .key(let text), .channel(let text): String(decoding: text, as: UTF8.self)
+      default: name
+      }
+    statistics.denials.note(
+      .init(
+        reason: denial.reason, context: isQueued ? "multi" : "toplevel", object: object, user: client.user,
+        client: client.line, time: time))
+  }
+
+  // MARK: - Logging in
+
+  /// Returns the step that AUTH, HELLO, or ACL needs, or nil if the request can be answered at once.
+  func step(for request: Words, _ name: String) -> AccessStep? {
+    let credentials: Credentials
+    switch (name, request.count) {
+    case ("acl", _): return ACLCommand.step(for: request)
+    case ("auth", 2):
+      credentials = Credentials(user: User.defaultName, password: request[1], isPasswordAlone: true)
+    case ("auth", 3): credentials = Credentials(user: request[1], password: request[2])
+    default:
+      guard let found = self.credentials(inHello: request) else { return nil }
+      credentials = found
+    }
+    return .logIn(credentials)
+  }
+
+  /// Returns the position of AUTH among the options of HELLO. Returns nil if it's missing, or if HELLO fails
+  /// anyway.
+  private func placeOfCredentials(inHello request: Words) -> Int? {
+    guard request.count > 4, request[0].lowered == "hello", ["2", "3"].contains(request[1].keyword)
+    else {
+      return nil
+    }
+    var place: Int?
+    var position = 2
+    while position < request.count {
+      switch request[position].lowered {
+      case "auth" where position + 2 < request.count:
+        place = position
+        position += 3
+      case "setname" where position + 1 < request.count: position += 2
+      default: return nil
+      }
+    }
+    return place
+  }
+
+  func credentials(inHello request: Words) -> Credentials? {
+    placeOfCredentials(inHello: request).map {
+      Credentials(user: request[$0 + 1], password: request[$0 + 2])
+    }
+  }
+
+  /// Whether a request needs a password check before it can be answered. AUTH as `default` can be part of a
+  /// transaction if `default` accepts any password.
+  func needsPassword(_ request: Words, _ name: String, _ session: RESPSession) -> Bool {
+    guard name == "auth" else { return credentials(inHello: request) != nil }
+    return users != nil || !session.login.isAnonymous || request.count != 3 || request[1] != User.defaultName
+  }
+
+  /// Handles the result of a step, and answers the request.
+  ///
+  /// - Returns: The request, or the rest of it, if it needs another look.
+  mutating func take(
+    _ answer: AccessAnswer, to request: Words, _ session: inout RESPSession, _ writer: inout RESPWriter
+  ) -> Words? {
+    switch answer {
+    case .confirmed:
+      isCurrent = true
+      return request
+    case .loggedIn(.success(let login)):
+      session.login = login
+      guard let place = placeOfCredentials(inHello: request) else {
+        writer.write(.ok)
+        return nil
+      }
+      return Words(Array(request[..<place]) + Array(request[(place + 3)...]))
+    case .loggedIn(.failure(let refusal)):
+      writer.write(.error(refusal.text))
+      noteLogin(request, refusal)
+    case .users(.success(let users)):
+      writer.write(ACLCommand.reply(to: request, users, in: session.namespace))
+    case .changed(.success(let generation)):
+      // Users who change their own password stay logged in.
+      if request[2] == session.login.user { session.login.generation = generation }
+      writer.write(.ok)
+    case .removed(.success(let count)): writer.write(.integer(Int64(count)))
+    case .users(.failure(let error)), .changed(.failure(let error)), .removed(.failure(let error)):
+      writer.write(.failure(error))
+    }
+    return nil
+  }
+
+  private mutating func noteLogin(_ request: Words, _ refusal: LoginRefusal) {
+    guard refusal == .wrong, let note = loginNote.take() else { return }
+    let name = String(decoding: request[0], as: UTF8.self)
+    let user =
+      placeOfCredentials(inHello: request).map { request[$0 + 1] }
+      ?? (request.count == 3 ? request[1] : User.defaultName)
+    statistics.denials.note(
+      .init(
+        reason: "auth", context: "toplevel", object: name, user: user, client: note.client, time: note.time))
+  }
+
+}

@@ -1,0 +1,109 @@
+import RaftCore
+
+/// The channel subscriptions of a node's clients, by client number.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+package final class Channels: @unchecked Sendable {
+  private var clients: [Bytes: [UInt64]] = [:]
+  private var patterns: [(text: Bytes, pattern: GlobPattern, clients: [UInt64])] = []
+  /// The position of each pattern.
+  private var places: [Bytes: Int] = [:]
+
+  /// The budget for matching patterns in one turn of a client.
+  private var budget = WorkMeter()
+
+  package init() {}
+
+  /// Ends a client's turn.
+  func renewBudget() { budget = WorkMeter() }
+
+  var isEmpty: Bool { clients.isEmpty && patterns.isEmpty }
+  var patternCount: Int { patterns.count }
+  /// The clients that subscribe to any pattern.
+  var patternClients: Set<UInt64> { Set(patterns.flatMap(\.clients)) }
+
+  func add(_ client: UInt64, to channel: Bytes) { clients[channel, default: []].append(client) }
+
+  func remove(_ client: UInt64, from channel: Bytes) {
+    clients[channel]?.removeAll { $0 == client }
+    if clients[channel]?.isEmpty == true { clients[channel] = nil }
+  }
+
+  func add(_ client: UInt64, toAllLike text: Bytes) {
+    if let place = places[text] {
+      patterns[place].clients.append(client)
+    } else {
+      places[text] = patterns.count
+      patterns.append((text, GlobPattern(text), [client]))
+    }
+  }
+
+  func remove(_ client: UInt64, fromAllLike text: Bytes) {
+    guard let place = places[text] else { return }
+    patterns[place].clients.removeAll { $0 == client }
+    guard patterns[place].clients.isEmpty else { return }
+    places[text] = nil
+    // The last pattern takes its place.
+    let last = patterns.removeLast()
+    guard place < patterns.count else { return }
+    patterns[place] = last
+    places[last.text] = place
+  }
+
+  /// Returns the number of clients that subscribe to a channel by name.
+  func count(of channel: Bytes) -> Int { clients[channel]?.count ?? 0 }
+
+  /// Returns the names of channels with subscribers, in the order of their bytes.
+  func names(like pattern: GlobPattern?) -> [Bytes] {
+    clients.keys.filter { name in
+      guard let pattern else { return true }
+      return (try? pattern.matches(name, charging: &budget)) ?? false
+    }.sorted { $0.lexicographicallyPrecedes($1) }
+  }
+
+  /// Returns the number of times that a message on a channel is delivered.
+  func receiverCount(of channel: Bytes) -> Int {
+    matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.clients.count }
+  }
+
+  /// Returns the patterns that match a channel. They share one budget, and the ones beyond it don't match.
+  ///
+  /// Counter-example to a budget for each pattern or message: a client subscribes to patterns like `*aaaa…b`,
+  /// and publishes thousands of times on a channel of many `a`s. The node then does nothing else for minutes.
+  private func matching(_ channel: Bytes, _ meter: inout WorkMeter) -> [(
+    text: Bytes, pattern: GlobPattern, clients: [UInt64]
+  )] {
+    guard meter.refusal == nil else { return [] }
+    return patterns.filter {
+      // Most patterns differ from the channel in their first bytes, which costs little.
+      (try? meter.charge(8 + $0.pattern.prefix.count / 2)) != nil && channel.starts(with: $0.pattern.prefix)
+        && (try? $0.pattern.matches(channel, charging: &meter)) ?? false
+    }
+  }
+
+  /// Returns the clients that receive a message, each with the pattern that matched; nil if the client
+  /// subscribes by name.
+  func receivers(of channel: Bytes, _ meter: inout WorkMeter) -> [(client: UInt64, pattern: Bytes?)] {
+    (clients[channel] ?? []).map { ($0, nil) }
+      + matching(channel, &meter).flatMap { entry in
+        entry.clients.map { ($0, entry.text) }
+      }
+  }
+}
+
+extension Channels {
+  /// Returns the reply to PUBSUB, which covers the clients of this node only.
+  func reply(to request: Words) -> Reply {
+    switch (request[1].lowered, request.count) {
+    case ("channels", 2...3):
+      let pattern = request.count == 3 ? GlobPattern(request[2]) : nil
+      return .array(names(like: pattern).map { .bulk($0) })
+    case ("numsub", _):
+      return .array(request.dropFirst(2).flatMap { [.bulk($0), .integer(Int64(count(of: $0)))] })
+    case ("numpat", 2): return .integer(Int64(patternCount))
+    case ("channels", _), ("numpat", _):
+      return .error("ERR wrong number of arguments for 'pubsub|\(request[1].lowered)' command")
+    default: return .unknownSubcommand(request)
+    }
+  }
+}

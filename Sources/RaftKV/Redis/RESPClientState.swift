@@ -1,0 +1,307 @@
+import RaftCore
+
+/// What a client has set up on its connection, and the answers that wait to be sent. It checks each request, and
+/// passes those that don't access data to the type that answers them.
+struct RESPClientState: Sendable {
+  typealias Begun = (step: RESPConnection.Step, underway: RESPConnection.Underway)
+
+  let id: UInt64
+  let server: ServerCommands
+  var writer = RESPWriter()
+  var session = RESPSession() {
+    didSet { writer.version = session.version }
+  }
+  var transaction = Transaction()
+  var subscriptions: Subscriptions
+  var gate: AccessGate
+  /// The latest command, for CLIENT LIST.
+  var lastCommand: CommandInfo?
+  /// Whether the data has reached its limit.
+  var isDataFull = false
+  /// Whether further requests are ignored.
+  private(set) var isClosing = false
+  /// The memory use of the connection's other parts while a request runs, for CLIENT LIST.
+  var pipelineBytes = 0
+
+  init(id: UInt64, server: ServerCommands, channels: Channels) {
+    (self.id, self.server) = (id, server)
+    subscriptions = Subscriptions(of: id, in: channels)
+    gate = AccessGate(statistics: server.statistics)
+  }
+
+  private var options: RESPOptions { server.options }
+
+  /// The memory use in bytes.
+  var heldBytes: Int { writer.bytes.count + transaction.bytes + session.bytes + subscriptions.bytes }
+
+  /// Ignores further requests. The connection closes once all output is sent.
+  mutating func close() { isClosing = true }
+
+  /// Returns the error in a request that is visible without the data.
+  ///
+  /// - Parameter discarded: The error if the parser has discarded a part of the request.
+  func fault(of request: Words, _ info: CommandInfo, discarded: String?) -> String? {
+    guard info.accepts(argumentCount: request.count) else {
+      return "ERR wrong number of arguments for '\(info.name)' command"
+    }
+    if let refusal = discarded ?? subscriptions.fault(of: info, version: session.version) { return refusal }
+    if let denial = gate.denial(of: request, info, session) { return denial.text }
+    if isDataFull, info.name == "exec" ? transaction.mayGrowData : request.mayGrowData {
+      return Reply.dataFullText
+    }
+    let longest = request.longest
+    if longest > options.valueBytesMax { return RESPParser.tooLong(longest, limit: options.valueBytesMax) }
+    if let fault = info.lengthFault?(request, options.valueBytesMax) { return fault.text }
+    for position in info.keyIndices(of: request)
+    where request.length(of: position) > options.keyBytesMax {
+      return
+        "ERR key is too long (\(request.length(of: position)) bytes; the limit is \(options.keyBytesMax))"
+    }
+    return nil
+  }
+
+  /// Runs a request that doesn't access data, or returns the step that it starts.
+  mutating func perform(_ request: Words, discarded: String?, _ facts: () -> ServerInfo) -> Begun? {
+    let name = request[0].lowered
+    // A browser may have been tricked into sending a request to this port.
+    if name == "post" || name == "host:" {
+      close()
+      return nil
+    }
+    guard let info = CommandTable.command(of: request) else {
+      refuse(CommandTable.unknownCommand(request))
+      return nil
+    }
+    lastCommand = info.part(for: request)
+    if let fault = fault(of: request, info, discarded: discarded) {
+      if let begun = confirmDenial(of: request, info, facts) { return begun }
+      name == "exec" ? abort(fault) : refuse(fault)
+      return nil
+    }
+    if transaction.isOpen, !Transaction.isImmediate(name) {
+      enqueue(request, name)
+      return nil
+    }
+    switch name {
+    case "multi": beginTransaction()
+    case "exec": return endTransaction(facts)
+    case "discard": discard()
+    case "watch": return watch(request)
+    case "namespaces": return (.namespaces, .namespaces)
+    case "reset": reset()
+    case "subscribe", "unsubscribe", "psubscribe", "punsubscribe":
+      subscriptions.change(request, name, &writer)
+    case "auth", "hello", "acl":
+      if let step = gate.step(for: request, name) {
+        if case .logIn = step {
+          let facts = facts()
+          gate.loginNote = (description(facts).line, facts.wallMicroseconds)
+        }
+        return (.access(step), .access(request))
+      }
+      writer.write(reply(to: request, name, facts))
+    case "quit":
+      writer.write(.ok)
+      close()
+    default:
+      var reply = reply(to: request, name, facts)
+      if reply.bytes > AnswerLimit.replyBytes { reply = .error(AnswerLimit.tooLong.text) }
+      // The answer to the command that turns replies off is suppressed. The answer to the one that turns them
+      // on isn't.
+      if let mode = session.replyMode { setReplyMode(mode) }
+      writer.write(reply)
+      if session.isKilled { close() }
+    }
+    return nil
+  }
+
+  /// Makes sure that the node knows the latest users before it rejects a request. Returns nil if it can be
+  /// rejected now.
+  private func confirmDenial(of request: Words, _ info: CommandInfo, _ facts: () -> ServerInfo) -> Begun? {
+    guard let denial = gate.denial(of: request, info, session) else { return nil }
+    guard gate.isCurrent || session.login.isAnonymous else { return (.access(.confirm), .access(request)) }
+    guard denial != .loginRequired else { return nil }
+    let facts = facts()
+    gate.note(
+      denial, of: info.part(for: request).name, by: description(facts), isQueued: transaction.isOpen,
+      at: facts.wallMicroseconds)
+    return nil
+  }
+
+  mutating func setReplyMode(_ mode: RESPSession.ReplyMode) {
+    session.replyMode = nil
+    switch mode {
+    case .on: (writer.isSilent, writer.skipCount) = (false, 0)
+    case .off: writer.isSilent = true
+    // Skip the answer to this command, and the next one.
+    case .skip: if !writer.isSilent { writer.skipCount = 2 }
+    }
+  }
+
+  private mutating func refuse(_ text: String) {
+    transaction.abort()
+    writer.write(.error(text))
+  }
+
+  /// Handles the result of a step with users, and returns the request if it needs another look.
+  mutating func take(_ answer: AccessAnswer, to request: Words) -> Words? {
+    var changed = session
+    defer { session = changed }
+    return gate.take(answer, to: request, &changed, &writer)
+  }
+
+  // MARK: - Transactions
+
+  private mutating func beginTransaction() {
+    guard !transaction.isOpen else { return writer.write(.error("ERR MULTI calls can not be nested")) }
+    transaction.open()
+    writer.write(.ok)
+  }
+
+  private mutating func enqueue(_ request: Words, _ name: String) {
+    guard transaction.hasRoom(options) else {
+      return refuse("ERR the transaction is too large")
+    }
+    guard name != "namespaces", name != "acl", !gate.needsPassword(request, name, session) else {
+      return refuse("ERR \(name.uppercased()) is not allowed in transactions")
+    }
+    transaction.append(request)
+    writer.write(.status("QUEUED"))
+  }
+
+  /// Rejects EXEC. That also ends the transaction.
+  private mutating func abort(_ fault: String) {
+    transaction = Transaction()
+    writer.write(.error("EXECABORT Transaction discarded because of: \(CommandError(fault).message)"))
+  }
+
+  private mutating func endTransaction(_ facts: () -> ServerInfo) -> Begun? {
+    guard let queued = transaction.queue else {
+      writer.write(.error("ERR EXEC without MULTI"))
+      return nil
+    }
+    let (isAborted, watched) = (transaction.isAborted, transaction.watched.keys)
+    transaction = Transaction()
+    guard !isAborted else {
+      writer.write(.error("EXECABORT Transaction discarded because of previous errors."))
+      return nil
+    }
+    // Settings changed in the transaction apply to its later commands. They persist only if the transaction
+    // runs.
+    let before = session
+    var (calls, items): ([KeyValueCall], [Transaction.Queued]) = ([], [])
+    var meter = WorkMeter()
+    for request in queued {
+      if CommandTable.command(of: request)?.isConnection ?? true {
+        let reply = queuedReply(to: request, facts, &meter)
+        items.append(
+          .answered(RESPWriter.encoded(reply, version: session.version), version: session.version))
+      } else {
+        calls.append(KeyValueCall(namespace: session.namespace, arguments: request))
+        items.append(.call(channel: request.publishedChannel))
+      }
+    }
+    let after = session
+    session = before
+    return (.transaction(calls, watched: watched), .transaction(items, after))
+  }
+
+  /// The commands that describe the node, and so take far longer than others without data.
+  private static let describing: Set<String> = ["client", "command", "config", "info", "pubsub", "slowlog"]
+  private static let describingUnits = 256 << 10
+
+  /// Answers a command of a transaction. Other clients can't run in between, so the work is limited.
+  private mutating func queuedReply(to request: Words, _ facts: () -> ServerInfo, _ meter: inout WorkMeter)
+    -> Reply
+  {
+    let name = request[0].lowered
+    do throws(CommandError) {
+      if Self.describing.contains(name) { try meter.charge(Self.describingUnits) }
+    } catch {
+      return .error(error.text)
+    }
+    return meter.admitted(reply(to: request, name, facts))
+  }
+
+  private mutating func discard() {
+    guard transaction.isOpen else { return writer.write(.error("ERR DISCARD without MULTI")) }
+    transaction = Transaction()
+    writer.write(.ok)
+  }
+
+  private mutating func watch(_ request: Words) -> Begun? {
+    guard !transaction.isOpen else {
+      writer.write(.error("ERR WATCH inside MULTI is not allowed"))
+      return nil
+    }
+    guard transaction.watched.count + request.count - 1 <= options.watchedMax else {
+      refuse("ERR too many keys are watched; the limit is \(options.watchedMax)")
+      return nil
+    }
+    let keys = request.dropFirst().map { WatchedKey(namespace: session.namespace, key: $0, version: 0) }
+    return (.watch(keys), .watch)
+  }
+
+  private mutating func reset() {
+    transaction = Transaction()
+    subscriptions.removeAll()
+    session = RESPSession(library: session.library, libraryVersion: session.libraryVersion)
+    setReplyMode(.on)
+    writer.write(.status("RESET"))
+  }
+
+  // MARK: - Immediate answers
+
+  private mutating func reply(to request: Words, _ name: String, _ facts: () -> ServerInfo) -> Reply {
+    switch name {
+    case "ping": return ping(request)
+    case "echo": return .bulk(request[1])
+    case "select": return session.select(request[1])
+    case "hello": return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn(session))
+    // If a password is needed, AUTH is a step of its own.
+    case "auth": return request.count == 3 ? .ok : .error("ERR syntax error")
+    case "acl": return ACLCommand.reply(to: request, as: session.login, server.statistics, facts)
+    case "client":
+      let facts = facts()
+      return ClientCommand(own: description(facts), facts: facts).reply(to: request, &session)
+    case "unwatch":
+      transaction.watched = WatchedKeys()
+      return .ok
+    case "pubsub": return subscriptions.registry.reply(to: request)
+    default: return server.reply(to: request, name, facts)
+    }
+  }
+
+  private func ping(_ request: Words) -> Reply {
+    switch request.count {
+    case 1...2 where session.version == 2 && subscriptions.count > 0:
+      .array([.bulk("pong"), .bulk(request.count == 2 ? request[1] : [])])
+    case 1: .status("PONG")
+    case 2: .bulk(request[1])
+    default: .error("ERR wrong number of arguments for 'ping' command")
+    }
+  }
+
+  // MARK: - Description
+
+  /// Returns the description of this client for other clients.
+  func description(_ facts: ServerInfo, isWaiting: Bool = false, pipelineBytes: Int? = nil)
+    -> ClientDescription
+  {
+    ClientDescription(
+      id: id, address: facts.clientAddress, localAddress: facts.address, user: session.login.user,
+      type: subscriptions.count > 0 ? "pubsub" : "normal",
+      line: line(facts, isWaiting: isWaiting, bytes: heldBytes + (pipelineBytes ?? self.pipelineBytes)))
+  }
+
+  private func line(_ facts: ServerInfo, isWaiting: Bool, bytes: Int) -> String {
+    let flags = isWaiting ? "b" : subscriptions.count > 0 ? "P" : transaction.isOpen ? "x" : "N"
+    return "id=\(id) addr=\(facts.clientAddress) laddr=\(facts.address) fd=0 "
+      + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=\(facts.clientSeconds) "
+      + "idle=\(facts.idleSeconds) flags=\(flags) "
+      + "db=\(session.database) sub=\(subscriptions.channels.count) psub=\(subscriptions.patterns.count) ssub=0 "
+      + "multi=\(transaction.queue?.count ?? -1) qbuf=0 qbuf-free=0 "
+      + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(bytes) events=r cmd=\(lastCommand?.name ?? "NULL") "
+      + "user=\(String(decoding: session.login.user, as: UTF8.self)) redir=-1 resp=\(session.version)"
+  }
+}

@@ -1,0 +1,48 @@
+import RaftCore
+import RaftServer
+
+// The errors that several parts of the Redis server reply with.
+
+extension Reply {
+  static let dataFullText = "OOM command not allowed when used memory > 'maxmemory'."
+
+  /// Returns an error that programs can act on. `TRYAGAIN` guarantees that nothing was done, and `UNKNOWN`
+  /// means that the outcome is unknown.
+  static func failure(_ error: ReplicaError) -> Reply { .error(text(of: error)) }
+
+  static func text(of error: ReplicaError) -> String {
+    switch error {
+    case .notExecuted(.dataFull): dataFullText
+    // Trying again can't help.
+    case .notExecuted(.tooLarge):
+      "ERR not executed: the write is too large for a log entry (2 MiB by default); send it in smaller parts"
+    case .notExecuted(let reason): "TRYAGAIN not executed: \(reason.explanation)"
+    case .unknown(let reason): "UNKNOWN outcome unknown: \(reason.explanation)"
+    }
+  }
+
+  static func failure(_ error: AccessError) -> Reply {
+    switch error {
+    case .refused(let text): .error(text)
+    case .failed(let error): failure(error)
+    }
+  }
+
+  static func unknownSubcommand(_ request: Words) -> Reply {
+    guard let info = CommandTable.command(of: request) else { return .error("ERR syntax error") }
+    return .error(CommandTable.unknownSubcommand(request[1], of: info))
+  }
+
+  static func wrongArity(ofSubcommand request: Words) -> Reply {
+    .error(CommandError.arity("\(request[0].lowered)|\(request[1].lowered)").text)
+  }
+}
+
+extension RESPWriter {
+  /// Returns the error for a connection that the node closes.
+  static func encoded(closing refusal: ClientRefusal) -> Bytes {
+    // Redis clients recognize this message by its text.
+    let reason = refusal == .tooManyClients ? "max number of clients reached" : refusal.reason
+    return encoded(.error("ERR \(reason)"), version: 2)
+  }
+}

@@ -1,0 +1,81 @@
+import RaftCore
+
+/// The requests that have arrived on a connection and have not started yet, and the deadline for an incomplete one.
+struct RequestReader: Sendable {
+  private let wordBytesMax: Int
+  private let timeout: UInt64
+  private var parser: RESPParser
+  /// A request that was put back, because it did not fit into the previous step.
+  private var held: Words?
+  private var heldRequestBytes = 0
+  /// Whether everything that has arrived has been parsed.
+  private(set) var isDrained = true
+  /// The time when bytes last arrived, in milliseconds.
+  private(set) var arrival: UInt64 = 0
+  /// The deadline for the rest of an incomplete request, in milliseconds; nil if there is none.
+  private(set) var deadline: UInt64?
+
+  init(_ options: RESPOptions) {
+    (wordBytesMax, timeout) = (options.valueBytesMax, options.receiveMillisecondsMax)
+    parser = RESPParser(wordBytesMax: options.valueBytesMax)
+  }
+
+  /// The memory use of the bytes that aren't parsed yet.
+  var unparsedBytes: Int { parser.heldBytes }
+
+  /// The whole memory use in bytes.
+  var heldBytes: Int { parser.heldBytes + heldRequestBytes }
+
+  /// The error for the latest request, if a part of it was discarded.
+  var refusal: String? { parser.refusal }
+
+  mutating func append(_ bytes: Bytes, at now: UInt64) {
+    isDrained = false
+    arrival = now
+    parser.append(bytes)
+  }
+
+  /// Returns the request that was put back, if there is one.
+  mutating func takeHeld() -> Words? {
+    heldRequestBytes = 0
+    return held.take()
+  }
+
+  mutating func putBack(_ request: Words) { (held, heldRequestBytes) = (request, request.memoryBytes) }
+
+  /// Parses the next request, or returns nil if none is complete.
+  mutating func parse() throws(RESPProtocolError) -> Words? {
+    let request = try parser.next()
+    isDrained = request == nil
+    deadline = isDrained && parser.isInRequest ? deadline ?? arrival &+ timeout : nil
+    return request
+  }
+
+  /// Returns whether a request has taken too long to arrive. Time in which the node itself did not read doesn't count,
+  /// so the deadline then moves.
+  mutating func checkOverdue(at now: UInt64, isReading: Bool) -> Bool {
+    guard let deadline, now >= deadline else { return false }
+    if isReading, isDrained { return true }
+    self.deadline = now &+ timeout
+    return false
+  }
+
+  /// Discards the bytes that aren't parsed yet.
+  mutating func discard() {
+    parser = RESPParser(wordBytesMax: wordBytesMax)
+    deadline = nil
+  }
+}
+
+extension Words {
+  /// The memory use of the request in bytes.
+  var memoryBytes: Int { bytes.count + 4 * count + RESPParser.requestOverheadBytes }
+
+  /// The channel on which the request publishes a message; nil if it doesn't.
+  var publishedChannel: Bytes? { count == 3 && self[0].lowered == "publish" ? self[1] : nil }
+}
+
+extension Bytes {
+  /// The word in lowercase, for comparison with the names of commands and options.
+  var lowered: String { keyword.lowercased() }
+}

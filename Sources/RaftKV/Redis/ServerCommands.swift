@@ -1,0 +1,133 @@
+import RaftCore
+
+/// The commands that describe or configure the node, and don't depend on the client.
+struct ServerCommands: Sendable {
+  let options: RESPOptions
+  let statistics: ClientStatistics
+  let settings: RedisSettings
+
+  /// Returns the reply to a command; an error if it isn't one of these.
+  func reply(to request: Words, _ name: String, _ facts: () -> ServerInfo) -> Reply {
+    switch name {
+    case "command": return CommandCatalog.reply(to: request)
+    case "config": return config(request, facts)
+    case "slowlog": return slowLog(request)
+    case "latency": return Self.latency(request)
+    case "info":
+      let text = facts().information(request.dropFirst().map(\.lowered), statistics)
+      return .verbatim(format: "txt", text: Bytes(text.utf8))
+    case "time":
+      let time = facts().wallMicroseconds
+      return .array([.bulk("\(time / 1_000_000)"), .bulk("\(time % 1_000_000)")])
+    case "wait": return wait(request, facts())
+    case "cluster":
+      return .error(
+        "ERR This instance has cluster support disabled: any node takes any request, and passes it on")
+    case "replicaof", "slaveof":
+      return .error(
+        "ERR \(name.uppercased()) is not needed: all nodes hold the same; nodes join with raftnode --peers")
+    case "readonly", "readwrite": return .error("ERR This instance has cluster support disabled")
+    default: return .error(CommandTable.unknownCommand(request))
+    }
+  }
+
+  /// Answers WAIT. An acknowledged write is on a majority of the nodes, including this node or the leader.
+  private func wait(_ request: Words, _ facts: ServerInfo) -> Reply {
+    guard NumberText.integer(request[1]) != nil else {
+      return .error("ERR value is not an integer or out of range")
+    }
+    guard let timeout = NumberText.integer(request[2]) else {
+      return .error("ERR timeout is not an integer or out of range")
+    }
+    guard timeout >= 0 else { return .error("ERR timeout is negative") }
+    return .integer(Int64((facts.otherVoters + 1) / 2))
+  }
+
+  // MARK: - CONFIG
+
+  /// Returns the settings that programs query at startup, based on the node's options, and the ones that can
+  /// be changed.
+  private func allSettings(_ facts: ServerInfo) -> [(String, String)] {
+    [
+      ("appendonly", facts.isDurable ? "yes" : "no"), ("databases", "\(Databases.count)"),
+      ("maxclients", "\(facts.clientsMax)"), ("maxmemory", "\(facts.dataBytesMax ?? 0)"),
+      ("maxmemory-policy", "noeviction"), ("proto-max-bulk-len", "\(options.valueBytesMax)"), ("save", ""),
+      ("timeout", "0"),
+    ] + settings.all
+  }
+
+  private func config(_ request: Words, _ facts: () -> ServerInfo) -> Reply {
+    switch (request[1].lowered, request.count) {
+    case ("get", 67...): return .error("ERR CONFIG GET takes at most 64 patterns")
+    case ("get", 3...):
+      let found = Self.choose(Array(request.dropFirst(2)), of: allSettings(facts()))
+      return .map(found.map { .init(.bulk($0.0), .bulk($0.1)) })
+    case ("resetstat", 2):
+      statistics.reset(expired: facts().usage().figures?.expired ?? 0)
+      return .ok
+    case ("set", 131...): return .error("ERR CONFIG SET takes at most 64 settings")
+    case ("set", 4...) where request.count % 2 == 0:
+      let now = allSettings(facts())
+      // Setting an option to its current value always succeeds, even if the option is read-only.
+      let pairs = stride(from: 2, to: request.count, by: 2).map {
+        (request[$0].lowered, request[$0 + 1])
+      }
+      .filter { name, value in !now.contains { $0.0 == name && Bytes($0.1.utf8) == value } }
+      return settings.set(pairs).map { .error($0) } ?? .ok
+    case ("rewrite", 2): return .error("ERR The server is running without a config file")
+    case ("get", _), ("set", _), ("resetstat", _), ("rewrite", _): return .wrongArity(ofSubcommand: request)
+    default: return .unknownSubcommand(request)
+    }
+  }
+
+  /// Returns the selected settings, each only once. A setting requested by name keeps the spelling of the
+  /// request.
+  private static func choose(
+    _ words: [Bytes], of settings: [(String, String)]
+  ) -> [(String, String)] {
+    var found: [(String, String)] = []
+    for word in words {
+      let pattern = GlobPattern(Bytes(word.lowered.utf8))
+      let isPattern = word.contains { "*?[".utf8.contains($0) }
+      for (name, value) in settings where pattern.matches(Bytes(name.utf8)) {
+        guard !found.contains(where: { $0.0.lowercased() == name }) else { continue }
+        found.append((isPattern ? name : String(decoding: word, as: UTF8.self), value))
+      }
+    }
+    return found
+  }
+
+  // MARK: - SLOWLOG and LATENCY
+
+  /// Answers SLOWLOG. The duration of a request is the time from its arrival to its answer.
+  private func slowLog(_ request: Words) -> Reply {
+    switch (request[1].lowered, request.count) {
+    case ("get", 2): return settings.slow.reply(10)
+    case ("get", 3):
+      guard let count = NumberText.integer(request[2]), count >= -1 else {
+        return .error("ERR count should be greater than or equal to -1")
+      }
+      return settings.slow.reply(count < 0 ? .max : Int(count))
+    case ("len", 2): return .integer(Int64(settings.slow.entries.count))
+    case ("reset", 2):
+      settings.slow.removeAll()
+      return .ok
+    case ("get", _), ("len", _), ("reset", _): return .wrongArity(ofSubcommand: request)
+    default: return .unknownSubcommand(request)
+    }
+  }
+
+  /// Answers LATENCY. The node records no latency events, because metrics and the slow log say more.
+  private static func latency(_ request: Words) -> Reply {
+    switch (request[1].lowered, request.count) {
+    case ("latest", 2), ("history", 3): .array([])
+    case ("histogram", _): .map([])
+    case ("reset", _): .integer(0)
+    case ("doctor", 2):
+      .verbatim(
+        format: "txt", text: Bytes("No latency events are recorded. See SLOWLOG GET, and /metrics.\n".utf8))
+    case ("latest", _), ("history", _), ("doctor", _): .wrongArity(ofSubcommand: request)
+    default: .unknownSubcommand(request)
+    }
+  }
+}

@@ -1,0 +1,155 @@
+import RaftCore
+
+/// The facts about a node that it reports to clients.
+package struct ServerInfo: Sendable {
+  /// The node's address.
+  package var address = ""
+  /// The client's address.
+  package var clientAddress = "127.0.0.1:0"
+  /// The time since the client connected, and since it last sent anything, in seconds.
+  var clientSeconds: UInt64 = 0
+  var idleSeconds: UInt64 = 0
+  /// Whether the node is the leader.
+  package var isLeader = false
+  /// The leader's address, if known.
+  package var leaderAddress: String?
+  /// The number of voters besides this node.
+  package var otherVoters = 0
+  /// The number of members.
+  package var members = 1
+  /// The maximum number of connected clients.
+  package var clientsMax = 0
+  /// The size of the data, in bytes.
+  package var dataBytes = 0
+  /// The size of the data at which clients can't make it grow any further; nil for no limit.
+  package var dataBytesMax: Int?
+  /// The node's uptime in seconds.
+  package var uptimeSeconds: UInt64 = 0
+  /// The node's clock, in microseconds since 1970.
+  package var wallMicroseconds: UInt64 = 0
+  /// Whether the node stores data on disk.
+  package var isDurable = false
+  /// The node's id.
+  package var id = ""
+  /// The node's term.
+  package var term: UInt64 = 0
+  /// The index of the last applied log entry.
+  package var applied: UInt64 = 0
+  /// The number of clients that are waiting for an element.
+  package var waitingClients = 0
+  /// Returns the descriptions of the node's other clients that use this protocol.
+  var others: @Sendable () -> [ClientDescription] = { [] }
+  /// Closes the connection of another client, or ends its wait if `isWaiting` is true. Returns false if there
+  /// is nothing to end.
+  var end: @Sendable (_ id: UInt64, _ isWaiting: Bool, _ isError: Bool) -> Bool = { _, _, _ in false }
+  /// Returns the users that the node knows.
+  var users: @Sendable () -> UserTable = { UserTable() }
+  /// Returns the facts that only `INFO` needs.
+  package var usage: @Sendable () -> NodeUsage = { NodeUsage() }
+
+  /// Creates facts with default values.
+  package init() {}
+
+}
+
+// MARK: - INFO
+
+extension ServerInfo {
+  private typealias Lines = [(String, String)]
+
+  /// Returns the reply to `INFO`. It includes the facts that the node knows, and the ones that client
+  /// libraries look for at startup.
+  func information(_ sections: [String], _ statistics: ClientStatistics) -> String {
+    let wantsAll = sections.isEmpty || sections.contains { ["all", "default", "everything"].contains($0) }
+    let usage = usage()
+    let all: [(String, Lines)] = [
+      ("Server", server(usage)),
+      (
+        "Clients",
+        [
+          ("connected_clients", "\(statistics.connected)"), ("maxclients", "\(clientsMax)"),
+          ("blocked_clients", "\(waitingClients)"),
+        ]
+      ),
+      ("Memory", memory(usage)),
+      (
+        "Persistence",
+        [
+          ("loading", "0"), ("rdb_changes_since_last_save", "\(usage.figures?.changes ?? 0)"),
+          ("rdb_bgsave_in_progress", "0"), ("aof_enabled", isDurable ? "1" : "0"),
+        ]
+      ),
+      ("Stats", Self.counts(statistics, usage)),
+      // The role is always `master`, because clients use it to find out whether a node accepts writes, and
+      // every node does.
+      ("Replication", [("role", "master"), ("connected_slaves", "0"), ("master_repl_offset", "\(applied)")]),
+      ("CPU", Self.processor(usage)),
+      ("Cluster", [("cluster_enabled", "0")]),
+      (
+        "Raft",
+        [
+          ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
+          ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
+        ]
+      ),
+      ("Keyspace", Self.databases(usage)),
+    ]
+    return all.filter { wantsAll || sections.contains($0.0.lowercased()) }
+      .map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
+      .joined(separator: "\r\n")
+  }
+
+  private func server(_ usage: NodeUsage) -> Lines {
+    let port = address.split(separator: ":").last.map(String.init) ?? "0"
+    return [
+      ("redis_version", CommandTable.redisVersion), ("redis_mode", "standalone"), ("os", "Linux"),
+      ("arch_bits", "64"),
+    ] + (usage.process.map { [("process_id", "\($0.id)")] } ?? []) + [
+      ("run_id", id), ("tcp_port", port), ("server_time_usec", "\(wallMicroseconds)"),
+      ("uptime_in_seconds", "\(uptimeSeconds)"), ("uptime_in_days", "\(uptimeSeconds / 86_400)"),
+      ("server_name", "raftnode"),
+    ]
+  }
+
+  /// Returns the memory section. `used_memory` is the value that `maxmemory` limits.
+  private func memory(_ usage: NodeUsage) -> Lines {
+    [("used_memory", "\(dataBytes)")]
+      + (usage.process.map { [("used_memory_rss", "\($0.residentBytes)")] } ?? [])
+      + [("maxmemory", "\(dataBytesMax ?? 0)"), ("maxmemory_policy", "noeviction")]
+  }
+
+  private static func counts(_ statistics: ClientStatistics, _ usage: NodeUsage) -> Lines {
+    var lines = [
+      ("total_connections_received", "\(statistics.connections)"),
+      ("total_commands_processed", "\(statistics.commands)"),
+      ("instantaneous_ops_per_sec", "\(usage.commandsPerSecond)"),
+    ]
+    if let expired = usage.figures?.expired {
+      // After receiving a snapshot, a node counts from zero again.
+      lines.append(("expired_keys", "\(expired - min(expired, statistics.expiredBefore))"))
+    }
+    return lines + [
+      ("evicted_keys", "0"), ("keyspace_hits", "\(statistics.hits)"),
+      ("keyspace_misses", "\(statistics.misses)"),
+    ]
+  }
+
+  private static func processor(_ usage: NodeUsage) -> Lines {
+    guard let process = usage.process else { return [] }
+    func seconds(_ microseconds: UInt64) -> String {
+      "\(microseconds / 1_000_000).\("\(1_000_000 + microseconds % 1_000_000)".dropFirst())"
+    }
+    return [
+      ("used_cpu_sys", seconds(process.systemMicroseconds)),
+      ("used_cpu_user", seconds(process.userMicroseconds)),
+    ]
+  }
+
+  private static func databases(_ usage: NodeUsage) -> Lines {
+    (usage.figures?.databases ?? []).map { database in
+      // The average remaining time is known only if no key expires.
+      let left = database.expiring == 0 ? ",avg_ttl=0" : ""
+      return ("db\(database.number)", "keys=\(database.keys),expires=\(database.expiring)\(left)")
+    }
+  }
+}

@@ -1,0 +1,96 @@
+import RaftCore
+
+/// The options of HSCAN, SSCAN, and ZSCAN after the cursor.
+private struct MemberScanOptions {
+  private(set) var pattern: GlobPattern?
+  private(set) var count = 10
+  private static let countMax = 4_096
+
+  init(_ call: CommandCall) throws(CommandError) {
+    for index in stride(from: 3, to: call.count, by: 2) {
+      guard index + 1 < call.count else { throw .syntax }
+      switch call.option(index) {
+      case "MATCH": pattern = GlobPattern(call[index + 1])
+      case "COUNT":
+        let number = try call.integer(index + 1)
+        guard number > 0 else { throw .syntax }
+        count = Int(min(number, Int64(Self.countMax)))
+      default: throw .syntax
+      }
+    }
+  }
+}
+
+/// The commands that all kinds of collections have in common.
+enum MemberCommands {
+  /// Returns the number of members in a collection.
+  static func count(
+    _ kind: StoredValue.Kind, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Int64 {
+    Int64(try store.collection(kind, call.key, in: call.namespace)?.count ?? 0)
+  }
+
+  /// Returns a page of members. The cursor is the position of the next member in a fixed order, so the scan
+  /// misses no member, whatever is added or removed in the meantime.
+  static func scanMembers(
+    _ kind: StoredValue.Kind, _ call: CommandCall, _ store: inout Keyspace,
+    _ shown: (_ member: Bytes, _ value: Bytes) -> [Reply]
+  ) throws(CommandError) -> Reply {
+    try store.meter.charge(GlobPattern.work(toRead: call.arguments))
+    guard let cursor = ScanCommand.scanCursor(call[2]) else { throw CommandError("ERR invalid cursor") }
+    guard let collection = try store.collection(kind, call.key, in: call.namespace) else {
+      return .array([.bulk("0"), .array([])])
+    }
+    let options = try MemberScanOptions(call)
+    let (found, next) = try MemberTable(collection).page(from: cursor, count: options.count, &store)
+    // Only the store's own meter may reject a command, because later commands are then sent again.
+    var items = LimitedList()
+    for (member, value) in found {
+      if let pattern = options.pattern, try !pattern.matches(member, charging: &store.meter) { continue }
+      if kind == .sortedSet { try store.meter.charge(score: StoredSortedSet.score(value)) }
+      for item in shown(member, value) { try items.append(item) }
+    }
+    return .array([.bulk("\(next)"), .array(items.items)])
+  }
+
+  // MARK: - Random members
+
+  /// Answers HRANDFIELD, SRANDMEMBER, and ZRANDMEMBER with one member, or with as many as the optional count.
+  /// If the count is negative, members may repeat.
+  ///
+  /// - Parameter detail: Returns the additional information about a member, given its value; nil if there is
+  ///   none.
+  static func randomMembers(
+    _ kind: StoredValue.Kind, _ call: CommandCall, _ store: inout Keyspace, _ detail: (Bytes) -> Reply?
+  ) throws(CommandError) -> Reply {
+    let wanted = call.count > 2 ? try call.integer(2) : nil
+    if let wanted, abs(Int64.min / 2 + 1) < wanted.magnitude { throw outOfRange }
+    guard let collection = try store.collection(kind, call.key, in: call.namespace) else {
+      return wanted == nil ? .null : .array([])
+    }
+    guard let wanted else {
+      return try MemberTable(collection).chosen(1, walk: call.context.walk, &store).first.map {
+        .bulk($0.field)
+      } ?? .null
+    }
+    let mayRepeat = wanted < 0
+    let chosen = try MemberTable(collection).chosen(
+      Int(wanted.magnitude), mayRepeat: mayRepeat, walk: call.context.walk, &store)
+    if kind == .sortedSet, call.count > 3 {
+      // The score is formatted again each time that a member repeats.
+      try store.meter.charge(max(chosen.count - collection.count, 0) * WorkMeter.visitUnits)
+    }
+    var items = LimitedList()
+    var pairs: [Reply.Pair] = []
+    for (field, value) in chosen {
+      try items.append(.bulk(field))
+      guard let extra = detail(value) else { continue }
+      // Values count towards the size of the answer too.
+      try items.append(extra)
+      pairs.append(.init(.bulk(field), extra))
+    }
+    return pairs.isEmpty ? .array(items.items) : .pairs(pairs)
+  }
+
+  private static var outOfRange: CommandError { CommandError("ERR value is out of range") }
+}

@@ -1,0 +1,213 @@
+import RaftCore
+
+/// The commands for individual members of sorted sets.
+enum SortedSetCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("zadd", -4, "write denyoom fast @sortedset", keys: .one, run: addScored),
+    CommandInfo("zincrby", 4, "write denyoom fast @sortedset", keys: .one, run: increaseScore),
+    CommandInfo("zrem", -3, "write fast @sortedset", keys: .one, run: removeScored),
+    CommandInfo(
+      "zcard", 2, "readonly fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in .integer(try MemberCommands.count(.sortedSet, call, &store))
+      }),
+    CommandInfo(
+      "zscore", 3, "readonly fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in try scores(call, &store)[0] }),
+    CommandInfo(
+      "zmscore", -3, "readonly fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in .array(try scores(call, &store)) }),
+    CommandInfo(
+      "zrank", 3, "readonly fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in try rank(call, isReversed: false, &store) }),
+    CommandInfo(
+      "zrevrank", 3, "readonly fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in try rank(call, isReversed: true, &store) }),
+    CommandInfo(
+      "zpopmin", -2, "write fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in try pop(call, isHighest: false, &store) }),
+    CommandInfo(
+      "zpopmax", -2, "write fast @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in try pop(call, isHighest: true, &store) }),
+    CommandInfo("zrandmember", -2, "readonly @sortedset", keys: .one, run: randomScored),
+    CommandInfo(
+      "zscan", -3, "readonly @sortedset", keys: .one,
+      run: { call, store throws(CommandError) in
+        try MemberCommands.scanMembers(.sortedSet, call, &store) {
+          [.bulk($0), ScoreText.reply(StoredSortedSet.score($1)).asBulk]
+        }
+      }),
+  ]
+
+  static func sortedSet(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> StoredSortedSet?
+  {
+    try StoredSortedSet.find(call.key, in: call.namespace, &store)
+  }
+
+  // MARK: - Adding
+
+  /// The options of ZADD before the scores.
+  private struct AddingOptions {
+    var onlyNew = false
+    var onlyPresent = false
+    var onlyGreater = false
+    var onlyLess = false
+    var countsChanges = false
+    var increases = false
+    /// The position of the first score.
+    var first = 2
+
+    init(_ call: CommandCall) throws(CommandError) {
+      // Options begin with a letter.
+      words: while first < call.count, call.arguments.slice(first).first ?? 0 >= UInt8(ascii: "A") {
+        switch call.option(first) {
+        case "NX": onlyNew = true
+        case "XX": onlyPresent = true
+        case "GT": onlyGreater = true
+        case "LT": onlyLess = true
+        case "CH": countsChanges = true
+        case "INCR": increases = true
+        default: break words
+        }
+        first += 1
+      }
+      let count = call.count - first
+      guard count > 0, count % 2 == 0 else { throw .syntax }
+      guard !onlyNew || !onlyPresent else {
+        throw CommandError("ERR XX and NX options at the same time are not compatible")
+      }
+      guard !(onlyGreater && onlyLess), !onlyNew || !onlyGreater && !onlyLess else {
+        throw CommandError("ERR GT, LT, and/or NX options at the same time are not compatible")
+      }
+      guard !increases || count == 2 else {
+        throw CommandError("ERR INCR option supports a single increment-element pair")
+      }
+    }
+
+    /// Whether the options allow a member to get a new score.
+    func allows(_ new: Double, insteadOf old: Double?) -> Bool {
+      guard let old else { return !onlyPresent }
+      return !onlyNew && (!onlyGreater || new > old) && (!onlyLess || new < old)
+    }
+  }
+
+  private static var noNumber: CommandError { CommandError("ERR resulting score is not a number (NaN)") }
+
+  private static func addScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let options = try AddingOptions(call)
+    var members: [ScoredMember] = []
+    for index in stride(from: options.first, to: call.count, by: 2) {
+      guard let score = ScoreText.parse(call.arguments.slice(index)) else { throw .notFloat }
+      members.append(ScoredMember(call[index + 1], score))
+    }
+    let found = try sortedSet(call, &store)
+    guard found != nil || !options.onlyPresent else { return options.increases ? .null : .integer(0) }
+    var set = try found.orNew(call.key, in: call.namespace, &store)
+    var (added, changed, last) = (0, 0, Double?.none)
+    for var member in members {
+      let old = try set.score(of: member.member, &store)
+      if options.increases, let old { member.score += old }
+      guard !member.score.isNaN else { throw noNumber }
+      guard options.allows(member.score, insteadOf: old) else { continue }
+      last = member.score
+      if old == nil { added += 1 } else if old != member.score { changed += 1 }
+      try set.set(member, formerly: old, &store)
+    }
+    if added + changed > 0 { try set.save(&store) }
+    if options.increases { return last.map(ScoreText.reply) ?? .null }
+    return .integer(Int64(added + (options.countsChanges ? changed : 0)))
+  }
+
+  private static func increaseScore(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> Reply
+  {
+    guard let addend = ScoreText.parse(call.arguments.slice(2)) else { throw .notFloat }
+    var set = try StoredSortedSet.findOrCreate(call.key, in: call.namespace, &store)
+    let old = try set.score(of: call.arguments.slice(3), &store)
+    let score = old.map { $0 + addend } ?? addend
+    guard !score.isNaN else { throw noNumber }
+    try set.set(ScoredMember(call[3], score), formerly: old, &store)
+    try set.save(&store)
+    return ScoreText.reply(score)
+  }
+
+  // MARK: - Removing
+
+  private static func removeScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    guard var set = try sortedSet(call, &store) else { return .integer(0) }
+    var removed: Int64 = 0
+    for index in 2..<call.count {
+      guard let score = try set.score(of: call.arguments.slice(index), &store) else { continue }
+      try set.remove([ScoredMember(call[index], score)], &store)
+      removed += 1
+    }
+    if removed > 0 { try set.save(&store) }
+    return .integer(removed)
+  }
+
+  private static func pop(
+    _ call: CommandCall, isHighest: Bool, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    guard call.count <= 3 else { throw .syntax }
+    let count = call.count == 3 ? try call.count(2) : 1
+    guard let set = try sortedSet(call, &store) else { return .array([]) }
+    let members = try set.pop(count, isHighest: isHighest, &store)
+    return call.count == 3
+      ? .pairs(members.map(\.pair))
+      : .array(members.flatMap { [.bulk($0.member), ScoreText.reply($0.score)] })
+  }
+
+  // MARK: - Reading
+
+  private static func scores(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> [Reply] {
+    let set = try sortedSet(call, &store)
+    var replies: [Reply] = []
+    for index in 2..<call.count {
+      let score = try set.flatMap { set throws(CommandError) in
+        try set.score(of: call.arguments.slice(index), &store)
+      }
+      try store.meter.charge(score: score ?? 0)
+      replies.append(score.map(ScoreText.reply) ?? .null)
+    }
+    return replies
+  }
+
+  private static func rank(
+    _ call: CommandCall, isReversed: Bool, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    guard let set = try sortedSet(call, &store),
+      let score = try set.score(of: call.arguments.slice(2), &store)
+    else { return .null }
+    let rank = try set.rank(of: ScoredMember(call[2], score), &store)
+    return .integer(Int64(isReversed ? set.count - 1 - rank : rank))
+  }
+
+  private static func randomScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    let hasScores = call.count == 4 && call.option(3) == "WITHSCORES"
+    guard call.count <= 3 || hasScores else { throw .syntax }
+    return try MemberCommands.randomMembers(.sortedSet, call, &store) {
+      hasScores ? ScoreText.reply(StoredSortedSet.score($0)) : nil
+    }
+  }
+}
+
+extension ScoredMember {
+  /// The member and its score as a pair of replies.
+  var pair: Reply.Pair { .init(.bulk(member), ScoreText.reply(score)) }
+}
+
+extension Reply {
+  /// A floating-point number as a bulk string. Other replies stay unchanged.
+  var asBulk: Reply { if case .double(let text) = self { .bulk(text) } else { self } }
+}
+
+extension CommandCall {
+  /// Parses an argument as a non-negative number of members.
+  func count(_ index: Int) throws(CommandError) -> Int {
+    guard let count = NumberText.integer(arguments.slice(index)), count >= 0 else {
+      throw CommandError("ERR value is out of range, must be positive")
+    }
+    return Int(count)
+  }
+}

@@ -1,0 +1,221 @@
+import RaftCore
+
+/// The commands for unions, intersections, and differences of sorted sets.
+enum SortedUnionCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo(
+      "zunion", -3, "readonly @sortedset", keys: .countedFirst,
+      run: { call, store throws(CommandError) in try join(.union, call, &store) }),
+    CommandInfo(
+      "zinter", -3, "readonly @sortedset", keys: .countedFirst,
+      run: { call, store throws(CommandError) in try join(.intersection, call, &store) }),
+    CommandInfo(
+      "zdiff", -3, "readonly @sortedset", keys: .countedFirst,
+      run: { call, store throws(CommandError) in try join(.difference, call, &store) }),
+    CommandInfo(
+      "zunionstore", -4, "write denyoom @sortedset", keys: .targetAndCounted,
+      run: { call, store throws(CommandError) in try storeJoined(.union, call, &store) }),
+    CommandInfo(
+      "zinterstore", -4, "write denyoom @sortedset", keys: .targetAndCounted,
+      run: { call, store throws(CommandError) in try storeJoined(.intersection, call, &store) }),
+    CommandInfo(
+      "zdiffstore", -4, "write denyoom @sortedset", keys: .targetAndCounted,
+      run: { call, store throws(CommandError) in try storeJoined(.difference, call, &store) }),
+    CommandInfo("zintercard", -3, "readonly @sortedset", keys: .countedFirst, run: countCommonScored),
+  ]
+
+  private enum Joining {
+    case union, intersection, difference
+  }
+
+  private enum ScoreRule {
+    case sum, least, greatest
+
+    func joined(_ one: Double, _ other: Double) -> Double {
+      switch self {
+      // The sum of opposite infinities counts as 0.
+      case .sum: (one + other).isNaN ? 0 : one + other
+      case .least: min(one, other)
+      case .greatest: max(one, other)
+      }
+    }
+  }
+
+  /// The arguments of such a command, starting with the number of keys.
+  private struct JoinRequest {
+    var keys: [Bytes] = []
+    var weights: [Double] = []
+    var rule = ScoreRule.sum
+    var hasScores = false
+
+    init(_ keys: [Bytes]) {
+      self.keys = keys
+      weights = Array(repeating: 1, count: keys.count)
+    }
+
+    init(_ keys: [Bytes], _ call: CommandCall, from first: Int, _ joining: Joining) throws(CommandError) {
+      self.init(keys)
+      var index = first + 1 + keys.count
+      while index < call.count {
+        switch call.option(index) {
+        case "WEIGHTS" where joining != .difference && index + keys.count < call.count:
+          for place in keys.indices {
+            guard let weight = ScoreText.parse(call.arguments.slice(index + 1 + place)) else {
+              throw CommandError("ERR weight value is not a float")
+            }
+            weights[place] = weight
+          }
+          index += keys.count
+        case "AGGREGATE" where joining != .difference && index + 1 < call.count:
+          switch call.option(index + 1) {
+          case "SUM": rule = .sum
+          case "MIN": rule = .least
+          case "MAX": rule = .greatest
+          default: throw .syntax
+          }
+          index += 1
+        case "WITHSCORES" where first == 1: hasScores = true
+        default: throw .syntax
+        }
+        index += 1
+      }
+    }
+  }
+
+  /// Parses the arguments. If they are invalid, a key with a value of the wrong kind takes precedence, as in
+  /// Redis.
+  private static func request(
+    _ call: CommandCall, from first: Int, _ joining: Joining, _ store: inout Keyspace
+  ) throws(CommandError) -> JoinRequest {
+    let keys = try call.keysToJoin(first)
+    do throws(CommandError) { return try JoinRequest(keys, call, from: first, joining) } catch {
+      for key in keys {
+        let kind = try store.header(namespace: call.namespace, key: key)?.kind
+        guard [nil, .set, .sortedSet].contains(kind) else { throw .wrongType }
+      }
+      throw error
+    }
+  }
+
+  /// Returns the set or sorted set of a key.
+  private static func input(
+    _ key: Bytes, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> StoredCollection? {
+    guard let header = try store.header(namespace: call.namespace, key: key) else { return nil }
+    return try store.collection(header.kind == .set ? .set : .sortedSet, key, in: call.namespace)
+  }
+
+  /// Returns the members of a sorted set, or those of a set with a score of 1.
+  ///
+  /// - Parameter candidates: The only members to look for; nil for all.
+  private static func scoredMembers(
+    of set: StoredCollection?, among candidates: [ScoredMember]? = nil, _ store: inout Keyspace
+  ) throws(CommandError) -> [ScoredMember] {
+    guard let set else { return [] }
+    func scored(_ member: Bytes, _ value: Bytes) -> ScoredMember {
+      ScoredMember(member, set.kind == .set ? 1 : StoredSortedSet.score(value))
+    }
+    guard let candidates else { return try MemberTable(set).all(&store).map(scored) }
+    var found: [ScoredMember] = []
+    for member in candidates.map(\.member) {
+      if let value = try MemberTable(set).value(of: member, &store) { found.append(scored(member, value)) }
+    }
+    return found
+  }
+
+  private static func joined(
+    _ joining: Joining, _ request: JoinRequest, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> [ScoredMember] {
+    var sets: [StoredCollection?] = []
+    for key in request.keys { sets.append(try input(key, call, &store)) }
+    // The result is a part of this set, so looking up its members can replace reading a larger one.
+    let superset: StoredCollection? =
+      switch joining {
+      case .union: nil
+      case .intersection: sets.min { $0?.count ?? 0 < $1?.count ?? 0 } ?? nil
+      case .difference: sets[0]
+      }
+    guard joining == .union || superset != nil else { return [] }
+    let candidates = try scoredMembers(of: superset, &store)
+    let lookupUnits: Int = candidates.reduce(0) { $0 + WorkMeter.lookupUnits + $1.member.count }
+    var (result, places) = ([ScoredMember](), [Bytes: Int]())
+    var seenIn: [Int] = []
+    for (number, set) in sets.enumerated() {
+      let prefersLookups = superset != nil && set?.count ?? 0 > lookupUnits / WorkMeter.visitUnits
+      let members =
+        try set?.id == superset?.id
+        ? candidates : scoredMembers(of: set, among: prefersLookups ? candidates : nil, &store)
+      for member in members {
+        try store.meter.charge(WorkMeter.visitUnits + MemberOrder.units(toSort: member.member))
+        let weighted = member.score * request.weights[number]
+        let score = weighted.isNaN ? 0 : weighted
+        if let place = places[member.member] {
+          // The same key may appear twice.
+          if joining == .intersection, seenIn[place] != number { continue }
+          result[place].score = request.rule.joined(result[place].score, score)
+          seenIn[place] = number + 1
+        } else if number == 0 || joining == .union {
+          places[member.member] = result.count
+          result.append(ScoredMember(member.member, score))
+          seenIn.append(number + 1)
+        }
+      }
+    }
+    switch joining {
+    case .union: break
+    case .intersection: result = zip(result, seenIn).filter { $0.1 == request.keys.count }.map(\.0)
+    case .difference: result = zip(result, seenIn).filter { $0.1 == 1 }.map(\.0)
+    }
+    try store.meter.charge(result.count * WorkMeter.visitUnits)
+    return result.sorted { one, other in
+      one.score == other.score ? MemberOrder.precedes(one.member, other.member) : one.score < other.score
+    }
+  }
+
+  private static func join(
+    _ joining: Joining, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let request = try request(call, from: 1, joining, &store)
+    let members = try joined(joining, request, call, &store)
+    for member in members where request.hasScores { try store.meter.charge(score: member.score) }
+    return request.hasScores ? .pairs(members.map(\.pair)) : .array(members.map { .bulk($0.member) })
+  }
+
+  private static func storeJoined(
+    _ joining: Joining, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let members = try joined(joining, try request(call, from: 2, joining, &store), call, &store)
+    return try SortedRangeCommands.replace(call.key, with: members, call, &store)
+  }
+
+  private static func countCommonScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> Reply
+  {
+    let keys = try call.keysToJoin(1)
+    let members = try joined(.intersection, JoinRequest(keys), call, &store)
+    let (limit, count) = (try call.limit(keys.count + 2), members.count)
+    return .integer(Int64(limit == 0 ? count : min(count, limit)))
+  }
+}
+
+extension CommandCall {
+  /// Returns the keys that follow the argument with their number.
+  func keysToJoin(_ index: Int) throws(CommandError) -> [Bytes] {
+    let count = try integer(index)
+    guard count > 0 else {
+      throw CommandError("ERR at least 1 input key is needed for '\(info.name)' command")
+    }
+    guard count <= Int64(self.count - index - 1) else { throw .syntax }
+    return arguments[(index + 1)...(index + Int(count))].map { $0 }
+  }
+
+  /// Parses the value of `LIMIT`, the only option at `index`. Returns 0 if it's missing.
+  func limit(_ index: Int) throws(CommandError) -> Int {
+    guard index < count else { return 0 }
+    guard count == index + 2, option(index) == "LIMIT" else { throw .syntax }
+    guard let limit = NumberText.integer(arguments.slice(index + 1)), limit >= 0 else {
+      throw CommandError("ERR LIMIT can't be negative")
+    }
+    return Int(limit)
+  }
+}

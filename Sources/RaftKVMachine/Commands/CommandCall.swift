@@ -1,0 +1,38 @@
+import RaftCore
+
+/// A command with its arguments and namespace.
+struct CommandCall {
+  /// The command's name and arguments.
+  let arguments: Words
+  /// The namespace of the keys.
+  let namespace: Bytes
+  /// The definition of the command.
+  let info: CommandInfo
+  /// The rights and caches.
+  var context = CommandContext.standalone
+  /// The rules of the log entry that contains the command.
+  var rules = Rules.latest
+
+  /// The number of arguments, including the name.
+  var count: Int { arguments.count }
+  /// The first argument, which is the key for most commands.
+  var key: Bytes { arguments[1] }
+
+  subscript(index: Int) -> Bytes { arguments[index] }
+
+  /// Returns an argument as an option name in uppercase.
+  func option(_ index: Int) -> String {
+    let word = arguments.slice(index)
+    guard !rules.limitsOptions, word.count <= 64 else { return word.keyword.uppercased() }
+    return String(decoding: word.map { (0x61...0x7A).contains($0) ? $0 - 0x20 : $0 }, as: UTF8.self)
+  }
+
+  /// Returns an argument as an integer.
+  func integer(_ index: Int) throws(CommandError) -> Int64 {
+    guard let value = NumberText.integer(arguments.slice(index)) else { throw .notInteger }
+    return value
+  }
+
+  /// The error for a wrong number of arguments that the arity alone doesn't exclude.
+  var wrongArity: CommandError { .arity(info.name) }
+}

@@ -1,0 +1,50 @@
+import RaftCore
+
+/// Runs the commands that read and change data. For the same command, data, and time, it produces the same
+/// answer and changes on every machine.
+///
+/// A rejected command changes nothing, and neither does a read.
+package enum CommandInterpreter {
+
+  /// Runs a command.
+  ///
+  /// - Parameters:
+  ///   - arguments: The command's name, in any case, and its arguments.
+  ///   - namespace: The namespace of its keys.
+  ///   - keyspace: The data at the time of the command.
+  /// - Returns: The command's reply. Connection commands are unknown here.
+  package static func execute(_ arguments: Words, namespace: Bytes, on keyspace: inout Keyspace) -> Reply {
+    execute(arguments, namespace: namespace, in: .standalone, on: &keyspace)
+  }
+
+  /// Runs a command with the rights and caches of a context.
+  static func execute(
+    _ arguments: Words, namespace: Bytes, in context: CommandContext, on keyspace: inout Keyspace
+  ) -> Reply {
+    execute(arguments, CommandTable.command(of: arguments), namespace: namespace, in: context, on: &keyspace)
+  }
+
+  /// Runs a command that has already been looked up; nil if it doesn't exist.
+  static func execute(
+    _ arguments: Words, _ info: CommandInfo?, namespace: Bytes, in context: CommandContext,
+    on keyspace: inout Keyspace
+  ) -> Reply {
+    do throws(CommandError) {
+      try keyspace.meter.charge(WorkMeter.commandUnits + arguments.count * WorkMeter.wordUnits)
+      guard let info, let body = info.body, keyspace.rules.knows(commandOf: info.level) else {
+        throw CommandError(CommandTable.unknownCommand(arguments))
+      }
+      guard info.accepts(argumentCount: arguments.count) else { throw .arity(info.name) }
+      keyspace.command = info.name
+      let call = CommandCall(
+        arguments: arguments, namespace: namespace, info: info, context: context, rules: keyspace.rules)
+      let reply = try body(call, &keyspace)
+      try keyspace.meter.admit(reply)
+      keyspace.commit()
+      return reply
+    } catch {
+      keyspace.rollBack()
+      return .error(error.text)
+    }
+  }
+}

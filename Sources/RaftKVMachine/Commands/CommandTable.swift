@@ -1,0 +1,91 @@
+import RaftCore
+
+/// All supported commands.
+package enum CommandTable {
+  /// The Redis version that clients and scripts see.
+  package static let redisVersion = "7.0.15"
+
+  /// The families of commands. Each one defines its commands next to their functions.
+  private static let families: [[CommandInfo]] = [
+    StringCommands.all, KeyCommands.all, ExpiryCommands.all, BitCommands.all, HyperLogLogCommands.all,
+    BloomFilterCommands.all, ScriptCommands.all, HashCommands.all, SetCommands.all, ListCommands.all,
+    SortedSetCommands.all, SortedRangeCommands.all, SortedUnionCommands.all, TakingCommands.all,
+    SortCommands.all, PublishCommands.all, BitOperationCommands.all, SequenceCommands.all, DumpCommands.all,
+    StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
+    StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
+  ]
+
+  /// All commands in alphabetical order.
+  package static let all: [CommandInfo] = families.joined().sorted { $0.name < $1.name }
+
+  /// The commands by the hash of their names. Each request is looked up several times, and a dictionary's
+  /// hash function would cost more than the rest of the lookup. Clients can't add names, so they can't cause
+  /// collisions.
+  private static let buckets = all.reduce(
+    into: [[(name: PackedName, info: CommandInfo)]](repeating: [], count: 1 << PackedName.hashBits)
+  ) { buckets, info in
+    if let name = PackedName(Bytes(info.name.utf8)[...]) { buckets[name.hash].append((name, info)) }
+  }
+
+  /// Returns the command with a name, in any case, or nil if there is none.
+  package static func find(_ name: Bytes) -> CommandInfo? { find(name[...]) }
+
+  /// Returns the command in a request, or nil if there is none.
+  static func command(of request: Words) -> CommandInfo? { request.isEmpty ? nil : find(request.slice(0)) }
+
+  private static func find(_ name: ArraySlice<UInt8>) -> CommandInfo? {
+    guard let name = PackedName(name) else { return nil }
+    for known in buckets[name.hash] where known.name == name { return known.info }
+    return nil
+  }
+
+  /// A lowercase name packed into two numbers, so that the lookup for each request allocates no memory.
+  private struct PackedName: Equatable {
+    private var low: UInt64 = 0
+    private var high: UInt64 = 0
+
+    static var hashBits: Int { 10 }
+    var hash: Int { Int(((low ^ high) &* 0x9E37_79B9_7F4A_7C15) >> (64 - Self.hashBits)) }
+
+    /// Returns nil if the name is too long or contains a byte 0, because no command has such a name.
+    init?(_ name: ArraySlice<UInt8>) {
+      guard name.count <= 16 else { return nil }
+      for byte in name {
+        guard byte != 0 else { return nil }
+        high = high << 8 | low >> 56
+        low = low << 8 | UInt64((0x41...0x5A).contains(byte) ? byte + 0x20 : byte)
+      }
+    }
+  }
+
+  /// Returns the error for an unknown command.
+  package static func unknownCommand(_ arguments: Words) -> String {
+    let name = text(arguments.first ?? [], limit: 128)
+    var rest = ""
+    var length = 0
+    for argument in arguments.dropFirst() where length < 128 {
+      let shown = text(argument, limit: 128 - length)
+      rest += "'" + shown + "' "
+      length += shown.utf8.count + 3
+    }
+    return oneLine("ERR unknown command '\(name)', with args beginning with: \(rest)")
+  }
+
+  /// Returns the error for an unknown subcommand of `parent`.
+  package static func unknownSubcommand(_ word: Bytes, of parent: CommandInfo) -> String {
+    oneLine("ERR unknown subcommand '\(text(word, limit: 128))'. Try \(parent.name.uppercased()) HELP.")
+  }
+
+  /// Returns the first bytes of a client's input, up to the first byte 0, for printing.
+  private static func text(_ bytes: Bytes, limit: Int) -> String {
+    String(decoding: bytes.prefix { $0 != 0 }.prefix(limit), as: UTF8.self)
+  }
+
+  /// Keeps an error on one line without a trailing line break, even if it repeats text from a client.
+  static func oneLine(_ text: String) -> String {
+    guard text.utf8.contains(where: { $0 == 0x0D || $0 == 0x0A }) else { return text }
+    var scalars = text.unicodeScalars
+    while let last = scalars.last, last == "\r" || last == "\n" { scalars.removeLast() }
+    return String(String.UnicodeScalarView(scalars.map { $0 == "\r" || $0 == "\n" ? " " : $0 }))
+  }
+}

@@ -1,0 +1,70 @@
+/// The commands that a connection answers itself. They are in the table because users' rules and scripts name them.
+enum ConnectionCommands {
+  static let all: [CommandInfo] = [
+    connection("ping", -1, "fast @connection"),
+    connection("echo", 2, "loading stale fast @connection"),
+    connection("quit", -1, "noscript loading stale fast no_auth allow_busy @connection"),
+    connection("reset", 1, "noscript loading stale fast no_auth allow_busy @connection"),
+    connection("hello", -1, "noscript loading stale fast no_auth allow_busy @connection"),
+    connection("auth", -2, "noscript loading stale fast no_auth allow_busy @connection"),
+    connection("select", 2, "loading stale fast @connection"),
+    connection("client", -2, "", subcommands: clientCommands),
+    connection(
+      "command", -1, "loading stale @connection",
+      subcommands: parts(of: "command", "count docs getkeys info list", "loading stale @connection")),
+    connection(
+      "config", -2, "",
+      subcommands: parts(of: "config", "get resetstat rewrite set", "admin noscript loading stale")),
+    connection("acl", -2, "", subcommands: userCommands),
+    connection("info", -1, "loading stale @dangerous"),
+    connection(
+      "latency", -2, "",
+      subcommands: parts(
+        of: "latency", "doctor histogram history latest reset", "admin noscript loading stale")),
+    connection(
+      "slowlog", -2, "", subcommands: parts(of: "slowlog", "get len reset", "admin loading stale")),
+    connection("time", 1, "loading stale fast"),
+    connection("multi", 1, "noscript loading stale fast allow_busy @transaction"),
+    connection("exec", 1, "noscript loading stale skip_slowlog @transaction"),
+    connection("discard", 1, "noscript loading stale fast allow_busy @transaction"),
+    connection("watch", -2, "noscript loading stale fast allow_busy @transaction", keys: .all),
+    connection("unwatch", 1, "noscript loading stale fast allow_busy @transaction"),
+    connection("subscribe", -2, "pubsub noscript loading stale"),
+    connection("unsubscribe", -1, "pubsub noscript loading stale"),
+    connection("psubscribe", -2, "pubsub noscript loading stale"),
+    connection("punsubscribe", -1, "pubsub noscript loading stale"),
+    connection(
+      "pubsub", -2, "",
+      subcommands: parts(of: "pubsub", "channels numpat numsub", "pubsub loading stale @pubsub")),
+    connection("wait", 3, "noscript @connection"),
+    connection("cluster", -2, ""),
+    connection("replicaof", 3, "admin noscript stale no_async_loading"),
+    connection("slaveof", 3, "admin noscript stale no_async_loading"),
+    connection("namespaces", 1, "readonly @keyspace"),
+    connection("readonly", 1, "loading stale fast @connection"),
+    connection("readwrite", 1, "loading stale fast @connection"),
+  ]
+
+  private static let clientCommands =
+    parts(
+      of: "client", "getname getredir id info no-touch reply setinfo setname",
+      "noscript loading stale @connection")
+    + parts(of: "client", "kill list no-evict unblock", "admin noscript loading stale @connection")
+
+  private static let userCommands =
+    parts(of: "acl", "cat genpass whoami", "noscript loading stale")
+    + parts(
+      of: "acl", "deluser dryrun getuser list load log save setuser users", "admin noscript loading stale")
+
+  /// Returns similar subcommands, which check their number of arguments themselves.
+  private static func parts(of parent: String, _ names: String, _ flags: String) -> [CommandInfo] {
+    names.split(separator: " ").map { CommandInfo("\(parent)|\($0)", -2, flags, isConnection: true) }
+  }
+
+  private static func connection(
+    _ name: String, _ arity: Int, _ flags: String, keys: KeyPositions = .none,
+    subcommands: [CommandInfo] = []
+  ) -> CommandInfo {
+    CommandInfo(name, arity, flags, keys: keys, isConnection: true, subcommands: subcommands)
+  }
+}

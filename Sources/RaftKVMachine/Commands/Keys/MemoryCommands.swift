@@ -1,0 +1,54 @@
+import RaftCore
+
+/// MEMORY, which estimates the size of a key.
+enum MemoryCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo(
+      "memory", -2, "",
+      subcommands: [
+        CommandInfo("memory|usage", -3, "readonly", keys: KeyPositions(first: 2, last: 2, step: 1)),
+        CommandInfo("memory|doctor", 2, ""), CommandInfo("memory|purge", 2, ""),
+      ], run: memory)
+  ]
+
+  /// The memory that a record takes in addition to its bytes.
+  private static let recordBytes = 72
+
+  private static func memory(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let info = call.info.part(for: call.arguments)
+    guard info !== call.info else {
+      throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
+    }
+    guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
+    switch call.option(1) {
+    case "DOCTOR": return .verbatim(format: "txt", text: Bytes("See /metrics, and raftnode status.\n".utf8))
+    case "PURGE": return .ok
+    default: break
+    }
+    var samples: Int64 = 5
+    if call.count > 3 {
+      guard call.count == 5, call.option(3) == "SAMPLES" else { throw .syntax }
+      samples = try call.integer(4)
+      guard samples >= 0 else { throw .syntax }
+    }
+    guard let (header, count) = try store.measure(namespace: call.namespace, key: call[2]) else {
+      return .null
+    }
+    let own = recordBytes + call[2].count + header.length + count
+    guard header.kind.isCollection,
+      let collection = try store.collection(header.kind, call[2], in: call.namespace)
+    else { return .integer(Int64(own)) }
+    // A sample of the members is used to estimate the total. With 0, all members count.
+    var (seen, bytes) = (0, 0)
+    let section: StoredCollection.Section =
+      header.kind == .sortedSet || header.kind == .stream ? .order : .members
+    try store.visit(section, of: collection) { rest, value in
+      (seen, bytes) = (seen + 1, bytes + recordBytes + collection.restOffset + rest.count + value.count)
+      return samples == 0 || seen < Int(samples)
+    }
+    let copies = header.kind == .sortedSet ? 2 : 1
+    // A snapshot from an untrusted source can claim any number of members.
+    let (total, isTooMuch) = (copies * bytes / max(seen, 1)).multipliedReportingOverflow(by: collection.count)
+    return .integer(isTooMuch ? .max : Int64(clamping: UInt64(own) + UInt64(total)))
+  }
+}

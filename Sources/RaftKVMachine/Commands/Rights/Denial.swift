@@ -1,0 +1,54 @@
+import RaftCore
+
+/// The reason why a request isn't allowed.
+enum Denial: Error, Hashable, Sendable {
+  /// The connection has not logged in, or its login is no longer valid.
+  case loginRequired
+  /// The rules exclude the command.
+  case command(String)
+  /// No pattern allows this key.
+  case key(Bytes)
+  /// No pattern allows this channel.
+  case channel(Bytes)
+  /// The rules exclude the database, or a command that needs all of them.
+  case database
+  /// Comparing the keys with the user's patterns takes too much work.
+  case tooMuchWork
+
+  /// The error message for Redis clients. The message for databases is the same as in Valkey.
+  var text: String {
+    switch self {
+    case .loginRequired: "NOAUTH Authentication required."
+    case .command(let name): "NOPERM this user has no permissions to run the '\(name)' command"
+    case .key: "NOPERM this user has no permissions to access one of the keys used as arguments"
+    case .channel: "NOPERM this user has no permissions to access one of the channels used as arguments"
+    case .database: "NOPERM No permissions to access database"
+    case .tooMuchWork: CommandError.tooMuchWork.text
+    }
+  }
+
+  /// The reply to `ACL DRYRUN`.
+  var dryRunText: String {
+    switch self {
+    case .command(let name): "This user has no permissions to run the '\(name)' command"
+    case .key(let key):
+      "This user has no permissions to access the '\(String(decoding: key, as: UTF8.self))' key"
+    case .channel(let name):
+      "This user has no permissions to access the '\(String(decoding: name, as: UTF8.self))' channel"
+    case .database: "This user has no permissions to access the database"
+    case .loginRequired, .tooMuchWork: text
+    }
+  }
+
+  /// The reason, in the words of `ACL LOG`.
+  var reason: String {
+    switch self {
+    case .loginRequired: "auth"
+    case .command: "command"
+    case .key, .tooMuchWork: "key"
+    case .channel: "channel"
+    case .database: "database"
+    }
+  }
+
+}

@@ -1,0 +1,211 @@
+import RaftCore
+
+extension WorkMeter {
+  /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
+  /// of a pipeline gets its own.
+  static var forRights: WorkMeter {
+    var meter = WorkMeter()
+    try? meter.charge(unitsMax - unitsMax / 16)
+    return meter
+  }
+}
+
+/// The compiled rules of a user.
+///
+/// The result of a check depends only on the rules and the command, so all replicas agree.
+struct Rights: Sendable {
+  private let commands: Set<ObjectIdentifier>
+  private let allowsAllCommands: Bool
+  private let keys: [(access: User.KeyAccess, text: Bytes, pattern: GlobPattern)]
+  private let allowsAllKeys: Bool
+  private let channels: [(text: Bytes, pattern: GlobPattern)]
+  private let allowsAllChannels: Bool
+  /// The allowed databases by name; nil for all.
+  private let databases: [Bytes]?
+
+  init(_ user: User) {
+    commands = Self.commands(of: user.commands)
+    allowsAllCommands = user.commands == ["+@all"]
+    keys = user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
+    allowsAllKeys = user.keys == User.untouchedDefault.keys
+    channels = user.channels.map { ($0, GlobPattern($0)) }
+    allowsAllChannels = user.channels == User.untouchedDefault.channels
+    databases = user.flags.contains(.allDatabases) ? nil : user.databases
+  }
+
+  /// Returns the commands that a list of rules allows, applied in order.
+  static func commands(of rules: [String]) -> Set<ObjectIdentifier> {
+    var allowed: Set<ObjectIdentifier> = []
+    for rule in rules {
+      let named = (CommandTable.commands(named: String(rule.dropFirst())) ?? []).map { ObjectIdentifier($0) }
+      if rule.hasPrefix("+") { allowed.formUnion(named) } else { allowed.subtract(named) }
+    }
+    return allowed
+  }
+
+  /// Whether everything is allowed.
+  var isUnrestricted: Bool { allowsAllCommands && allowsAllKeys && allowsAllChannels && databases == nil }
+
+  /// Whether the user may change users, which opens the way to every other right.
+  var isAdministrator: Bool { allows("acl|setuser") }
+
+  func allows(_ name: String) -> Bool {
+    CommandTable.commands(named: name)?.allSatisfy { commands.contains(ObjectIdentifier($0)) } ?? false
+  }
+
+  func checkDatabase(_ name: Bytes?) throws(Denial) {
+    guard let databases else { return }
+    guard let name, databases.contains(name) else { throw .database }
+  }
+
+  /// The cost of comparing a key with a pattern, regardless of their lengths.
+  private static let patternUnits = 64
+
+  func checkKey(
+    _ key: Bytes, _ access: User.KeyAccess, _ meter: inout WorkMeter
+  ) throws(Denial) {
+    guard !allowsAllKeys else { return }
+    for rule in keys where rule.access.isSuperset(of: access) {
+      do throws(CommandError) {
+        try meter.charge(Self.patternUnits)
+        if try rule.pattern.matches(key, charging: &meter) { return }
+      } catch {
+        throw .tooMuchWork
+      }
+    }
+    throw .key(key)
+  }
+
+  /// Checks that a single pattern covers all keys from `lower` up to `upper`. Only a prefix followed by a
+  /// star can do that.
+  func checkRange(from lower: Bytes, to upper: Bytes?) throws(Denial) {
+    guard !allowsAllKeys else { return }
+    let isCovered = keys.contains { rule in
+      let prefix = rule.pattern.prefix
+      guard rule.access.contains(.read), rule.text == prefix + [UInt8(ascii: "*")] else { return false }
+      guard lower.starts(with: prefix), let end = prefix.afterAllWithPrefix else { return prefix.isEmpty }
+      return upper.map { !end.lexicographicallyPrecedes($0) } ?? false
+    }
+    guard isCovered else { throw .key(lower) }
+  }
+
+  /// Checks a command of the table.
+  ///
+  /// - Parameters:
+  ///   - request: The command's name and arguments.
+  ///   - info: The command.
+  ///   - namespace: The database in which it runs.
+  ///   - meter: The budget for comparing keys.
+  func check(
+    _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
+  ) throws(Denial) {
+    guard !isUnrestricted else { return }
+    let part = info.part(for: request)
+    guard allowsAllCommands || commands.contains(ObjectIdentifier(part)) else { throw .command(part.name) }
+    if databases != nil {
+      for name in Self.databases(of: request, info, in: namespace) { try checkDatabase(name) }
+    }
+    if !allowsAllChannels { try checkChannels(request, info, &meter) }
+    guard !allowsAllKeys else { return }
+    var access = part.access(toFirstKey: true, of: request)
+    for position in part.keyIndices(of: request) {
+      try checkKey(request[position], access, &meter)
+      if position == part.keys.first { access = part.access(toFirstKey: false, of: request) }
+    }
+    if info.name == "sort" || info.name == "sort_ro" { try checkSortOptions(request, &meter) }
+  }
+
+  private func checkChannels(_ request: Words, _ info: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
+    let isPattern = info.name == "psubscribe"
+    guard isPattern || info.name == "subscribe" || info.name == "publish" else { return }
+    for index in request.indices.dropFirst() where index == 1 || info.name != "publish" {
+      try checkChannel(request[index], isPattern: isPattern, &meter)
+    }
+  }
+
+  /// Checks a channel. A pattern must be the same as one in the rules, as in Redis.
+  func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
+    guard !allowsAllChannels else { return }
+    for rule in channels {
+      do throws(CommandError) {
+        try meter.charge(Self.patternUnits + name.count)
+        if isPattern, rule.text == name { return }
+        if !isPattern, try rule.pattern.matches(name, charging: &meter) { return }
+      } catch {
+        throw .tooMuchWork
+      }
+    }
+    throw .channel(name)
+  }
+
+  /// Whether the user may learn that a key has changed.
+  func maySee(_ event: KeyEvent) -> Bool {
+    var meter = WorkMeter.forRights
+    do throws(Denial) {
+      try checkDatabase(event.namespace)
+      try checkKey(event.key, [], &meter)
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /// Checks the keys in the options of SORT. A pattern can lead to any key, so all of them must be readable.
+  private func checkSortOptions(_ request: Words, _ meter: inout WorkMeter) throws(Denial) {
+    let star = UInt8(ascii: "*")
+    let readsAll = keys.contains { $0.access.contains(.read) && $0.text == [star] }
+    var index = 2
+    while index + 1 < request.count {
+      switch request.slice(index).keyword.uppercased() {
+      case "STORE":
+        try checkKey(request[index + 1], .write, &meter)
+        index += 2
+      case "BY", "GET":
+        guard readsAll || !request.slice(index + 1).contains(star) else { throw .key(request[index + 1]) }
+        index += 2
+      default: index += 1
+      }
+    }
+  }
+
+  /// Returns the databases that a command uses, or nil for all of them.
+  private static func databases(
+    of request: Words, _ info: CommandInfo, in namespace: Bytes
+  ) -> [Bytes?] {
+    switch info.name {
+    case "select": return [request.count > 1 ? Databases.namespace(named: request[1]) : nil]
+    case "flushall", "namespaces": return [nil]
+    case "copy":
+      let target = request.indices.dropFirst(3).last { request[$0].keyword.uppercased() == "DB" }
+      guard let target, target + 1 < request.count else { return [namespace] }
+      return [namespace, Databases.namespace(named: request[target + 1])]
+    case "move": return [namespace, request.count > 2 ? Databases.namespace(named: request[2]) : nil]
+    case "watch": return [namespace]
+    default: return info.isConnection ? [] : [namespace]
+    }
+  }
+}
+
+extension CommandInfo {
+  /// Returns the access that a command needs to one of its keys, as in Redis. Any access is enough to learn
+  /// whether the key exists, and the type and length of its value.
+  ///
+  /// - Parameters:
+  ///   - isFirst: Whether to return the access to the first key, not to the others.
+  ///   - request: The command's name and arguments.
+  fileprivate func access(toFirstKey isFirst: Bool, of request: Words) -> User.KeyAccess {
+    switch name {
+    case "exists", "touch", "type", "strlen", "watch", "object|encoding", "object|freq", "object|idletime",
+      "object|refcount":
+      []
+    case "set": request.dropFirst(3).contains { $0.keyword.uppercased() == "GET" } ? .all : .write
+    case "setnx", "setex", "psetex", "mset", "msetnx", "append", "setrange", "del", "unlink", "expire",
+      "pexpire", "expireat", "pexpireat", "persist", "pfadd", "bf.reserve":
+      .write
+    case "rename", "renamenx": isFirst ? .all : .write
+    case "copy": isFirst ? .read : .write
+    case "pfmerge": isFirst ? .all : .read
+    default: isWrite ? .all : .read
+    }
+  }
+}

@@ -1,0 +1,154 @@
+import RaftCore
+
+/// A user's stored passwords and rules.
+///
+/// Layout, integers little-endian: version (1 byte, 1), flags (1: 1 on, 2 no password, 4 and 8 Redis's
+/// `sanitize-payload` and its opposite, 16 all databases), generation (8), lowest valid generation of a login
+/// (8), and name. Lists of passwords, command rules, key patterns, channel patterns, and databases follow,
+/// each with a 4-byte length. Each key pattern has its access (1 byte) before it.
+public struct User: ByteCodable, Hashable {
+  /// The properties of a user besides its rules.
+  struct Flags: OptionSet, Hashable {
+    let rawValue: UInt8
+
+    static let on = Flags(rawValue: 1)
+    static let noPassword = Flags(rawValue: 2)
+    static let sanitized = Flags(rawValue: 4)
+    static let unsanitized = Flags(rawValue: 8)
+    static let allDatabases = Flags(rawValue: 16)
+  }
+
+  /// The access to keys that a pattern grants.
+  struct KeyAccess: OptionSet, Hashable {
+    let rawValue: UInt8
+
+    static let read = KeyAccess(rawValue: 1)
+    static let write = KeyAccess(rawValue: 2)
+    static let all: KeyAccess = [.read, .write]
+  }
+
+  struct KeyRule: Hashable {
+    var access: KeyAccess
+    var pattern: Bytes
+  }
+
+  private static let version: UInt8 = 1
+  static let defaultName = Bytes("default".utf8)
+
+  var name: Bytes
+  var flags: Flags = [.allDatabases]
+  var passwords: [PasswordHash] = []
+  /// The command rules, such as `+@read`, applied in order. The first one is `+@all` or `-@all`.
+  var commands = ["-@all"]
+  var keys: [KeyRule] = []
+  var channels: [Bytes] = []
+  /// The allowed databases by name, unless all are allowed.
+  var databases: [Bytes] = []
+  /// The revision of the last change.
+  var generation: UInt64 = 0
+  /// The lowest generation of a valid login. Since earlier logins, the user was off, or a different user had
+  /// this name.
+  var firstValidGeneration: UInt64 = 0
+
+  /// Creates a user without any rights.
+  init(name: Bytes) { self.name = name }
+
+  /// The user `default` before its first change. It needs no password, and has all rights.
+  static let untouchedDefault: User = {
+    var user = User(name: defaultName)
+    user.flags = [.on, .noPassword, .allDatabases]
+    user.commands = ["+@all"]
+    user.keys = [KeyRule(access: .all, pattern: [UInt8(ascii: "*")])]
+    user.channels = [[UInt8(ascii: "*")]]
+    return user
+  }()
+
+  var isOn: Bool { flags.contains(.on) }
+  var hasNoPassword: Bool { flags.contains(.noPassword) }
+
+  public func encode(into writer: inout ByteWriter) {
+    writer.write(Self.version)
+    writer.write(flags.rawValue)
+    writer.write(generation)
+    writer.write(firstValidGeneration)
+    writer.write(name)
+    Self.write(passwords.map(\.bytes), into: &writer)
+    Self.write(commands.map { Bytes($0.utf8) }, into: &writer)
+    Self.write(keys.map { [$0.access.rawValue] + $0.pattern }, into: &writer)
+    Self.write(channels, into: &writer)
+    Self.write(databases, into: &writer)
+  }
+
+  private static func write(_ list: [Bytes], into writer: inout ByteWriter) {
+    writer.write(UInt32(list.count))
+    for item in list { writer.write(item) }
+  }
+
+  /// Reads the value back. Unknown rules are rejected, because skipping one could grant more rights than
+  /// intended.
+  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+    guard try reader.readUInt8() == Self.version else {
+      throw MalformedBytes("a user of a later version", offset: reader.offset - 1)
+    }
+    flags = Flags(rawValue: try reader.readUInt8())
+    generation = try reader.readUInt64()
+    firstValidGeneration = try reader.readUInt64()
+    name = try reader.readBytes()
+    passwords = []
+    for item in try Self.list(from: &reader) {
+      guard let password = PasswordHash(item) else {
+        throw MalformedBytes("a damaged password", offset: reader.offset)
+      }
+      passwords.append(password)
+    }
+    commands = try Self.list(from: &reader).map { String(decoding: $0, as: UTF8.self) }
+    guard commands.count <= 512,
+      commands.allSatisfy({ CommandTable.commands(named: String($0.dropFirst())) != nil })
+    else {
+      throw MalformedBytes("a rule of commands that this version does not know", offset: reader.offset)
+    }
+    keys = try Self.list(from: &reader).compactMap { item in
+      item.first.map { KeyRule(access: KeyAccess(rawValue: $0), pattern: Bytes(item.dropFirst())) }
+    }
+    channels = try Self.list(from: &reader)
+    databases = try Self.list(from: &reader)
+  }
+
+  private static func list(from reader: inout ByteReader) throws(MalformedBytes) -> [Bytes] {
+    var list: [Bytes] = []
+    for _ in 0..<(try reader.readCount(elementBytes: 4)) { list.append(try reader.readBytes()) }
+    return list
+  }
+}
+
+/// A change to one user. It applies only if the user is unchanged since the change was prepared.
+///
+/// Layout: name, expected generation (8 bytes), whether the user exists afterwards (1), and the new user if
+/// so.
+public struct UserChange: ByteCodable, Hashable {
+  /// The name.
+  public var name: Bytes
+  /// The generation that the user must still have; 0 if the user must not exist.
+  public var expected: UInt64
+  /// The new user; nil to remove it.
+  public var user: User?
+
+  init(name: Bytes, expected: UInt64, user: User?) {
+    self.name = name
+    self.expected = expected
+    self.user = user
+  }
+
+  public func encode(into writer: inout ByteWriter) {
+    writer.write(name)
+    writer.write(expected)
+    writer.write(user != nil)
+    user?.encode(into: &writer)
+  }
+
+  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+    name = try reader.readBytes()
+    expected = try reader.readUInt64()
+    user = try reader.readBool() ? try User(from: &reader) : nil
+  }
+}

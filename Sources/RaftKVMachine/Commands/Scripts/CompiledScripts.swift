@@ -1,0 +1,46 @@
+import RaftCore
+import RaftDigest
+import RaftScript
+import Synchronization
+
+/// A cache of the scripts that this node has compiled. It may drop scripts at any time.
+final class CompiledScripts: Sendable {
+  struct Script: Sendable {
+    let script: LuaScript
+    /// The SHA-1 digest of the script's text, in hexadecimal digits.
+    let digest: Bytes
+  }
+
+  /// The text of a script, which is hashed as a whole and not byte by byte.
+  private struct Text: Hashable {
+    let bytes: Bytes
+
+    func hash(into hasher: inout Hasher) { bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
+  }
+
+  private struct Known {
+    var scripts: [Text: Script] = [:]
+    var bytes = 0
+  }
+
+  private static let countMax = 500
+  /// The maximum size of the source text. The compiled form takes about a hundred times as much memory.
+  private static let bytesMax = 1 << 20
+  /// The maximum size of one cached text.
+  static let textBytesMax = bytesMax / 8
+  private let known = Mutex(Known())
+
+  func script(for text: Bytes) throws(LuaSyntaxError) -> Script {
+    if let script = known.withLock({ $0.scripts[Text(bytes: text)] }) { return script }
+    let script = Script(script: try LuaScript(ScriptHeader.body(of: text)), digest: Self.digest(of: text))
+    guard text.count <= Self.textBytesMax else { return script }
+    known.withLock { known in
+      if known.scripts.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }
+      if known.scripts.updateValue(script, forKey: Text(bytes: text)) == nil { known.bytes += text.count }
+    }
+    return script
+  }
+
+  /// Returns the SHA-1 digest of some bytes, in hexadecimal digits.
+  static func digest(of bytes: Bytes) -> Bytes { SHA1Digest.of(bytes).hexadecimal }
+}

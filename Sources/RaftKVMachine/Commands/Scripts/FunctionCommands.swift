@@ -1,0 +1,285 @@
+import RaftCore
+import RaftScript
+import RaftStore
+
+/// A function registered by a library.
+struct ScriptFunction {
+  let name: Bytes
+  let body: LuaValue
+  let isReadOnly: Bool
+  let flags: [Bytes]
+}
+
+/// The name and source text of a library.
+struct FunctionLibrary {
+  let name: Bytes
+  /// The text with an empty first line in place of `#!lua name=…`, so that line numbers stay correct.
+  let body: Bytes
+
+  static func isName(_ text: Bytes) -> Bool {
+    !text.isEmpty && text.count <= 256
+      && text.allSatisfy {
+        (0x30...0x39).contains($0) || (0x41...0x5A).contains($0) || (0x61...0x7A).contains($0) || $0 == 0x5F
+      }
+  }
+
+  init(_ text: Bytes) throws(CommandError) {
+    guard text.starts(with: "#!".utf8) else { throw CommandError("ERR Missing library metadata") }
+    let end = text.prefix(1_025).firstIndex(of: 0x0A) ?? text.count
+    // Every call reads this line, and only the body is charged.
+    guard end <= 1_024 else { throw CommandError("ERR Library metadata is longer than 1024 bytes") }
+    let words = text[2..<end].split(whereSeparator: { $0 == 0x20 || $0 == 0x0D })
+    guard let engine = words.first, engine.elementsEqual("lua".utf8) else {
+      throw CommandError(
+        "ERR Engine '\(String(decoding: words.first ?? [], as: UTF8.self).prefix(64))' not found")
+    }
+    var name: Bytes?
+    for word in words.dropFirst() {
+      guard word.starts(with: "name=".utf8), name == nil else {
+        throw CommandError(
+          "ERR Invalid metadata value given: \(String(decoding: word.prefix(64), as: UTF8.self))")
+      }
+      name = Bytes(word.dropFirst(5))
+    }
+    guard let name else { throw CommandError("ERR Library name was not given") }
+    guard Self.isName(name) else {
+      throw CommandError(
+        "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
+      )
+    }
+    self.name = name
+    body = Bytes(text[end...])
+  }
+}
+
+/// The commands for functions, which are stored with the data.
+enum FunctionCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo(
+      "fcall", -3, "write denyoom noscript stale @scripting @functions", keys: .counted, run: callFunction),
+    CommandInfo(
+      "fcall_ro", -3, "readonly noscript stale @scripting @functions", keys: .counted, run: callFunction),
+    CommandInfo(
+      "function", -2, "@logged @functions",
+      subcommands: [("delete", 3), ("flush", -2), ("kill", 2), ("list", -2), ("load", -3), ("stats", 2)].map {
+        CommandInfo("function|\($0.0)", $0.1, functionFlags(of: $0.0))
+      }, run: function),
+  ]
+
+  private static func functionFlags(of subcommand: String) -> String {
+    if subcommand == "load" { return "denyoom noscript @write @scripting" }
+    return ["delete", "flush"].contains(subcommand) ? "noscript @write @scripting" : "noscript @scripting"
+  }
+
+  /// The maximum size of all libraries in bytes.
+  private static let libraryBytesMax = 4 << 20
+  /// The maximum number of functions in all libraries. A short loop can register thousands.
+  private static let functionsMax = 10_000
+
+  // MARK: - Calling
+
+  private static func callFunction(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    try store.meter.charge(2 * WorkMeter.lookupUnits)
+    guard let record = store.backend.get(StoredTable.functions.prefix + call[1]), let flag = record.first
+    else { throw CommandError("ERR Function not found") }
+    let isReadOnly = flag == 1
+    guard isReadOnly || call.info.isWrite else {
+      throw CommandError("ERR Can not execute a script with write flag using *_ro command.")
+    }
+    guard let count = NumberText.integer(call.arguments.slice(2)) else {
+      throw CommandError("ERR Bad number of keys provided")
+    }
+    guard count <= Int64(call.count - 3) else {
+      throw CommandError("ERR Number of keys can't be greater than number of args")
+    }
+    guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
+    let text = store.backend.get(StoredTable.libraries.prefix + record.dropFirst()) ?? []
+    let library = try ScriptCommands.compile(try FunctionLibrary(text).body, call, &store)
+    store.beginUndo()
+    let arguments = call.arguments.dropFirst(3).map { LuaValue.string($0) }
+    return try ScriptHost.lend(
+      &store, for: call, isReadOnly: isReadOnly || !call.info.isWrite
+    ) { host throws(CommandError) in
+      try host.run(
+        call[1], of: library, keys: Array(arguments.prefix(Int(count))),
+        arguments: Array(arguments.dropFirst(Int(count))))
+    }
+  }
+
+  // MARK: - Storing
+
+  private static func function(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let info = call.info.part(for: call.arguments)
+    guard info !== call.info else {
+      throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
+    }
+    guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
+    switch call.option(1) {
+    case "LOAD": return try load(call, &store)
+    case "LIST": return try list(call, &store)
+    case "DELETE":
+      store.beginUndo()
+      guard try remove(library: call[2], &store) else { throw CommandError("ERR Library not found") }
+      return .ok
+    case "FLUSH":
+      guard call.count == 2 || call.count == 3 && ["SYNC", "ASYNC"].contains(call.option(2)) else {
+        throw CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
+      }
+      let count = try countFunctions(&store)
+      try store.meter.charge(2 * WorkMeter.clearUnits + count * WorkMeter.visitUnits)
+      store.beginUndo()
+      for table in [StoredTable.libraries, StoredTable.functions] {
+        store.backend.delete(from: table.prefix, to: table.end)
+      }
+      return .ok
+    case "STATS":
+      var counts: [Int64] = []
+      for table in [StoredTable.libraries, StoredTable.functions] {
+        counts.append(Int64(try names(in: table, &store).count))
+      }
+      let engine = Reply.map([
+        .init(.bulk("libraries_count"), .integer(counts[0])),
+        .init(.bulk("functions_count"), .integer(counts[1])),
+      ])
+      return .map([
+        .init(.bulk("running_script"), .null), .init(.bulk("engines"), .map([.init(.bulk("LUA"), engine)])),
+      ])
+    // No function can be running here, because each one finishes before the next command starts.
+    default: throw CommandError("NOTBUSY No scripts in execution right now.")
+    }
+  }
+
+  /// Counts the functions, but only up to the limit, so that any number of them can be flushed.
+  private static func countFunctions(_ store: inout Keyspace) throws(CommandError) -> Int {
+    var count = 0
+    store.backend.scan(from: StoredTable.functions.prefix, to: StoredTable.functions.end, upTo: 0) { _, _ in
+      count += 1
+      return count < functionsMax
+    }
+    try store.meter.charge(count * WorkMeter.visitUnits)
+    return count
+  }
+
+  private static func names(
+    in table: StoredTable, _ store: inout Keyspace
+  ) throws(CommandError) -> [Bytes] {
+    let limit = store.meter.unitsLeft / WorkMeter.visitUnits
+    var names: [Bytes] = []
+    store.backend.scan(from: table.prefix, to: table.end, upTo: 0) { key, _ in
+      names.append(Bytes(key.dropFirst(StoredTable.prefixBytes)))
+      return names.count <= limit
+    }
+    try store.meter.charge(names.count * WorkMeter.visitUnits)
+    return names
+  }
+
+  /// Returns the functions of a library, with their keys and stored values.
+  private static func functions(of library: Bytes, _ store: inout Keyspace) throws(CommandError) -> [(
+    name: Bytes, flag: UInt8
+  )] {
+    var (found, visited) = ([(name: Bytes, flag: UInt8)](), 0)
+    store.backend.scan(from: StoredTable.functions.prefix, to: StoredTable.functions.end) { key, value in
+      visited += 1
+      if value.dropFirst() == library[...] {
+        found.append((Bytes(key.dropFirst(StoredTable.prefixBytes)), value.first ?? 0))
+      }
+      return true
+    }
+    try store.meter.charge(visited * WorkMeter.visitUnits)
+    return found
+  }
+
+  private static func remove(library: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bool {
+    guard let text = store.backend.replace(nil, for: StoredTable.libraries.prefix + library) else {
+      return false
+    }
+    try store.meter.charge(text.count)
+    for function in try functions(of: library, &store) {
+      store.backend.delete(StoredTable.functions.prefix + function.name)
+    }
+    return true
+  }
+
+  private static func load(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let replaces = call.count == 4 && call.option(2) == "REPLACE"
+    guard call.count == 3 || replaces else {
+      throw CommandError("ERR Unknown option given: \(String(decoding: call[2].prefix(64), as: UTF8.self))")
+    }
+    let text = call[call.count - 1]
+    let library = try FunctionLibrary(text)
+    let compiled = try ScriptCommands.compile(library.body, call, &store)
+    store.beginUndo()
+    let isThere = store.backend.part(0..<0, of: StoredTable.libraries.prefix + library.name) != nil
+    guard !isThere || replaces else {
+      throw CommandError("ERR Library '\(String(decoding: library.name, as: UTF8.self))' already exists")
+    }
+    _ = try remove(library: library.name, &store)
+    let (reply, registered) = try ScriptHost.lend(&store, for: call, isReadOnly: true) {
+      host throws(CommandError) in
+      (try host.load(compiled), host.registered)
+    }
+    if case .error(let text) = reply {
+      throw CommandError("ERR Error registering functions: \(CommandError(text).message)")
+    }
+    guard !registered.isEmpty else { throw CommandError("ERR No functions registered") }
+    guard try countFunctions(&store) + registered.count <= functionsMax else {
+      throw CommandError("ERR all libraries together may have \(functionsMax) functions")
+    }
+    var bytes = text.count
+    store.backend.scan(from: StoredTable.libraries.prefix, to: StoredTable.libraries.end, upTo: 0) {
+      _, value in
+      bytes += value.total
+      return true
+    }
+    guard bytes <= libraryBytesMax else {
+      throw CommandError("ERR all libraries together may have \(libraryBytesMax) bytes")
+    }
+    try store.meter.charge(text.count + (registered.count + 1) * WorkMeter.changeUnits)
+    for function in registered {
+      let key = StoredTable.functions.prefix + function.name
+      guard store.backend.part(0..<0, of: key) == nil else {
+        throw CommandError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")
+      }
+      store.backend.put([function.isReadOnly ? 1 : 0] + library.name, for: key)
+    }
+    store.backend.put(text, for: StoredTable.libraries.prefix + library.name)
+    return .bulk(library.name)
+  }
+
+  private static func list(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    var (pattern, hasCode, index) = (GlobPattern?.none, false, 2)
+    while index < call.count {
+      switch call.option(index) {
+      case "WITHCODE": hasCode = true
+      case "LIBRARYNAME" where index + 1 < call.count:
+        index += 1
+        pattern = GlobPattern(call[index])
+      default:
+        throw CommandError("ERR Unknown argument \(String(decoding: call[index].prefix(64), as: UTF8.self))")
+      }
+      index += 1
+    }
+    try store.meter.charge(GlobPattern.work(toRead: call.arguments))
+    var libraries: [Reply] = []
+    for name in try names(in: StoredTable.libraries, &store)
+    where try pattern?.matches(name, charging: &store.meter) ?? true {
+      let functions = try functions(of: name, &store).map { function in
+        Reply.map([
+          .init(.bulk("name"), .bulk(function.name)), .init(.bulk("description"), .null),
+          .init(.bulk("flags"), .set(function.flag == 1 ? [.status("no-writes")] : [])),
+        ])
+      }
+      var facts: [Reply.Pair] = [
+        .init(.bulk("library_name"), .bulk(name)), .init(.bulk("engine"), .bulk("LUA")),
+        .init(.bulk("functions"), .array(functions)),
+      ]
+      if hasCode, let text = store.backend.get(StoredTable.libraries.prefix + name) {
+        try store.meter.charge(text.count)
+        facts.append(.init(.bulk("library_code"), .bulk(text)))
+      }
+      libraries.append(.map(facts))
+    }
+    return .array(libraries)
+  }
+}

@@ -1,0 +1,118 @@
+import RaftCore
+import RaftScript
+
+/// The commands for scripts. All replicas run each script, with the same result.
+enum ScriptCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo(
+      "eval", -3, "write denyoom noscript stale @scripting", keys: .counted,
+      run: { call, store throws(CommandError) in try evaluate(call[1], call, &store) }),
+    CommandInfo(
+      "evalsha", -3, "write denyoom noscript stale @scripting", keys: .counted,
+      run: { call, store throws(CommandError) in
+        try evaluate(try known(call, &store), isStored: true, call, &store)
+      }),
+    CommandInfo(
+      "eval_ro", -3, "readonly noscript stale @scripting", keys: .counted,
+      run: { call, store throws(CommandError) in try evaluate(call[1], call, &store) }),
+    CommandInfo(
+      "evalsha_ro", -3, "readonly noscript stale @scripting", keys: .counted,
+      run: { call, store throws(CommandError) in
+        try evaluate(try known(call, &store), isStored: true, call, &store)
+      }),
+    CommandInfo(
+      "script", -2, "write noscript @scripting",
+      subcommands: [
+        CommandInfo("script|exists", -3, "noscript @scripting"),
+        CommandInfo("script|flush", -2, "noscript @scripting"),
+        CommandInfo("script|kill", 2, "noscript @scripting"),
+        CommandInfo("script|load", 3, "noscript @scripting"),
+      ], run: script),
+  ]
+
+  /// Returns the text of the script with the digest in the request.
+  private static func known(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Bytes {
+    try store.meter.charge(WorkMeter.lookupUnits)
+    guard let text = StoredScripts.text(named: call.arguments.slice(1), store) else {
+      throw CommandError("NOSCRIPT No matching script. Please use EVAL.")
+    }
+    try store.meter.charge(text.count)
+    return text
+  }
+
+  private static func evaluate(
+    _ text: Bytes, isStored: Bool = false, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let count = try call.integer(2)
+    guard count <= Int64(call.count - 3) else {
+      throw CommandError("ERR Number of keys can't be greater than number of args")
+    }
+    guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
+    let header = try ScriptHeader(text)
+    let compiled = try compile(text, call, &store)
+    store.beginUndo()
+    if call.info.isWrite { try StoredScripts.keep(text, named: compiled.digest, isStored: isStored, &store) }
+    func values(_ range: Range<Int>) -> [LuaValue] { range.map { .string(call[$0]) } }
+    let isReadOnly = header.isReadOnly || !call.info.isWrite
+    return try ScriptHost.lend(&store, for: call, isReadOnly: isReadOnly) {
+      host throws(CommandError) in
+      try host.run(compiled, keys: values(3..<3 + Int(count)), arguments: values(3 + Int(count)..<call.count))
+    }
+  }
+
+  /// Compiles a script. The cost is the same whether or not this node has it in its cache, because other
+  /// nodes may not. Only a few scripts that the same entry has just compiled are assumed to be there.
+  ///
+  /// Counter-example to charging for each call: a transaction runs a script of 10 KB for each of 40 jobs, and
+  /// exceeds the budget after 33 of them.
+  static func compile(
+    _ text: Bytes, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> CompiledScripts.Script {
+    let isPaid = text.count <= CompiledScripts.textBytesMax && store.meter.compiledScripts.contains(text)
+    try store.meter.charge(isPaid ? WorkMeter.lookupUnits + 16 * text.count : LuaScript.units(of: text))
+    do throws(LuaSyntaxError) {
+      let script = try call.context.scripts.script(for: text)
+      if !isPaid {
+        if store.meter.compiledScripts.count == 8 { store.meter.compiledScripts = [] }
+        store.meter.compiledScripts.append(text)
+      }
+      return script
+    } catch {
+      throw CommandError("ERR Error compiling script (new function): \(error.text)")
+    }
+  }
+
+  private static func script(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let word = call.option(1)
+    guard let info = call.info.subcommands.first(where: { $0.name == "script|" + word.lowercased() }) else {
+      throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
+    }
+    guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
+    switch word {
+    case "LOAD":
+      let compiled = try compile(call[2], call, &store)
+      store.beginUndo()
+      try StoredScripts.keep(call[2], named: compiled.digest, &store)
+      return .bulk(compiled.digest)
+    case "EXISTS":
+      var found: [Reply] = []
+      for place in 2..<call.count {
+        try store.meter.charge(WorkMeter.lookupUnits)
+        let text = StoredScripts.text(named: call.arguments.slice(place), store)
+        try store.meter.charge(text?.count ?? 0)
+        found.append(.integer(text == nil ? 0 : 1))
+      }
+      return .array(found)
+    case "FLUSH":
+      guard call.count == 2 || call.count == 3 && ["SYNC", "ASYNC"].contains(call.option(2)) else {
+        throw CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+      }
+      try store.meter.charge(WorkMeter.clearUnits)
+      store.beginUndo()
+      StoredScripts.removeAll(&store)
+      return .ok
+    // No script can be running here, because each one finishes before the next command starts.
+    default: throw CommandError("NOTBUSY No scripts in execution right now.")
+    }
+  }
+}

@@ -1,0 +1,220 @@
+import RaftCore
+import RaftScript
+
+/// The connection between a running script and the store.
+final class ScriptHost {
+  private static let keysName = Bytes("KEYS".utf8)
+  private static let argumentsName = Bytes("ARGV".utf8)
+  private let store: UnsafeMutablePointer<Keyspace>
+  private var namespace: Bytes
+  private let context: CommandContext
+  private let isReadOnly: Bool
+  /// The protocol version that determines the types of replies.
+  var version = 2
+  /// The functions that the library has registered so far.
+  var registered: [ScriptFunction] = []
+  /// Their names, to find duplicates without a search.
+  var registeredNames: Set<Bytes> = []
+  /// Whether a library is being loaded. It can't run commands then.
+  private var isLoading = false
+
+  private var keyspace: Keyspace {
+    unsafeAddress { UnsafePointer(store) }
+    unsafeMutableAddress { store }
+  }
+
+  private init(_ store: UnsafeMutablePointer<Keyspace>, for call: CommandCall, isReadOnly: Bool) {
+    (self.store, namespace, context, self.isReadOnly) = (store, call.namespace, call.context, isReadOnly)
+  }
+
+  /// Lends the store to a host, which must not outlive `body`. With a copy of the store, every change would
+  /// duplicate the storage that it touches.
+  static func lend<Value>(
+    _ store: inout Keyspace, for call: CommandCall, isReadOnly: Bool,
+    to body: (ScriptHost) throws(CommandError) -> Value
+  ) throws(CommandError) -> Value {
+    try withUnsafeMutablePointer(to: &store) { store throws(CommandError) in
+      try body(ScriptHost(store, for: call, isReadOnly: isReadOnly))
+    }
+  }
+
+  /// Runs a script.
+  ///
+  /// - Throws: An error if the script takes too much work. Its changes are undone in that case.
+  func run(
+    _ compiled: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue]
+  ) throws(CommandError) -> Reply {
+    try run(named: "\(String(decoding: compiled.digest, as: UTF8.self)), on @user_script") {
+      (run, version) throws(LuaError) in
+      run.define([
+        (Self.keysName, .table(try run.makeTable(keys))),
+        (Self.argumentsName, .table(try run.makeTable(arguments))),
+      ])
+      return try run.reply(try run.execute(compiled.script), version: version())
+    }
+  }
+
+  /// Runs a function of a library.
+  func run(
+    _ function: Bytes, of library: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue]
+  ) throws(CommandError) -> Reply {
+    try run(named: "\(String(decoding: function, as: UTF8.self)), on @user_function") {
+      (run, version) throws(LuaError) in
+      try load(library, run)
+      guard let found = registered.first(where: { $0.name == function }) else { return .null }
+      let inputs = [LuaValue.table(try run.makeTable(keys)), .table(try run.makeTable(arguments))]
+      return try run.reply(try run.call(found.body, inputs).first ?? .nil, version: version())
+    }
+  }
+
+  /// Loads a library to collect the functions that it registers.
+  func load(_ library: CompiledScripts.Script) throws(CommandError) -> Reply {
+    try run(named: "library, on @user_function") { (run, _) throws(LuaError) in
+      try load(library, run)
+      return .ok
+    }
+  }
+
+  private func load(_ library: CompiledScripts.Script, _ run: LuaRun) throws(LuaError) {
+    isLoading = true
+    defer { isLoading = false }
+    _ = try run.execute(library.script)
+  }
+
+  private func run(
+    named place: @autoclosure () -> String,
+    _ body: (LuaRun, () -> Int) throws(LuaError) -> Reply
+  ) throws(CommandError) -> Reply {
+    let run = LuaRun(
+      ScriptLibrary.shared, units: keyspace.meter.unitsLeft, seed: keyspace.revision ^ keyspace.time,
+      host: self)
+    let reply: Reply
+    do throws(LuaError) {
+      reply = try body(run) { version }
+    } catch {
+      guard case .thrown(let value) = error else {
+        keyspace.meter.leave(0)
+        try keyspace.meter.charge(1)
+        return .null
+      }
+      reply = .error(Self.text(of: value) + " script: \(place()):\(run.line).")
+    }
+    keyspace.meter.leave(run.unitsLeft)
+    // Only the store itself may report that nothing was done. After such a reply, the connection sends the
+    // remaining commands again.
+    if reply.isOverBudget { return .error("ERR the script says what only the node may say") }
+    // In a transaction, the connection would take this error for a stream without entries.
+    if reply.isWaiting, case .error(let text) = reply { return .error("ERR " + text) }
+    return reply
+  }
+
+  /// Returns the text of a raised error. It's cut off, because decoding it isn't charged.
+  private static func message(_ bytes: Bytes) -> String {
+    String(decoding: bytes.prefix(4 << 10), as: UTF8.self)
+  }
+
+  private static func text(of error: LuaValue) -> String {
+    if case .table(let table) = error, case .string(let text) = table["err"] {
+      return message(text)
+    }
+    return "ERR " + message(error.bytes ?? Bytes(error.typeName.utf8))
+  }
+
+  // MARK: - Commands
+
+  /// The maximum size of a key in a script. It doesn't depend on the node's limits, because other replicas
+  /// may have different ones.
+  private static let keyBytesMax = 64 << 10
+
+  /// Looks up a command that all replicas know. Counter-example to allowing every command of this version: during
+  /// an upgrade, a script runs a new command. Only the upgraded replicas store its result.
+  func command(of words: Words) -> CommandInfo? {
+    CommandTable.command(of: words).flatMap {
+      $0.isConnection || keyspace.rules.letsScriptsCall(commandOf: $0.level) ? $0 : nil
+    }
+  }
+
+  /// Runs a command for the script.
+  func perform(_ words: Words, _ run: LuaRun) throws(LuaError) -> Reply {
+    guard !isLoading else { return .error("ERR redis.call can only be called inside a script invocation") }
+    guard let info = command(of: words) else {
+      return .error("ERR Unknown Redis command called from script")
+    }
+    guard info.accepts(argumentCount: words.count) else {
+      return .error("ERR Wrong number of args calling Redis command from script")
+    }
+    for position in info.part(for: words).keyIndices(of: words)
+    where words.length(of: position) > Self.keyBytesMax {
+      return .error(
+        "ERR key is too long (\(words.length(of: position)) bytes; the limit is \(Self.keyBytesMax))")
+    }
+    keyspace.meter.leave(run.unitsLeft)
+    defer { run.unitsLeft = keyspace.meter.unitsLeft }
+    if info.isConnection {
+      do throws(CommandError) { try checkRights(words, info) } catch { return .error(error.text) }
+      if let reply = answer(words, info.name) { return reply }
+    }
+    guard let body = info.body, info.isScriptable, info.part(for: words).isScriptable else {
+      return .error("ERR This Redis command is not allowed from script")
+    }
+    guard info.keys != .behindStreams || !words.contains(where: { $0.keyword.uppercased() == "BLOCK" }) else {
+      return .error("ERR \(info.name) command is not allowed with BLOCK option from scripts")
+    }
+    guard !info.isWrite || !isReadOnly else {
+      return .error("ERR Write commands are not allowed from read-only scripts.")
+    }
+    let mark = keyspace.mark
+    do throws(CommandError) {
+      try keyspace.meter.charge(WorkMeter.commandUnits + words.count * WorkMeter.wordUnits)
+      try checkRights(words, info)
+      keyspace.command = info.name
+      let call = CommandCall(
+        arguments: words, namespace: namespace, info: info, context: context, rules: keyspace.rules)
+      let reply = try body(call, &keyspace)
+      keyspace.makeChanges()
+      return reply.withoutWaiting
+    } catch {
+      keyspace.goBack(to: mark)
+      if keyspace.meter.refusal != nil { throw .exhausted }
+      return .error(error.text)
+    }
+  }
+
+  func mayRun(_ words: Words, _ info: CommandInfo, _ run: LuaRun) -> Bool {
+    keyspace.meter.leave(run.unitsLeft)
+    defer { run.unitsLeft = keyspace.meter.unitsLeft }
+    do throws(CommandError) {
+      try checkRights(words, info)
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /// Checks that the script's user has the right to run a command.
+  private func checkRights(_ words: Words, _ info: CommandInfo) throws(CommandError) {
+    guard let rights = context.rights else { return }
+    do throws(Denial) {
+      try rights.check(words, info, in: namespace, &keyspace.meter)
+    } catch {
+      throw CommandError(error.text)
+    }
+  }
+
+  /// Answers a connection command that gives the same reply on all replicas.
+  private func answer(_ words: Words, _ name: String) -> Reply? {
+    switch name {
+    case "ping": return words.count > 1 ? .bulk(words[1]) : .status("PONG")
+    case "echo": return .bulk(words[1])
+    case "time":
+      return .array([.bulk("\(keyspace.time / 1_000)"), .bulk("\(keyspace.time % 1_000 * 1_000)")])
+    case "select":
+      guard let chosen = Databases.namespace(named: words[1]) else {
+        return .error("ERR DB index is out of range")
+      }
+      namespace = chosen
+      return .ok
+    default: return nil
+    }
+  }
+}

@@ -1,0 +1,54 @@
+import RaftCore
+import RaftStore
+
+import struct RaftSystem.ByteFiller
+
+/// The scripts that clients can call by digest.
+enum StoredScripts {
+  private static var table: StoredTable { .scripts }
+
+  /// The maximum number of stored scripts. Beyond this limit or the one in bytes, all scripts are removed,
+  /// and clients resend the ones that they need. Counter-example to keeping all of them: an application
+  /// inserts values into its scripts, so that each call is a new script.
+  private static var scriptsMax: Int { 500 }
+  private static var scriptBytesMax: Int { 4 << 20 }
+
+  /// Returns the text of a script, or nil if it's unknown.
+  static func text(named digest: ArraySlice<UInt8>, _ store: borrowing Keyspace) -> Bytes? {
+    guard digest.count == 40 else { return nil }
+    return store.backend.get(scriptKey(digest))
+  }
+
+  /// Stores a script, so that any node can run it by its digest.
+  static func keep(
+    _ text: Bytes, named digest: Bytes, isStored: Bool = false, _ store: inout Keyspace
+  ) throws(CommandError) {
+    try store.meter.charge(WorkMeter.lookupUnits)
+    guard !isStored else { return }
+    let key = scriptKey(digest)
+    guard store.backend.part(0..<1, of: key) == nil else { return }
+    try store.meter.charge(WorkMeter.changeUnits + Self.scriptsMax * WorkMeter.visitUnits + text.count)
+    var (count, bytes) = (0, text.count)
+    store.backend.scan(from: table.prefix, to: table.end, upTo: 0) { _, value in
+      (count, bytes) = (count + 1, bytes + value.total)
+      return true
+    }
+    if count >= Self.scriptsMax || bytes > Self.scriptBytesMax { removeAll(&store) }
+    store.backend.put(text, for: key)
+  }
+
+  static func removeAll(_ store: inout Keyspace) { store.backend.delete(from: table.prefix, to: table.end) }
+
+  /// Whether a pair of a snapshot is a script stored under its own digest.
+  static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
+    key == scriptKey(CompiledScripts.digest(of: value))
+  }
+
+  /// Returns the stored key for a digest, whose letters may have either case.
+  private static func scriptKey(_ digest: some Collection<UInt8>) -> Bytes {
+    Bytes(upTo: table.prefix.count + digest.count) { key in
+      key.append(table.prefix)
+      for digit in digest { key.append(digit &- 0x41 < 6 ? digit + 0x20 : digit) }
+    }
+  }
+}

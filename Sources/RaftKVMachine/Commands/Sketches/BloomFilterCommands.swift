@@ -1,0 +1,153 @@
+import RaftCore
+
+/// The commands for bloom filters.
+enum BloomFilterCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("bf.reserve", -4, "write denyoom", keys: .one, run: reserve),
+    CommandInfo(
+      "bf.add", 3, "write denyoom", keys: .one,
+      run: { call, store throws(CommandError) in try add(call, &store)[0] }),
+    CommandInfo(
+      "bf.madd", -3, "write denyoom", keys: .one,
+      run: { call, store throws(CommandError) in .array(try add(call, &store)) }),
+    CommandInfo(
+      "bf.exists", 3, "readonly fast", keys: .one,
+      run: { call, store throws(CommandError) in try contains(call, &store)[0] }),
+    CommandInfo(
+      "bf.mexists", -3, "readonly fast", keys: .one,
+      run: { call, store throws(CommandError) in .array(try contains(call, &store)) }),
+    CommandInfo("bf.info", -2, "readonly fast", keys: .one, run: info),
+  ]
+
+  private static func filter(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> BloomFilter?
+  {
+    guard let (header, bytes) = try store.record(namespace: call.namespace, key: call.key) else { return nil }
+    guard header.kind == .bloomFilter else { throw .wrongType }
+    guard let filter = BloomFilter(bytes, from: header.length) else { throw damagedFilter }
+    return filter
+  }
+
+  private static var damagedFilter: CommandError {
+    CommandError("ERR the filter is damaged: delete the key, and add the elements again")
+  }
+
+  private static func contains(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> [Reply] {
+    let elements = call.arguments.dropFirst(2)
+    guard let filter = try filter(call, &store) else { return elements.map { _ in .integer(0) } }
+    var replies: [Reply] = []
+    for element in elements {
+      try store.meter.charge(filter.work(for: element))
+      replies.append(.integer(filter.contains(element) ? 1 : 0))
+    }
+    return replies
+  }
+
+  // MARK: - Creating
+
+  private static func reserve(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let (errorRate, capacity) = (try errorRate(call), try capacity(call))
+    let expansion = try expansion(call)
+    guard try filter(call, &store) == nil else { throw CommandError("ERR item exists") }
+    guard
+      let filter = BloomFilter(
+        errorRate: errorRate, capacity: capacity, expansion: expansion, smallestRate: smallestRate(call))
+    else { throw CommandError("ERR could not create filter") }
+    try set(filter, expiry: nil, call, &store)
+    return .ok
+  }
+
+  /// Returns the minimum error rate of a part. It is never 0, which would take an endless number of bits.
+  private static func smallestRate(_ call: CommandCall) -> Double {
+    call.rules.limitsErrorRates ? BloomFilter.smallestErrorRate : .leastNonzeroMagnitude
+  }
+
+  private static func errorRate(_ call: CommandCall) throws(CommandError) -> Double {
+    // Words such as `nan` are not valid error rates, although `Double` accepts them.
+    guard let text = String(validating: call[2], as: UTF8.self), let last = call[2].last,
+      last == UInt8(ascii: ".") || NumberText.digit(last) != nil, let rate = Double(text)
+    else { throw CommandError("ERR bad error rate") }
+    guard rate > 0, rate < 1 else { throw CommandError("ERR (0 < error rate range < 1)") }
+    guard rate >= smallestRate(call) else {
+      throw CommandError("ERR the error rate is too small: 1e-19 is the least")
+    }
+    return rate
+  }
+
+  private static func capacity(_ call: CommandCall) throws(CommandError) -> UInt64 {
+    guard let capacity = NumberText.integer(call[3]) else { throw CommandError("ERR bad capacity") }
+    guard capacity > 0 else { throw CommandError("ERR (capacity should be larger than 0)") }
+    return UInt64(capacity)
+  }
+
+  /// Reads the growth factor of the filter's parts. Returns nil if there should be only one part.
+  private static func expansion(_ call: CommandCall) throws(CommandError) -> UInt64? {
+    let words = (4..<max(call.count, 4)).map { call.option($0) }
+    let isFixed = words.contains("NONSCALING")
+    guard let index = words.firstIndex(of: "EXPANSION") else {
+      return isFixed ? nil : BloomFilter.defaultExpansion
+    }
+    guard index + 1 < words.count else { throw CommandError("ERR no expansion") }
+    guard let number = NumberText.integer(call[index + 5]), (0...32_768).contains(number) else {
+      throw CommandError("ERR bad expansion")
+    }
+    guard number > 0 else { return nil }
+    guard !isFixed else { throw CommandError("Nonscaling filters cannot expand") }
+    return UInt64(number)
+  }
+
+  // MARK: - Adding
+
+  /// Adds elements until one of them fails.
+  private static func add(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> [Reply] {
+    let old = try store.value(namespace: call.namespace, key: call.key)
+    guard old == nil || old?.kind == .bloomFilter else { throw .wrongType }
+    guard var filter = old.map({ BloomFilter($0.payload) }) ?? BloomFilter.usual else { throw damagedFilter }
+    var replies: [Reply] = []
+    var isChanged = false
+    elements: for element in call.arguments.dropFirst(2) {
+      try store.meter.charge(filter.work(for: element))
+      switch filter.insert(element, smallestRate: smallestRate(call)) {
+      case .inserted:
+        isChanged = true
+        replies.append(.integer(1))
+      case .present: replies.append(.integer(0))
+      case .full:
+        replies.append(.error("ERR non scaling filter is full"))
+        break elements
+      case .tooLarge:
+        replies.append(.error("ERR problem inserting into filter"))
+        break elements
+      }
+    }
+    if isChanged { try set(filter, expiry: old?.expiry, call, &store) }
+    return replies
+  }
+
+  private static func set(
+    _ filter: BloomFilter, expiry: UInt64?, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) {
+    let value = StoredValue(kind: .bloomFilter, payload: filter.bytes, expiry: expiry)
+    try store.set(value, namespace: call.namespace, key: call.key)
+  }
+
+  // MARK: - Describing
+
+  private static func info(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    guard call.count <= 3 else { throw call.wrongArity }
+    guard let filter = try filter(call, &store) else { throw CommandError("ERR not found") }
+    let facts: [(word: String, name: String, value: Reply)] = [
+      ("CAPACITY", "Capacity", .integer(Int64(clamping: filter.capacity))),
+      ("SIZE", "Size", .integer(Int64(filter.length))),
+      ("FILTERS", "Number of filters", .integer(Int64(filter.partCount))),
+      ("ITEMS", "Number of items inserted", .integer(Int64(clamping: filter.count))),
+      ("EXPANSION", "Expansion rate", filter.expansion.map { .integer(Int64($0)) } ?? .null),
+    ]
+    guard call.count == 3 else { return .map(facts.map { Reply.Pair(.status($0.name), $0.value) }) }
+    let word = call.option(2)
+    guard let fact = facts.first(where: { $0.word == word }) else {
+      throw CommandError("Invalid information value")
+    }
+    return .array([fact.value])
+  }
+}

@@ -1,0 +1,68 @@
+import RaftCore
+
+/// The commands that count distinct elements.
+enum HyperLogLogCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("pfadd", -2, "write denyoom fast @hyperloglog", keys: .one, run: addElements),
+    CommandInfo(
+      "pfcount", -2, "readonly @hyperloglog", keys: .all,
+      run: { call, store throws(CommandError) in .integer(try estimate(call, &store)) }),
+    CommandInfo("pfmerge", -2, "write denyoom @hyperloglog", keys: .all, run: mergeCounts),
+  ]
+
+  private static func addElements(
+    _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let old = try StoredString.find(call.key, in: call.namespace, &store)
+    try store.meter.charge(HyperLogLog.readingWork)
+    var count = try old.map { old throws(CommandError) in try Self.count(old, call.rules) } ?? HyperLogLog()
+    var isChanged = old == nil
+    for element in call.arguments.dropFirst(2) {
+      try store.meter.charge(50 + element.count)
+      if count.insert(element) { isChanged = true }
+    }
+    guard isChanged else { return .integer(0) }
+    try StoredString.set(count.bytes, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    return .integer(1)
+  }
+
+  private static func estimate(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Int64 {
+    guard let count = try merged(call, &store) else { return 0 }
+    try store.meter.charge(HyperLogLog.visitingWork)
+    return count.estimate
+  }
+
+  private static func mergeCounts(
+    _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let count = try merged(call, &store) ?? HyperLogLog()
+    let old = try StoredString.find(call.key, in: call.namespace, &store)
+    try StoredString.set(count.bytes, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    return .ok
+  }
+
+  /// Merges all counts in the call into one, or returns nil if there are none.
+  private static func merged(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> HyperLogLog?
+  {
+    var merged: HyperLogLog?
+    for key in call.arguments.dropFirst() {
+      guard let value = try StoredString.find(key, in: call.namespace, &store) else { continue }
+      try store.meter.charge(HyperLogLog.readingWork + HyperLogLog.visitingWork)
+      let next = try count(value, call.rules)
+      if merged == nil {
+        merged = next
+      } else {
+        merged?.merge(next)
+      }
+    }
+    return merged
+  }
+
+  private static func count(_ value: StoredValue, _ rules: Rules) throws(CommandError) -> HyperLogLog {
+    guard let count = HyperLogLog(value.payload, rules: rules) else {
+      throw .wrongType("Key is not a valid HyperLogLog string value.")
+    }
+    return count
+  }
+}

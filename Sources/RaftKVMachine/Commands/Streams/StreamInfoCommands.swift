@@ -1,0 +1,138 @@
+import RaftCore
+
+/// XINFO, which describes streams and groups.
+enum StreamInfoCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo(
+      "xinfo", -2, "",
+      subcommands: ["consumers", "groups", "stream"].map {
+        CommandInfo(
+          "xinfo|\($0)", $0 == "consumers" ? 4 : $0 == "groups" ? 3 : -3, "readonly @stream",
+          keys: KeyPositions(first: 2, last: 2, step: 1))
+      }, run: describeStream)
+  ]
+
+  private static func describeStream(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> Reply
+  {
+    let info = call.info.part(for: call.arguments)
+    guard info !== call.info else {
+      throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
+    }
+    guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
+    guard let stream = try StreamCommands.stream(call[2], call, &store) else { throw .noSuchKey }
+    switch call.option(1) {
+    case "GROUPS":
+      var groups: [Reply] = []
+      for group in try stream.groups(&store) { groups.append(.map(try facts(of: group, stream, &store))) }
+      return .array(groups)
+    case "CONSUMERS":
+      guard let group = try stream.group(call[3], &store) else { throw .noGroup(call[3], call[2]) }
+      let (entries, now) = (try stream.pending(of: group, &store), store.time)
+      let owned = PendingEntry.byConsumer(entries)
+      return .array(
+        try stream.consumers(of: group, &store).map { consumer in
+          let count: Int = owned[consumer.name]?.count ?? 0
+          return Reply.map([
+            .init(.bulk("name"), .bulk(consumer.name)),
+            .init(.bulk("pending"), .integer(Int64(count))),
+            .init(.bulk("idle"), .integer(Int64(clamping: now - min(consumer.seen, now)))),
+          ])
+        })
+    default:
+      guard call.count > 3 else { return .map(try facts(of: stream, &store)) }
+      guard call.option(3) == "FULL", call.count == 4 || call.count == 6 && call.option(4) == "COUNT" else {
+        throw .syntax
+      }
+      let count = call.count == 6 ? try call.integer(5) : 10
+      return .map(try allFacts(of: stream, limit: count > 0 ? Int(count) : count == 0 ? .max : 10, &store))
+    }
+  }
+
+  /// Returns the full description, with entries and groups instead of their numbers.
+  private static func allFacts(
+    of stream: StoredStream, limit: Int, _ store: inout Keyspace
+  ) throws(CommandError) -> [Reply.Pair] {
+    var groups: [Reply] = []
+    for group in try stream.groups(&store) {
+      let pending = try stream.pending(of: group, &store)
+      let owned = PendingEntry.byConsumer(pending)
+      let consumers = try stream.consumers(of: group, &store).map { consumer in
+        let own = owned[consumer.name] ?? []
+        return Reply.map([
+          .init(.bulk("name"), .bulk(consumer.name)),
+          .init(.bulk("seen-time"), .integer(Int64(clamping: consumer.seen))),
+          .init(.bulk("pel-count"), .integer(Int64(own.count))),
+          .init(.bulk("pending"), .array(own.prefix(limit).map { $0.reply(hasConsumer: false) })),
+        ])
+      }
+      let known = try facts(of: group, stream, &store).filter {
+        ![.bulk("consumers"), .bulk("pending")].contains($0.key)
+      }
+      groups.append(
+        .map(
+          known + [
+            .init(.bulk("pel-count"), .integer(Int64(pending.count))),
+            .init(.bulk("pending"), .array(pending.prefix(limit).map { $0.reply(hasConsumer: true) })),
+            .init(.bulk("consumers"), .array(consumers)),
+          ]))
+    }
+    let records = try stream.entries.records(at: OrderRange(), limit: limit, &store)
+    let entries = try StreamEntry.replies(for: records, &store.meter)
+    let left: [Reply] = [.bulk("groups"), .bulk("first-entry"), .bulk("last-entry")]
+    return try facts(of: stream, &store).filter { !left.contains($0.key) } + [
+      .init(.bulk("entries"), .array(entries)), .init(.bulk("groups"), .array(groups)),
+    ]
+  }
+
+  private static func facts(of stream: StoredStream, _ store: inout Keyspace) throws(CommandError) -> [Reply
+    .Pair]
+  {
+    let state = stream.state
+    let first = try stream.entries.records(at: OrderRange(), limit: 1, &store).first
+    let last = try stream.entries.lastRecords(at: OrderRange(), limit: 1, &store).first
+    let ends = try StreamEntry.replies(for: [first, last].compactMap { $0 }, &store.meter)
+    return [
+      .init(.bulk("length"), .integer(Int64(stream.count))),
+      // Redis describes its tree here. This implementation has none, and reports a node for every 512
+      // entries.
+      .init(.bulk("radix-tree-keys"), .integer(Int64(stream.count / 512 + 1))),
+      .init(.bulk("radix-tree-nodes"), .integer(Int64(stream.count / 512 + 2))),
+      .init(.bulk("last-generated-id"), .bulk(state.last.text)),
+      .init(.bulk("max-deleted-entry-id"), .bulk(state.deleted.text)),
+      .init(.bulk("entries-added"), .integer(Int64(clamping: state.added))),
+      .init(.bulk("recorded-first-entry-id"), .bulk(first.map { StreamID($0.place).text } ?? "0-0")),
+      .init(.bulk("groups"), .integer(Int64(try stream.groups(&store).count))),
+      .init(.bulk("first-entry"), ends.first ?? .null),
+      .init(.bulk("last-entry"), ends.last ?? .null),
+    ]
+  }
+
+  private static func facts(
+    of group: StreamGroup, _ stream: StoredStream, _ store: inout Keyspace
+  ) throws(CommandError) -> [Reply.Pair] {
+    let state = stream.state
+    let first = try stream.entries.records(at: OrderRange(), limit: 1, &store).first.map {
+      StreamID($0.place)
+    }
+    let isKnown = group.read != nil && (stream.count == 0 || !state.mayLackEntries(after: group.last))
+    let read = isKnown ? group.read : state.added(through: group.last, first: first, count: stream.count)
+    let lag = read.map { state.added == 0 ? 0 : Int64(clamping: state.added) - Int64(clamping: $0) }
+    return [
+      .init(.bulk("name"), .bulk(group.name)),
+      .init(.bulk("consumers"), .integer(Int64(try stream.consumers(of: group, &store).count))),
+      .init(.bulk("pending"), .integer(Int64(try stream.pending(of: group, &store).count))),
+      .init(.bulk("last-delivered-id"), .bulk(group.last.text)),
+      .init(.bulk("entries-read"), group.read.map { .integer(Int64(clamping: $0)) } ?? .null),
+      .init(.bulk("lag"), lag.map { .integer($0) } ?? .null),
+    ]
+  }
+}
+
+extension PendingEntry {
+  fileprivate func reply(hasConsumer: Bool) -> Reply {
+    .array(
+      [.bulk(id.text)] + (hasConsumer ? [.bulk(consumer)] : [])
+        + [.integer(Int64(clamping: time)), .integer(Int64(clamping: count))])
+  }
+}

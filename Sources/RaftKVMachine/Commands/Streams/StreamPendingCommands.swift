@@ -1,0 +1,172 @@
+import RaftCore
+
+/// The commands for entries that consumers have received but not acknowledged.
+enum StreamPendingCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("xpending", -3, "readonly @stream", keys: .one, run: listPending),
+    CommandInfo("xclaim", -6, "write fast @stream", keys: .one, run: claim),
+    CommandInfo("xautoclaim", -6, "write fast @stream", keys: .one, run: claimIdle),
+  ]
+
+  // MARK: - XPENDING
+
+  private static func listPending(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    guard call.count > 3 else { return try summary(call, &store) }
+    var (index, idle) = (3, Int64(0))
+    if call.option(3) == "IDLE", call.count > 4 {
+      idle = try call.integer(4)
+      index = 5
+    }
+    guard (3...4).contains(call.count - index) else { throw .syntax }
+    let limit = try call.integer(index + 2)
+    let places = try StreamCommands.places(call.arguments.slice(index), call.arguments.slice(index + 1))
+    let (stream, group) = try StreamGroupCommands.group(call[2], call.key, call, &store)
+    let (now, consumer) = (store.time, call.count - index == 4 ? call[index + 3] : nil)
+    let entries = try stream.pending(of: group, at: places, limit: Int(max(limit, 0)), &store) { entry in
+      (consumer == nil || entry.consumer == consumer) && Int64(clamping: now - min(entry.time, now)) >= idle
+    }
+    return .array(
+      entries.map { entry in
+        .array([
+          .bulk(entry.id.text), .bulk(entry.consumer), .integer(Int64(clamping: now - min(entry.time, now))),
+          .integer(Int64(clamping: entry.count)),
+        ])
+      })
+  }
+
+  private static func summary(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let (stream, group) = try StreamGroupCommands.group(call[2], call.key, call, &store)
+    let entries = try stream.pending(of: group, &store)
+    guard let first = entries.first, let last = entries.last else {
+      return .array([.integer(0), .null, .null, .nullArray])
+    }
+    var counts: [Reply] = []
+    let owned = PendingEntry.byConsumer(entries)
+    for consumer in try stream.consumers(of: group, &store) {
+      let count = owned[consumer.name]?.count ?? 0
+      if count > 0 { counts.append(.array([.bulk(consumer.name), .bulk("\(count)")])) }
+    }
+    return .array([.integer(Int64(entries.count)), .bulk(first.id.text), .bulk(last.id.text), .array(counts)])
+  }
+
+  // MARK: - XCLAIM
+
+  private struct ClaimRequest {
+    var ids: [StreamID] = []
+    var time: UInt64?
+    var count: UInt64?
+    var isForced = false
+    var showsNumbers = false
+    var last: StreamID?
+
+    init(_ call: CommandCall, at now: UInt64) throws(CommandError) {
+      var index = 5
+      while index < call.count, let id = try? StreamID(call.arguments.slice(index)) {
+        ids.append(id)
+        index += 1
+      }
+      while index < call.count {
+        switch call.option(index) {
+        case "FORCE": isForced = true
+        case "JUSTID": showsNumbers = true
+        case "IDLE" where index + 1 < call.count:
+          index += 1
+          time = now - min(UInt64(max(try call.integer(index), 0)), now)
+        case "TIME" where index + 1 < call.count:
+          index += 1
+          time = min(UInt64(max(try call.integer(index), 0)), now)
+        case "RETRYCOUNT" where index + 1 < call.count:
+          index += 1
+          let number = try call.integer(index)
+          guard number >= 0 else { throw CommandError("ERR Invalid RETRYCOUNT option argument for XCLAIM") }
+          count = UInt64(number)
+        case "LASTID" where index + 1 < call.count:
+          index += 1
+          last = try StreamID(call.arguments.slice(index))
+        default:
+          throw CommandError(
+            "ERR Unrecognized XCLAIM option '\(String(decoding: call[index].prefix(256), as: UTF8.self))'")
+        }
+        index += 1
+      }
+    }
+  }
+
+  private static func claim(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    var (stream, group) = try StreamGroupCommands.group(call[2], call.key, call, &store)
+    guard let idle = NumberText.integer(call.arguments.slice(4)) else {
+      throw CommandError("ERR Invalid min-idle-time argument for XCLAIM")
+    }
+    let (request, now) = (try ClaimRequest(call, at: store.time), store.time)
+    if let last = request.last, last > group.last {
+      group.last = last
+      try stream.save(group, &store)
+    }
+    var replies: [Reply] = []
+    for id in request.ids {
+      let found = try stream.pending(id, of: group, &store)
+      guard let entry = try stream.reply(for: id, &store) else {
+        // The entry was deleted, so no consumer can claim it any more.
+        if found != nil { try stream.removePending(id, of: group, &store) }
+        continue
+      }
+      guard
+        var claimed = found ?? (request.isForced ? PendingEntry(id, consumer: [], time: 0, count: 0) : nil),
+        Int64(clamping: now - min(claimed.time, now)) >= idle
+      else { continue }
+      if replies.isEmpty { try stream.see(call[3], of: group, &store) }
+      claimed.consumer = call[3]
+      claimed.time = request.time ?? now
+      claimed.count = request.count ?? (request.showsNumbers ? claimed.count : claimed.count &+ 1)
+      try stream.set(claimed, of: group, &store)
+      replies.append(request.showsNumbers ? .bulk(id.text) : entry)
+    }
+    return .array(replies)
+  }
+
+  private static func claimIdle(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    guard let idle = NumberText.integer(call.arguments.slice(4)) else {
+      throw CommandError("ERR Invalid min-idle-time argument for XAUTOCLAIM")
+    }
+    let start = try StreamCommands.places(call.arguments.slice(5), Bytes("+".utf8)[...])
+    var (limit, showsNumbers, index) = (100, false, 6)
+    while index < call.count {
+      switch call.option(index) {
+      case "JUSTID": showsNumbers = true
+      case "COUNT" where index + 1 < call.count:
+        index += 1
+        let number = try call.integer(index)
+        guard number > 0, number <= .max / 16 else { throw CommandError("ERR COUNT must be > 0") }
+        limit = Int(min(number, 10_000))
+      default: throw .syntax
+      }
+      index += 1
+    }
+    let ((stream, group), now) = (try StreamGroupCommands.group(call[2], call.key, call, &store), store.time)
+    // As in Redis, the search ends after ten entries for each one requested. The client continues from there.
+    let examinedMax = min(10 * limit, 10_000)
+    var rest = try stream.pending(of: group, at: start, limit: examinedMax + 1, &store)[...]
+    var (replies, deleted) = ([Reply](), [Reply]())
+    // The search ends early if long entries have used most of the budget.
+    let reserve = store.meter.unitsLeft / 8
+    while rest.startIndex < examinedMax, replies.count + deleted.count < limit,
+      store.meter.unitsLeft >= reserve, var entry = rest.popFirst()
+    {
+      let isIdle = Int64(clamping: now - min(entry.time, now)) >= idle
+      if !isIdle, try stream.entry(entry.id, &store) != nil { continue }
+      guard let reply = try stream.reply(for: entry.id, &store) else {
+        try stream.removePending(entry.id, of: group, &store)
+        deleted.append(.bulk(entry.id.text))
+        continue
+      }
+      if replies.isEmpty { try stream.see(call[3], of: group, &store) }
+      (entry.consumer, entry.time) = (call[3], now)
+      if !showsNumbers { entry.count &+= 1 }
+      try stream.set(entry, of: group, &store)
+      replies.append(showsNumbers ? .bulk(entry.id.text) : reply)
+    }
+    let next = rest.first?.id ?? .zero
+    return .array([.bulk(next.text), .array(replies), .array(deleted)])
+  }
+}

@@ -1,0 +1,200 @@
+import RaftCore
+
+/// XREAD and XREADGROUP. With BLOCK, they wait for entries. If there are none, the commands reply with the
+/// IDs after which the client waits. This replaces `$`, which stands for the latest entry and would have
+/// another meaning when the command runs again.
+enum StreamReadCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("xread", -4, "readonly blocking @stream", keys: .behindStreams, run: readStreams),
+    CommandInfo("xreadgroup", -7, "write blocking @stream", keys: .behindStreams, run: readForGroup),
+  ]
+
+  /// The arguments of both commands.
+  struct StreamRequest {
+    var limit = Int.max
+    /// The time to wait in milliseconds; nil for no wait.
+    var timeout: UInt64?
+    var group: (name: Bytes, consumer: Bytes)?
+    var isAcknowledged = false
+    var keys: [Bytes] = []
+    /// The position of the first ID. There is one for each key.
+    var first = 0
+
+    init(_ call: CommandCall) throws(CommandError) {
+      var index = 1
+      words: while index < call.count {
+        let left = call.count - index - 1
+        switch call.option(index) {
+        case "COUNT" where left >= 1:
+          let number = try call.integer(index + 1)
+          limit = number > 0 ? Int(number) : .max
+          index += 2
+        case "BLOCK" where left >= 1:
+          guard let number = NumberText.integer(call.arguments.slice(index + 1)) else {
+            throw CommandError("ERR timeout is not an integer or out of range")
+          }
+          guard number >= 0 else { throw CommandError("ERR timeout is negative") }
+          timeout = UInt64(number)
+          index += 2
+        case "GROUP" where left >= 2 && call.info.isWrite:
+          group = (call[index + 1], call[index + 2])
+          index += 3
+        case "NOACK" where call.info.isWrite:
+          isAcknowledged = true
+          index += 1
+        case "STREAMS" where left >= 1:
+          index += 1
+          break words
+        default: throw .syntax
+        }
+      }
+      let count = call.count - index
+      guard count > 0 else { throw .syntax }
+      guard count % 2 == 0 else {
+        throw CommandError(
+          "ERR Unbalanced \(call.info.name.uppercased()) list of streams: for each stream key an ID or '\(call.info.isWrite ? ">" : "$")' "
+            + "must be specified.")
+      }
+      guard group != nil || !call.info.isWrite else {
+        throw CommandError("ERR Missing GROUP option for XREADGROUP")
+      }
+      keys = call.arguments[index..<index + count / 2].map { $0 }
+      first = index + count / 2
+    }
+  }
+
+  private static func answer(
+    _ found: [Reply.Pair], _ request: StreamRequest, waitingFrom ids: [String]
+  ) -> Reply {
+    guard found.isEmpty else { return .streams(found) }
+    return request.timeout == nil ? .nullArray : .waiting(from: ids)
+  }
+
+  private static func readStreams(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    let request = try StreamRequest(call)
+    var (found, ids) = ([Reply.Pair](), [String]())
+    for (place, key) in request.keys.enumerated() {
+      let word = call.arguments.slice(request.first + place)
+      guard !word.elementsEqual(">".utf8) else {
+        throw CommandError(
+          "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+        )
+      }
+      let stream = try StreamCommands.stream(key, call, &store)
+      let last = stream?.state.last ?? .zero
+      let id = word.elementsEqual("$".utf8) ? last : try StreamID(word)
+      ids.append(id.text)
+      guard let stream, id < last, let next = id.next else { continue }
+      let records = try stream.entries.records(
+        at: OrderRange(lower: next.place), limit: request.limit, &store)
+      if !records.isEmpty {
+        found.append(.init(.bulk(key), .array(try StreamEntry.replies(for: records, &store.meter))))
+      }
+    }
+    return answer(found, request, waitingFrom: ids)
+  }
+
+  private static func readForGroup(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    let request = try StreamRequest(call)
+    guard let (name, consumer) = request.group else { throw .syntax }
+    var bytesLeft = deliveryBytesMax
+    var (found, ids) = ([Reply.Pair](), [String]())
+    for (place, key) in request.keys.enumerated() {
+      let word = call.arguments.slice(request.first + place)
+      let (stream, group) = try StreamGroupCommands.group(name, key, call, &store)
+      guard !word.elementsEqual("$".utf8) else {
+        throw CommandError(
+          "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "
+            + "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+        )
+      }
+      let isNew = word.elementsEqual(">".utf8)
+      let start = isNew ? StreamID.zero : try StreamID(word)
+      ids.append(String(decoding: word, as: UTF8.self))
+      guard isNew else {
+        try stream.see(consumer, of: group, &store)
+        found.append(
+          .init(.bulk(key), try history(of: consumer, after: start, group, stream, request, &store)))
+        continue
+      }
+      let records = try nextEntries(of: group, stream, request, &bytesLeft, &store)
+      guard !records.isEmpty else { continue }
+      try give(records, to: consumer, of: group, stream, request, &store)
+      try stream.see(consumer, of: group, &store)
+      found.append(.init(.bulk(key), .array(try StreamEntry.replies(for: records, &store.meter))))
+    }
+    return answer(found, request, waitingFrom: ids)
+  }
+
+  /// The size at which a delivery ends, even if the client has asked for more. Counter-example to rejecting a larger
+  /// one: consumers that read without COUNT fall behind once, and never get another entry.
+  private static let deliveryBytesMax = AnswerLimit.entryBytes / 4 * 3
+  /// The bytes counted per entry in addition to its contents. This limits a delivery to about 14,000 entries.
+  private static let deliveryOverheadBytes = 400
+
+  /// Returns the entries that a group gets next. The first one of a delivery is included whatever its size.
+  private static func nextEntries(
+    of group: StreamGroup, _ stream: StoredStream, _ request: StreamRequest, _ bytesLeft: inout Int,
+    _ store: inout Keyspace
+  ) throws(CommandError) -> [OrderedRecord] {
+    guard bytesLeft >= 0, let next = group.last.next else { return [] }
+    let overhead = deliveryOverheadBytes + group.name.count + (request.group?.consumer.count ?? 0)
+    var records: [OrderedRecord] = []
+    var words = 0
+    try stream.visitEntries(from: next, &store) { place, value in
+      let count = StreamEntry.wordCount(value)
+      words += count
+      let isFirst = bytesLeft == deliveryBytesMax
+      bytesLeft -= overhead + value.count + count * Reply.overheadBytes
+      if bytesLeft >= 0 || isFirst { records.append(OrderedRecord(place: Bytes(place), value: value)) }
+      return bytesLeft >= 0 && records.count < request.limit
+    }
+    try store.meter.charge(8 * words)
+    return records
+  }
+
+  /// Delivers the next entries of a group to a consumer.
+  private static func give(
+    _ records: [OrderedRecord], to consumer: Bytes, of group: StreamGroup, _ stream: StoredStream,
+    _ request: StreamRequest, _ store: inout Keyspace
+  ) throws(CommandError) {
+    guard let last = records.last else { return }
+    var group = group
+    let (state, end) = (stream.state, StreamID(last.place))
+    let first = try stream.entries.records(at: OrderRange(), limit: 1, &store).first.map {
+      StreamID($0.place)
+    }
+    if let read = group.read, !state.mayLackEntries(after: StreamID(records[0].place)) {
+      group.read = read &+ UInt64(records.count)
+    } else {
+      group.read = state.added(through: end, first: first, count: stream.count)
+    }
+    group.last = end
+    try stream.save(group, &store)
+    guard !request.isAcknowledged else { return }
+    for record in records {
+      try stream.set(
+        PendingEntry(StreamID(record.place), consumer: consumer, time: store.time, count: 1), of: group,
+        &store)
+    }
+  }
+
+  /// Returns the entries that a consumer has received but not acknowledged.
+  private static func history(
+    of consumer: Bytes, after start: StreamID, _ group: StreamGroup, _ stream: StoredStream,
+    _ request: StreamRequest, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    guard let next = start.next else { return .array([]) }
+    let entries = try stream.pending(
+      of: group, at: OrderRange(lower: next.place), limit: request.limit, &store
+    ) { $0.consumer == consumer }
+    var replies: [Reply] = []
+    for entry in entries {
+      replies.append(try stream.reply(for: entry.id, &store) ?? .array([.bulk(entry.id.text), .nullArray]))
+    }
+    return .array(replies)
+  }
+
+}

@@ -1,0 +1,164 @@
+import RaftCore
+
+/// The commands that treat a string as a row of bits. Bit 0 is the highest bit of the first byte.
+enum BitCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("getbit", 3, "readonly fast @bitmap", keys: .one, run: getBit),
+    CommandInfo("setbit", 4, "write denyoom @bitmap", keys: .one, lengthFault: offsetFault, run: setBit),
+    CommandInfo("bitcount", -2, "readonly @bitmap", keys: .one, run: countBits),
+    CommandInfo("bitpos", -3, "readonly @bitmap", keys: .one, run: findBit),
+  ]
+
+  private static func getBit(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let offset = try bitOffset(call)
+    guard let (header, count) = try StoredString.measure(call.key, in: call.namespace, &store),
+      offset / 8 < count
+    else { return .integer(0) }
+    let byte = try store.payload(
+      offset / 8..<offset / 8 + 1, behind: header, namespace: call.namespace, key: call.key)
+    return .integer(!byte.isEmpty && byte.bit(offset % 8) ? 1 : 0)
+  }
+
+  private static func offsetFault(_ request: Words, limit: Int) -> CommandError? {
+    guard let offset = NumberText.integer(request[2]), offset >= 0 else { return nil }
+    return offset / 8 >= limit ? wrongOffset : nil
+  }
+
+  private static func setBit(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let offset = try bitOffset(call)
+    guard offset / 8 < StoredString.bytesMax else { throw wrongOffset }
+    guard let bit = NumberText.integer(call[3]), bit == 0 || bit == 1 else {
+      throw CommandError("ERR bit is not an integer or out of range")
+    }
+    let old = try StoredString.find(call.key, in: call.namespace, &store)
+    var payload = old?.payload ?? []
+    let isLonger = payload.count <= offset / 8
+    try store.meter.charge(max(offset / 8, payload.count))
+    if isLonger { payload += repeatElement(0, count: offset / 8 + 1 - payload.count) }
+    let was = payload.bit(offset)
+    // If nothing changes, clients that watch the key must not see a change.
+    guard isLonger || was != (bit == 1) else { return .integer(bit) }
+    let mask: UInt8 = 0x80 >> UInt8(offset % 8)
+    payload[offset / 8] = bit == 1 ? payload[offset / 8] | mask : payload[offset / 8] & ~mask
+    try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    return .integer(was ? 1 : 0)
+  }
+
+  private static func bitOffset(_ call: CommandCall) throws(CommandError) -> Int {
+    guard let offset = NumberText.integer(call[2]), offset >= 0,
+      offset < StoredString.bitOffsetEnd
+    else { throw wrongOffset }
+    return Int(offset)
+  }
+
+  private static var wrongOffset: CommandError {
+    CommandError("ERR bit offset is not an integer or out of range")
+  }
+
+  private static func countBits(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    guard let (header, length) = try StoredString.measure(call.key, in: call.namespace, &store) else {
+      return .integer(0)
+    }
+    guard call.count != 2 else { return try countBits(in: 0..<length * 8, behind: header, call, &store) }
+    guard call.count == 4 || call.count == 5 else { throw .syntax }
+    let (start, end) = (try call.integer(2), try call.integer(3))
+    // If the positions are in the wrong order, Redis answers before it reads the unit.
+    guard !(start < 0 && end < 0 && start > end) else { return .integer(0) }
+    let unit = try bitUnit(call, at: 4)
+    guard let range = StringCommands.byteRange(start, end, count: length * 8 / unit) else {
+      return .integer(0)
+    }
+    let bits = range.lowerBound * unit..<(range.upperBound + 1) * unit
+    return try countBits(in: bits, behind: header, call, &store)
+  }
+
+  private static func countBits(
+    in bits: Range<Int>, behind header: StoredValue.Header, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let bytes = try bytes(with: bits, behind: header, call, &store)
+    return .integer(Int64(bytes.countBits(in: bits.moved(by: -8 * (bits.lowerBound / 8)))))
+  }
+
+  /// Returns the bytes of a string that contain a range of bits. The budget is also charged for scanning
+  /// them.
+  private static func bytes(
+    with bits: Range<Int>, behind header: StoredValue.Header, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Bytes {
+    let range = bits.lowerBound / 8..<(bits.upperBound + 7) / 8
+    try store.meter.charge(2 * range.count)
+    return try store.payload(range, behind: header, namespace: call.namespace, key: call.key)
+  }
+
+  private static func findBit(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let number = try call.integer(2)
+    guard number == 0 || number == 1 else { throw CommandError("ERR The bit argument must be 1 or 0.") }
+    guard let (header, bytesInAll) = try StoredString.measure(call.key, in: call.namespace, &store) else {
+      return .integer(number == 1 ? -1 : 0)
+    }
+    guard call.count <= 6 else { throw .syntax }
+    let start = call.count > 3 ? try call.integer(3) : 0
+    let unit = try bitUnit(call, at: 5)
+    let end = call.count > 4 ? try call.integer(4) : -1
+    let count = bytesInAll * 8 / unit
+    let length = Int64(count)
+    let first = max(start < 0 ? start + length : start, 0)
+    let last = min(max(end < 0 ? end + length : end, 0), length - 1)
+    guard first <= last else { return .integer(-1) }
+    let range = Int(first) * unit..<(Int(last) + 1) * unit
+    let skipped = 8 * (range.lowerBound / 8)
+    let bytes = try bytes(with: range, behind: header, call, &store)
+    if let found = bytes.firstBit(number == 1, in: range.moved(by: -skipped)) {
+      return .integer(Int64(found + skipped))
+    }
+    // If the request has no end position, the string is followed by zeros.
+    return .integer(number == 0 && call.count <= 4 ? Int64(bytesInAll * 8) : -1)
+  }
+
+  /// Returns the size of the unit in which positions count, in bits.
+  private static func bitUnit(_ call: CommandCall, at index: Int) throws(CommandError) -> Int {
+    guard index < call.count else { return 8 }
+    switch call.option(index) {
+    case "BYTE": return 8
+    case "BIT": return 1
+    default: throw .syntax
+    }
+  }
+}
+
+extension Range<Int> {
+  fileprivate func moved(by distance: Int) -> Self { lowerBound + distance..<upperBound + distance }
+}
+
+extension Bytes {
+  fileprivate func bit(_ offset: Int) -> Bool { self[offset / 8] & (0x80 >> UInt8(offset % 8)) != 0 }
+
+  fileprivate func countBits(in range: Range<Int>) -> Int {
+    var count = 0
+    var index = range.lowerBound
+    while index < range.upperBound {
+      if index % 8 == 0, index + 8 <= range.upperBound {
+        count += self[index / 8].nonzeroBitCount
+        index += 8
+      } else {
+        count += bit(index) ? 1 : 0
+        index += 1
+      }
+    }
+    return count
+  }
+
+  fileprivate func firstBit(_ wanted: Bool, in range: Range<Int>) -> Int? {
+    let uninteresting: UInt8 = wanted ? 0 : 0xFF
+    var index = range.lowerBound
+    while index < range.upperBound {
+      if index % 8 == 0, self[index / 8] == uninteresting {
+        index += 8
+      } else if bit(index) == wanted {
+        return index
+      } else {
+        index += 1
+      }
+    }
+    return nil
+  }
+}

@@ -1,0 +1,268 @@
+import RaftCore
+
+/// The commands for strings.
+///
+/// A definition has the name, the number of words including the name (negative for a minimum), the flags,
+/// the positions of the keys, and the function. `write` sends a command through the log, and `denyoom`
+/// rejects it while the data is full. Permissions, limits and upgrades follow from the definition, and
+/// `store` charges for the work. Besides a test, a new command only needs a row in
+/// `Docs/reference/redis-commands.md`.
+enum StringCommands {
+  static let all: [CommandInfo] = [
+    CommandInfo("get", 2, "readonly fast @string", keys: .one, run: get),
+    CommandInfo("set", -3, "write denyoom @string", keys: .one, run: set),
+    CommandInfo("setnx", 3, "write denyoom fast @string", keys: .one, run: setIfAbsent),
+    CommandInfo(
+      "setex", 4, "write denyoom @string", keys: .one,
+      run: { call, store throws(CommandError) in try set(call, expiringAfter: .seconds, &store) }),
+    CommandInfo(
+      "psetex", 4, "write denyoom @string", keys: .one,
+      run: { call, store throws(CommandError) in try set(call, expiringAfter: .milliseconds, &store) }),
+    CommandInfo("getset", 3, "write denyoom fast @string", keys: .one, run: getAndSet),
+    CommandInfo("getdel", 2, "write fast @string", keys: .one, run: getAndDelete),
+    CommandInfo("getex", -2, "write fast @string", keys: .one, run: getAndExpire),
+    CommandInfo("mget", -2, "readonly fast @string", keys: .all, run: getMany),
+    CommandInfo("mset", -3, "write denyoom @string", keys: .beforeValues, run: setMany),
+    CommandInfo("msetnx", -3, "write denyoom @string", keys: .beforeValues, run: setManyIfAbsent),
+    CommandInfo("append", 3, "write denyoom fast @string", keys: .one, run: append),
+    CommandInfo(
+      "strlen", 2, "readonly fast @string", keys: .one,
+      run: { call, store throws(CommandError) in
+        .integer(Int64(try StoredString.measure(call.key, in: call.namespace, &store)?.count ?? 0))
+      }),
+    CommandInfo("getrange", 4, "readonly @string", keys: .one, run: getRange),
+    CommandInfo("substr", 4, "readonly @string", keys: .one, run: getRange),
+    CommandInfo("setrange", 4, "write denyoom @string", keys: .one, lengthFault: rangeFault, run: setRange),
+    CommandInfo(
+      "incr", 2, "write denyoom fast @string", keys: .one,
+      run: { call, store throws(CommandError) in try add(1, call, &store) }),
+    CommandInfo(
+      "incrby", 3, "write denyoom fast @string", keys: .one,
+      run: { call, store throws(CommandError) in try add(try call.integer(2), call, &store) }),
+    CommandInfo("incrbyfloat", 3, "write denyoom fast @string", keys: .one, run: addNumber),
+    CommandInfo(
+      "decr", 2, "write denyoom fast @string", keys: .one,
+      run: { call, store throws(CommandError) in try add(-1, call, &store) }),
+    CommandInfo("decrby", 3, "write denyoom fast @string", keys: .one, run: subtract),
+  ]
+
+  // MARK: - Reading
+
+  private static func get(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    try StoredString.find(call.key, in: call.namespace, &store).map { .bulk($0.payload) } ?? .null
+  }
+
+  private static func getMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    var replies: [Reply] = []
+    var bytes = 0
+    for key in call.arguments.dropFirst() {
+      guard let value = try store.value(namespace: call.namespace, key: key), value.kind.isString
+      else {
+        replies.append(.null)
+        continue
+      }
+      bytes += value.payload.count
+      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      replies.append(.bulk(value.payload))
+    }
+    return .array(replies)
+  }
+
+  private static func getRange(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let (start, end) = (try call.integer(2), try call.integer(3))
+    guard let (header, count) = try StoredString.measure(call.key, in: call.namespace, &store),
+      let range = byteRange(start, end, count: count)
+    else { return .bulk([]) }
+    return .bulk(try store.payload(Range(range), behind: header, namespace: call.namespace, key: call.key))
+  }
+
+  /// Returns the range between two inclusive positions, or nil if it's empty. Negative positions count from
+  /// the end.
+  static func byteRange(_ start: Int64, _ end: Int64, count: Int) -> ClosedRange<Int>? {
+    guard count > 0, !(start < 0 && end < 0 && start > end) else { return nil }
+    let length = Int64(count)
+    let first = max(start < 0 ? start + length : start, 0)
+    let last = min(max(end < 0 ? end + length : end, 0), length - 1)
+    return first <= last ? Int(first)...Int(last) : nil
+  }
+
+  // MARK: - Setting
+
+  private static func set(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let options = try SetOptions(call, from: 3, allowing: .set)
+    let expiry = try options.expiry(for: call, at: store.time)
+    let old = options.returnsOld ? try StoredString.find(call.key, in: call.namespace, &store) : nil
+    let found = options.asksForPresence ? try store.header(namespace: call.namespace, key: call.key) : nil
+    let answer: Reply = options.returnsOld ? old.map { .bulk($0.payload) } ?? .null : .ok
+    if options.onlyIfAbsent && found != nil || options.onlyIfPresent && found == nil {
+      return options.returnsOld ? answer : .null
+    }
+    let payload = call.arguments.slice(2)
+    try StoredString.checkLength(payload.count)
+    try store.set(
+      .string, payload, expiry: options.keepsExpiry ? found?.expiry : expiry, namespace: call.namespace,
+      key: call.key)
+    return answer
+  }
+
+  private static func setIfAbsent(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    guard try !store.contains(namespace: call.namespace, key: call.key) else { return .integer(0) }
+    try StoredString.checkLength(call[2].count)
+    try StoredString.set(call[2], call.key, in: call.namespace, &store)
+    return .integer(1)
+  }
+
+  private static func set(
+    _ call: CommandCall, expiringAfter unit: TimeUnit, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let expiry = try SetOptions.expiry(call[2], unit, isRelative: true, for: call, at: store.time)
+    try StoredString.checkLength(call[3].count)
+    try StoredString.set(call[3], expiry: expiry, call.key, in: call.namespace, &store)
+    return .ok
+  }
+
+  private static func getAndSet(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let answer = try get(call, &store)
+    try StoredString.checkLength(call[2].count)
+    try StoredString.set(call[2], call.key, in: call.namespace, &store)
+    return answer
+  }
+
+  private static func getAndDelete(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    let answer = try get(call, &store)
+    if answer != .null { try store.remove(namespace: call.namespace, key: call.key) }
+    return answer
+  }
+
+  private static func getAndExpire(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
+  {
+    let options = try SetOptions(call, from: 2, allowing: .get)
+    guard var value = try StoredString.find(call.key, in: call.namespace, &store) else { return .null }
+    let expiry = try options.expiry(for: call, at: store.time)
+    let answer = Reply.bulk(value.payload)
+    guard expiry != nil || options.persists && value.expiry != nil else { return answer }
+    value.expiry = expiry
+    try store.set(value, namespace: call.namespace, key: call.key)
+    return answer
+  }
+
+  private static func setMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    guard call.count % 2 == 1 else { throw call.wrongArity }
+    for index in stride(from: 2, to: call.count, by: 2) { try StoredString.checkLength(call[index].count) }
+    for index in stride(from: 1, to: call.count, by: 2) {
+      try StoredString.set(call[index + 1], call[index], in: call.namespace, &store)
+    }
+    return .ok
+  }
+
+  private static func setManyIfAbsent(
+    _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    guard call.count % 2 == 1 else { throw call.wrongArity }
+    for index in stride(from: 1, to: call.count, by: 2) {
+      if try store.contains(namespace: call.namespace, key: call[index]) { return .integer(0) }
+    }
+    _ = try setMany(call, &store)
+    return .integer(1)
+  }
+
+  // MARK: - Changing a part
+
+  private static func append(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let old = try StoredString.find(call.key, in: call.namespace, &store)
+    try StoredString.checkLength((old?.payload.count ?? 0) + call[2].count)
+    try store.meter.charge(old?.payload.count ?? 0)
+    let payload = (old?.payload ?? []) + call[2]
+    try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    return .integer(Int64(payload.count))
+  }
+
+  private static func rangeFault(_ request: Words, limit: Int) -> CommandError? {
+    guard let offset = NumberText.integer(request[2]), offset >= 0, !request[3].isEmpty else { return nil }
+    return Int(min(offset, 1 << 40)) + request[3].count > limit ? .tooLong : nil
+  }
+
+  private static func setRange(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let offset = try call.integer(2)
+    guard offset >= 0 else { throw CommandError("ERR offset is out of range") }
+    let old = try StoredString.find(call.key, in: call.namespace, &store)
+    var payload = old?.payload ?? []
+    guard !call[3].isEmpty else { return .integer(Int64(payload.count)) }
+    guard offset <= Int64(StoredString.bytesMax) else { throw .tooLong }
+    let end = Int(offset) + call[3].count
+    try StoredString.checkLength(end)
+    try store.meter.charge(max(end, payload.count))
+    if payload.count < end { payload += repeatElement(0, count: end - payload.count) }
+    payload.replaceSubrange(Int(offset)..<end, with: call[3])
+    try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    return .integer(Int64(payload.count))
+  }
+
+  // MARK: - Counting
+
+  private static func add(
+    _ addend: Int64, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> Reply {
+    let old = try StoredString.find(call.key, upTo: NumberText.longest + 1, in: call.namespace, &store)?.value
+    guard let number = old.map({ NumberText.integer($0.payload) }) ?? 0 else { throw .notInteger }
+    let (sum, overflow) = number.addingReportingOverflow(addend)
+    guard !overflow else { throw .overflow }
+    try setNumber(NumberText.text(sum), old, call, &store)
+    return .integer(sum)
+  }
+
+  private static func subtract(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let subtrahend = try call.integer(2)
+    guard subtrahend != .min else { throw CommandError("ERR decrement would overflow") }
+    return try add(-subtrahend, call, &store)
+  }
+
+  private static func addNumber(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    let old = try StoredString.find(call.key, upTo: longestFloat, in: call.namespace, &store)?.value
+    let number = try old.map { old throws(CommandError) in try float(old.payload, &store) }
+    let text = try sum(of: number, and: float(call[2], &store), &store)
+    try setNumber(text, old, call, &store)
+    return .bulk(text)
+  }
+
+  /// The length from which a text can't be a valid number.
+  private static let longestFloat = 5_120
+
+  /// Parses a floating-point number, or throws `fault`.
+  static func float(
+    _ text: Bytes, or fault: CommandError = .notFloat, _ store: inout Keyspace
+  ) throws(CommandError) -> ExtendedNumber {
+    // The cost of parsing grows with the number of digits, even if the text turns out to be invalid.
+    let digits = text.prefix(longestFloat).count { (0x30...0x39).contains($0) }
+    try store.meter.charge(40 * digits + digits * digits / 24)
+    guard let number = ExtendedNumber(text) else {
+      try store.meter.charge(ExtendedNumber.work(ofRejected: text.prefix(longestFloat)))
+      throw fault
+    }
+    guard store.rules.acceptsNumbersBelowSmallest || !ExtendedNumber.isBelowSmallest(text) else {
+      throw fault
+    }
+    try store.meter.charge(number.work)
+    return number
+  }
+
+  /// Adds two floating-point numbers. Nil counts as 0.
+  static func sum(
+    of number: ExtendedNumber?, and addend: ExtendedNumber, _ store: inout Keyspace
+  ) throws(CommandError) -> Bytes {
+    if number == nil { try store.meter.charge(ExtendedNumber.zero.work) }
+    let sum = (number ?? .zero) + addend
+    guard !sum.isInfinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
+    return Bytes(sum.text.utf8)
+  }
+
+  /// Replaces a number with its new value. A JSON number stays one.
+  private static func setNumber(
+    _ text: Bytes, _ old: StoredValue?, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) {
+    let value = StoredValue(kind: old?.kind ?? .string, payload: text, expiry: old?.expiry)
+    try store.set(value, namespace: call.namespace, key: call.key)
+  }
+}

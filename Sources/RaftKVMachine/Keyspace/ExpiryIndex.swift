@@ -1,0 +1,95 @@
+import RaftCore
+import RaftStore
+
+import struct RaftSystem.ByteFiller
+
+/// The keys that expire, with the earliest expiry first. It's derived from the values.
+///
+/// A key in ``StoredTable/expiries`` is the expiry (8 bytes, big-endian), followed by the stored key of the value
+/// without its group and table. The values are empty.
+struct ExpiryIndex: Sendable {
+  /// A lower bound for the next expiry. It only avoids scans, and doesn't affect when keys are removed.
+  private var nothingExpiresBefore: UInt64 = 0
+
+  /// Returns the key in the index for the stored key of a value.
+  static func key(at expiry: UInt64, of stored: Bytes) -> Bytes {
+    Bytes(upTo: stored.count + 8) {
+      $0.append(StoredTable.expiries.prefix)
+      $0.append(bigEndian: expiry)
+      $0.append(stored[StoredTable.prefixBytes...])
+    }
+  }
+
+  /// Visits the expiry and the stored key of each value, earliest first, until `visit` returns false.
+  static func scan(_ backend: NodeBackend, _ visit: (_ expiry: UInt64, _ stored: Bytes) -> Bool) {
+    let start = StoredTable.prefixBytes
+    backend.scan(from: StoredTable.expiries.prefix, to: StoredTable.expiries.end) { key, _ in
+      key.count >= start + 8
+        && visit(key.bigEndian(at: start), StoredTable.values.prefix + key[(start + 8)...])
+    }
+  }
+
+  mutating func add(_ stored: Bytes, at expiry: UInt64, in backend: inout NodeBackend) {
+    backend.put([], for: Self.key(at: expiry, of: stored))
+    nothingExpiresBefore = min(nothingExpiresBefore, expiry)
+  }
+
+  static func remove(_ stored: Bytes, at expiry: UInt64, in backend: inout NodeBackend) {
+    backend.delete(key(at: expiry, of: stored))
+  }
+
+  /// Returns the earliest expiry, even if it has already passed.
+  ///
+  /// - Complexity: O(log n); O(1) if no key is known to expire.
+  func earliest(in backend: NodeBackend) -> UInt64? {
+    guard nothingExpiresBefore < .max else { return nil }
+    var earliest: UInt64?
+    Self.scan(backend) { expiry, _ in
+      earliest = expiry
+      return false
+    }
+    return earliest
+  }
+
+  /// Whether any key may have expired by a time.
+  func mayHaveExpired(at time: UInt64) -> Bool { time >= nothingExpiresBefore }
+
+  /// Returns up to `limit` keys that have expired by a time. The caller must remove them.
+  mutating func takeExpired(at time: UInt64, limit: Int, in backend: NodeBackend) -> [(
+    expiry: UInt64, stored: Bytes
+  )] {
+    var expired: [(expiry: UInt64, stored: Bytes)] = []
+    var next = UInt64.max
+    Self.scan(backend) { expiry, stored in
+      guard expiry <= time, expired.count < limit else {
+        next = expiry
+        return false
+      }
+      expired.append((expiry, stored))
+      return true
+    }
+    nothingExpiresBefore = next
+    return expired
+  }
+
+  /// Removes the expiry times of the `count` keys of a namespace, whose stored keys are in `range`. It scans
+  /// either the index or the keys, whichever is shorter.
+  static func removeAll(
+    in range: (lower: Bytes, upper: Bytes), keys count: Int, in backend: inout NodeBackend
+  ) {
+    var (keys, visited) = ([Bytes](), 0)
+    scan(backend) { expiry, stored in
+      visited += 1
+      if stored.starts(with: range.lower) { keys.append(key(at: expiry, of: stored)) }
+      return visited <= count
+    }
+    if visited > count {
+      keys = []
+      backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) { stored, value in
+        if let expiry = StoredValue.Header(value.bytes)?.expiry { keys.append(key(at: expiry, of: stored)) }
+        return true
+      }
+    }
+    for key in keys { backend.delete(key) }
+  }
+}

@@ -1,0 +1,74 @@
+import RaftCore
+
+import struct RaftSystem.ByteFiller
+
+/// The layout of user data in the backend's single ordered key space.
+///
+/// A stored key consists of the Raft group (4 bytes, big-endian, always 0 so far), the table (1 byte, 1 for
+/// user data), the namespace with each byte 0 escaped as `00 FF`, the end mark `00 01`, and the unmodified
+/// key. The end mark cannot occur inside an escaped namespace, so each pair of namespace and key has its own
+/// stored key. It also sorts below every escaped byte, so each namespace is one contiguous range, and
+/// namespaces sort by their bytes.
+package enum KeyLayout {
+  /// The only Raft group so far.
+  package static let group: UInt32 = 0
+
+  /// Returns the stored key of `key` in `namespace`.
+  package static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
+    self.key(in: .values, namespace, rest: key.count) { $0.append(key) }
+  }
+
+  /// Returns the range that holds exactly the keys of `namespace`.
+  package static func range(of namespace: Bytes) -> (lower: Bytes, upper: Bytes) {
+    let lower = storedKey(namespace: namespace, key: [])
+    var upper = lower
+    upper[upper.count - 1] += 1
+    return (lower, upper)
+  }
+
+  /// Returns the namespace and key of a stored key, or nil if it doesn't belong to user data.
+  package static func split(_ stored: Bytes) -> (namespace: Bytes, key: Bytes)? {
+    guard StoredTable(of: stored) == .values else { return nil }
+    return splitNamespace(stored).map { ($0.namespace, Bytes($0.rest)) }
+  }
+
+  /// Splits a key of a table with one range per namespace into the namespace and the rest.
+  static func splitNamespace(_ stored: Bytes) -> (namespace: Bytes, rest: ArraySlice<UInt8>)? {
+    var namespace: Bytes = []
+    var index = StoredTable.prefixBytes
+    while index < stored.count {
+      guard stored[index] == 0 else {
+        namespace.append(stored[index])
+        index += 1
+        continue
+      }
+      guard index + 1 < stored.count else { return nil }
+      switch stored[index + 1] {
+      case 0x01: return (namespace, stored[(index + 2)...])
+      case 0xFF: namespace.append(0)
+      default: return nil
+      }
+      index += 2
+    }
+    return nil
+  }
+
+  /// Returns a stored key in a table with one range per namespace. `fill` adds its last `rest` bytes.
+  static func key(in table: StoredTable, _ namespace: Bytes, rest: Int, _ fill: (inout ByteFiller) -> Void)
+    -> Bytes
+  {
+    let zeros = namespace.count { $0 == 0 }
+    return Bytes(upTo: 7 + namespace.count + zeros + rest) { key in
+      key.append(bigEndian: group)
+      key.append(table.rawValue)
+      if zeros == 0 {
+        key.append(namespace)
+      } else {
+        key.append(namespace.flatMap { $0 == 0 ? [0, 0xFF] : [$0] })
+      }
+      key.append(0x00)
+      key.append(0x01)
+      fill(&key)
+    }
+  }
+}

@@ -1,0 +1,174 @@
+import RaftCore
+import RaftStore
+
+// Access to collections for commands. Members change immediately, and the changes are undone if the command
+// is rejected in the end. The record of the key changes at the end of the command.
+
+extension Keyspace {
+  /// Returns the collection of a key, or nil if the key is absent.
+  ///
+  /// - Throws: ``CommandError/wrongType`` if the key has a value of another kind.
+  mutating func collection(
+    _ kind: StoredValue.Kind, _ key: Bytes, in namespace: Bytes
+  ) throws(CommandError) -> StoredCollection? {
+    guard let (header, part) = try find(namespace, key, upTo: StoredCollection.payloadBytes) else {
+      return nil
+    }
+    guard header.kind == kind,
+      let collection = StoredCollection(
+        kind, part.bytes, from: header.length, expiry: header.expiry, namespace: namespace, key: key)
+    else {
+      throw .wrongType
+    }
+    return collection
+  }
+
+  /// Creates a collection. It replaces the key's current value when it's saved.
+  mutating func newCollection(
+    _ kind: StoredValue.Kind, _ key: Bytes, in namespace: Bytes
+  ) throws(CommandError) -> StoredCollection {
+    try meter.charge(WorkMeter.lookupUnits + WorkMeter.memberUnits)
+    beginUndo()
+    let id = backend.number(at: StoredTable.latestCollection.prefix) + 1
+    backend.put(number: id, for: StoredTable.latestCollection.prefix)
+    var collection = StoredCollection(kind, id: id, namespace: namespace, key: key)
+    collection.isNew = true
+    return collection
+  }
+
+  /// Saves the record of a collection. If the collection is empty, the key is removed.
+  mutating func save(_ collection: StoredCollection) throws(CommandError) {
+    guard collection.count > 0 || collection.kind == .stream else {
+      return try removeRecord(namespace: collection.namespace, key: collection.key)
+    }
+    try set(
+      collection.kind, collection.payload[...], expiry: collection.expiry, isUpdate: !collection.isNew,
+      namespace: collection.namespace, key: collection.key)
+  }
+
+  // MARK: - Member records
+
+  /// Returns the value of a member's stored key.
+  mutating func member(_ stored: Bytes) throws(CommandError) -> Bytes? {
+    try meter.charge(WorkMeter.lookupUnits + stored.count)
+    guard let value = backend.get(stored) else { return nil }
+    try meter.charge(value.count)
+    return value
+  }
+
+  /// Whether a member exists at a stored key.
+  mutating func hasMember(_ stored: Bytes) throws(CommandError) -> Bool {
+    try meter.charge(WorkMeter.lookupUnits + stored.count)
+    guard let part = backend.part(0..<0, of: stored) else { return false }
+    try meter.note(loaded: part.total, at: stored)
+    return true
+  }
+
+  /// Sets the value of a member's stored key.
+  ///
+  /// - Returns: The previous value; nil if there was none.
+  @discardableResult
+  mutating func setMember(_ stored: Bytes, to value: Bytes) throws(CommandError) -> Bytes? {
+    try meter.charge(WorkMeter.memberUnits + stored.count + value.count)
+    beginUndo()
+    let former = backend.replace(value, for: stored)
+    counts.change(bytes: value.count - (former?.count ?? -stored.count))
+    try meter.charge(former?.count ?? 0)
+    return former
+  }
+
+  /// Adds a member at a stored key that isn't in use.
+  mutating func addMember(_ stored: Bytes, _ value: Bytes, units: Int = WorkMeter.newMemberUnits)
+    throws(CommandError)
+  {
+    try meter.charge(units + stored.count + value.count)
+    beginUndo()
+    backend.add(value, for: stored)
+    counts.change(bytes: stored.count + value.count)
+  }
+
+  /// Removes the member at a stored key.
+  ///
+  /// - Returns: The removed value; nil if there was none.
+  @discardableResult
+  mutating func removeMember(_ stored: Bytes) throws(CommandError) -> Bytes? {
+    try meter.charge(WorkMeter.memberUnits + stored.count)
+    beginUndo()
+    guard let former = backend.replace(nil, for: stored) else { return nil }
+    counts.change(bytes: -stored.count - former.count)
+    try meter.charge(former.count)
+    return former
+  }
+
+  /// Visits the records of a section in key order, until `visit` returns false. `visit` receives the part of
+  /// the stored key after the section, and the value.
+  ///
+  /// - Parameters:
+  ///   - lower: The start of the range, without the section.
+  ///   - upper: The end of the range; nil for the end of the section.
+  ///   - valueBytes: The number of bytes to read of each value.
+  mutating func visit(
+    _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
+    to upper: Bytes? = nil, valueBytes: Int = .max,
+    _ visit: (ArraySlice<UInt8>, Bytes) throws(CommandError) -> Bool
+  ) throws(CommandError) {
+    try meter.charge(WorkMeter.lookupUnits)
+    if let upper, !lower.lexicographicallyPrecedes(upper) { return }
+    var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
+    var end = upper.map { collection.stored(section, $0) } ?? collection.stored(section)
+    if upper == nil { end[end.count - 1] += 1 }
+    let offset = collection.restOffset
+    backend.scan(from: collection.stored(section, lower), to: end, upTo: valueBytes) { stored, value in
+      do throws(CommandError) {
+        try meter.charge(WorkMeter.visitUnits + stored.count + value.bytes.count)
+        try meter.note(loaded: value.total, at: stored)
+        return try visit(stored[offset...], value.bytes)
+      } catch {
+        failure = error
+        return false
+      }
+    }
+    self.meter = meter
+    if let failure { throw failure }
+  }
+
+  // MARK: - Copying
+
+  /// Copies the collection of a key to another key.
+  ///
+  /// - Returns: Whether there was anything to copy.
+  mutating func copy(
+    _ key: Bytes, in namespace: Bytes, to target: Bytes, in other: Bytes
+  ) throws(CommandError) -> Bool {
+    guard let value = try value(namespace: namespace, key: key) else { return false }
+    guard let source = StoredCollection(value, namespace: namespace, key: key) else {
+      try set(value, namespace: other, key: target)
+      return true
+    }
+    var copy = try newCollection(source.kind, target, in: other)
+    (copy.count, copy.first, copy.expiry) = (source.count, source.first, source.expiry)
+    copy.details = source.details
+    (copy.isLarge, copy.isOfIntegers, copy.hasBlocks) = (
+      source.isLarge, source.isOfIntegers, source.hasBlocks
+    )
+    for section in StoredCollection.Section.allCases {
+      var records: [(rest: Bytes, value: Bytes)] = []
+      try visit(section, of: source) { rest, value in
+        records.append((Bytes(rest), value))
+        return true
+      }
+      for record in records { try setMember(copy.stored(section, record.rest), to: record.value) }
+    }
+    try save(copy)
+    return true
+  }
+
+  // MARK: - Members of removed collections
+
+  /// Whether members of removed collections remain.
+  var hasGarbage: Bool { garbage.exists(in: backend) }
+
+  /// Removes up to `limit` members of removed collections.
+  mutating func reclaimMembers(limit: Int) { garbage.reclaim(limit: limit, in: &backend, &counts) }
+
+}

@@ -1,0 +1,132 @@
+import RaftCore
+import RaftStore
+
+// MARK: - Counting
+
+extension Keyspace {
+  /// Returns the number of keys in `namespace`, including expired ones that are not removed yet.
+  ///
+  /// - Complexity: O(log n).
+  package func count(namespace: Bytes) -> Int { NamespaceCounts.count(of: namespace, in: backend) }
+
+  /// The namespaces that have keys, in the order of their bytes.
+  package var namespaces: [Bytes] { NamespaceCounts.names(limit: .max, in: backend) }
+
+}
+
+// MARK: - Expiring
+
+extension Keyspace {
+  /// The earliest expiry of any key, even if it has already passed.
+  package var nextExpiry: UInt64? { expiries.earliest(in: backend) }
+
+  /// Removes expired keys, starting with the earliest expiry.
+  ///
+  /// - Returns: The number of entries removed from the expiry table, at most `limit`.
+  @discardableResult
+  package mutating func reclaimExpired(limit: Int) -> Int {
+    guard limit > 0, expiries.mayHaveExpired(at: time) else { return 0 }
+    let expired = expiries.takeExpired(at: time, limit: limit, in: backend)
+    for (expiry, stored) in expired {
+      let found = backend.part(StoredValue.headRange, of: stored).flatMap { StoredValue.Header($0.bytes) }
+      if found?.expiry == expiry, let (namespace, key) = KeyLayout.split(stored) {
+        erase(namespace, key)
+      } else {
+        // The key is absent, or has a different expiry.
+        ExpiryIndex.remove(stored, at: expiry, in: &backend)
+      }
+    }
+    return expired.count
+  }
+}
+
+// MARK: - Clearing
+
+extension Keyspace {
+  /// The maximum number of keys that are removed one by one when a namespace is cleared.
+  static var removedSingly: Int { 1_000 }
+
+  /// Removes all keys of `namespace`.
+  ///
+  /// - Complexity: O(log n) if no other namespace has keys; otherwise, at most O(keys of the namespace).
+  mutating func empty(_ namespace: Bytes) {
+    let count = count(namespace: namespace)
+    if count > Self.removedSingly, NamespaceCounts.names(limit: 2, in: backend).count == 1 {
+      return emptyAll(noting: namespace)
+    }
+    let range = KeyLayout.range(of: namespace)
+    if count > Self.removedSingly {
+      ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
+      backend.delete(from: range.lower, to: range.upper)
+      counts.clear(namespace, keys: count, bytes: nil)
+    } else {
+      var (keys, bytes) = ([Bytes](), 0)
+      backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) { stored, value in
+        keys.append(stored)
+        bytes += stored.count + value.total
+        if let expiry = StoredValue.Header(value.bytes)?.expiry {
+          keys.append(ExpiryIndex.key(at: expiry, of: stored))
+        }
+        return true
+      }
+      for key in keys { backend.delete(key) }
+      counts.clear(namespace, keys: count, bytes: bytes)
+    }
+    garbage.addAll(of: namespace, in: &backend)
+    NamespaceCounts.set(0, of: namespace, in: &backend)
+    note(.cleared, namespace, [])
+  }
+
+  /// Removes all keys of all namespaces.
+  mutating func emptyAll(noting namespace: Bytes? = nil) {
+    backend.delete(from: StoredTable.values.prefix, to: StoredTable.keyCounts.end)
+    backend.delete(from: StoredTable.members.prefix, to: StoredTable.latestCollection.end)
+    counts.clear()
+    note(.cleared, namespace, [])
+  }
+}
+
+// MARK: - Scanning
+
+extension Keyspace {
+  /// Visits the unexpired keys of `namespace` in the order of their bytes, until `visit` returns false. It
+  /// starts at `lower`, and ends before `upper` unless that is nil.
+  mutating func scanKeys(
+    namespace: Bytes, from lower: Bytes = [], to upper: Bytes? = nil,
+    _ visit: (Bytes, StoredValue.Header, inout WorkMeter) throws(CommandError) -> Bool
+  ) throws(CommandError) {
+    if let upper, !lower.lexicographicallyPrecedes(upper) { return }
+    try meter.charge(WorkMeter.lookupUnits)
+    let range = KeyLayout.range(of: namespace)
+    var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
+    backend.scan(
+      from: range.lower + lower, to: upper.map { range.lower + $0 } ?? range.upper,
+      upTo: StoredValue.headRange.count
+    ) { stored, value in
+      do throws(CommandError) {
+        try meter.charge(WorkMeter.visitUnits + stored.count)
+        try meter.note(loaded: value.total, at: stored)
+        guard let header = live(value.bytes) else { return true }
+        return try visit(Bytes(stored[range.lower.count...]), header, &meter)
+      } catch {
+        failure = error
+        return false
+      }
+    }
+    self.meter = meter
+    if let failure { throw failure }
+  }
+}
+
+// MARK: - Reporting
+
+extension Keyspace {
+  var figures: KeyspaceFigures {
+    let databases = (0..<Databases.count).compactMap { number -> KeyspaceFigures.Database? in
+      let keys = Databases.namespace(of: number).map { count(namespace: $0) } ?? 0
+      return keys == 0 ? nil : .init(number: number, keys: keys, expiring: counts.expiring[number])
+    }
+    return KeyspaceFigures(
+      databases: databases, expired: counts.expired, changes: counts.changes, keys: counts.keys)
+  }
+}

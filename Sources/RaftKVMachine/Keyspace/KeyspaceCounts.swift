@@ -1,0 +1,151 @@
+import RaftCore
+
+/// Statistics that a replica keeps about its data, so that it can report them at once. No command depends on
+/// them.
+struct KeyspaceCounts: Hashable, Sendable {
+  /// The size of all keys and values in bytes, as stored.
+  private(set) var bytes = 0
+  /// The number of all keys.
+  private(set) var keys = 0
+  /// The size of the keys and values in each numbered database, without the members of collections.
+  private var databaseBytes = SIMD16<Int>()
+  /// The same size for all other namespaces together, and their number of keys.
+  private var namedBytes = 0
+  private var namedKeys = 0
+  /// The number of keys with an expiry in each numbered database.
+  private(set) var expiring = [Int](repeating: 0, count: Databases.count)
+  /// The number of keys that have expired since the node started.
+  var expired: UInt64 = 0
+  /// The number of changes to keys since the node started.
+  var changes: UInt64 = 0
+
+  /// Counts a new key and its value.
+  mutating func add(_ stored: Bytes, _ valueBytes: Int, expires: Bool, in namespace: Bytes) {
+    change(namespace, keys: 1, bytes: stored.count + valueBytes, expiring: expires ? 1 : 0)
+  }
+
+  /// Subtracts a key and its value.
+  mutating func remove(_ stored: Bytes, _ valueBytes: Int, expires: Bool, in namespace: Bytes) {
+    change(namespace, keys: -1, bytes: -stored.count - valueBytes, expiring: expires ? -1 : 0)
+  }
+
+  /// Counts a change in the size of a collection's member. The total may have started as an estimate.
+  mutating func change(bytes change: Int) { bytes = max(bytes &+ change, 0) }
+
+  /// Subtracts all keys of a namespace. Their size is nil if they were removed without reading them. If the
+  /// namespace has no number, each then counts as an average key of such namespaces.
+  ///
+  /// Counter-example to one average for all: a cache of long values is cleared every day, next to many short keys
+  /// in another database. Most of its size stays counted, until a nearly empty node says that it's full.
+  mutating func clear(_ namespace: Bytes, keys count: Int, bytes cleared: Int?) {
+    if let database = Databases.number(of: namespace) {
+      return change(namespace, keys: -count, bytes: -databaseBytes[database], expiring: -expiring[database])
+    }
+    let size = count >= namedKeys ? namedBytes : cleared ?? namedBytes / namedKeys * count
+    change(namespace, keys: -count, bytes: -size, expiring: 0)
+  }
+
+  /// Subtracts all keys.
+  mutating func clear() {
+    let (expired, changes) = (expired, changes)
+    self = KeyspaceCounts()
+    (self.expired, self.changes) = (expired, changes)
+  }
+
+  private mutating func change(_ namespace: Bytes, keys: Int, bytes: Int, expiring: Int) {
+    self.bytes &+= bytes
+    self.keys &+= keys
+    guard let database = Databases.number(of: namespace) else {
+      namedBytes &+= bytes
+      namedKeys &+= keys
+      return
+    }
+    databaseBytes[database] &+= bytes
+    // During a script, the array is shared, and any write would copy it.
+    if expiring != 0 { self.expiring[database] &+= expiring }
+  }
+}
+
+// MARK: - In the store of a node
+
+extension KeyspaceCounts {
+  private static let numberCount = 5 + 2 * Databases.count
+
+  /// Replaces `numbers` with the statistics to store alongside the data at `time`, and reuses its memory.
+  func write(into numbers: inout [Int], at time: UInt64) {
+    if numbers.count != Self.numberCount { numbers = [Int](repeating: 0, count: Self.numberCount) }
+    numbers.withUnsafeMutableBufferPointer { numbers in
+      (numbers[0], numbers[1], numbers[2]) = (Int(truncatingIfNeeded: time), bytes, keys)
+      (numbers[3], numbers[4]) = (namedBytes, namedKeys)
+      for database in expiring.indices {
+        (numbers[5 + 2 * database], numbers[6 + 2 * database]) = (expiring[database], databaseBytes[database])
+      }
+    }
+  }
+
+  /// Reads the output of ``write(into:at:)``. Returns nil if the data has changed since then.
+  ///
+  /// Counter-example: an older version, which stores no statistics, runs for a day on data from this version.
+  /// Without the time check, the next start would use the previous day's statistics.
+  init?(_ numbers: [Int], at time: UInt64) {
+    guard numbers.count == Self.numberCount, numbers[0] == Int(truncatingIfNeeded: time) else {
+      return nil
+    }
+    (bytes, keys, namedBytes, namedKeys) = (numbers[1], numbers[2], numbers[3], numbers[4])
+    for database in expiring.indices {
+      (expiring[database], databaseBytes[database]) = (numbers[5 + 2 * database], numbers[6 + 2 * database])
+    }
+  }
+}
+
+extension KeyspaceCounts {
+  /// Counts a pair that was restored directly into the backend.
+  mutating func count(restored key: Bytes, _ value: Bytes) {
+    let table = StoredTable(of: key)
+    if table == .members { change(bytes: key.count + value.count) }
+    guard table == .values else { return }
+    let expires = StoredValue.Header(value)?.expiry != nil
+    add(key, value.count, expires: expires, in: KeyLayout.splitNamespace(key)?.namespace ?? [])
+  }
+
+  /// Counts data stored by an older version. The expiry counts are exact, and `bytes` is the store's
+  /// estimate.
+  init(recounting backend: NodeBackend, bytes: Int) {
+    var counts = KeyspaceCounts()
+    ExpiryIndex.scan(backend) { _, stored in
+      if let name = KeyLayout.split(stored) { counts.change(name.namespace, keys: 0, bytes: 0, expiring: 1) }
+      return true
+    }
+    let all = NamespaceCounts.names(limit: .max, in: backend).map {
+      (namespace: $0, keys: NamespaceCounts.count(of: $0, in: backend))
+    }
+    let average = bytes / max(all.reduce(0) { $0 + $1.keys }, 1)
+    for (namespace, keys) in all { counts.change(namespace, keys: keys, bytes: keys * average, expiring: 0) }
+    counts.change(bytes: bytes - counts.bytes)
+    self = counts
+  }
+}
+
+// MARK: - Reporting
+
+/// Statistics that a node has without scanning its data.
+public struct KeyspaceFigures: Hashable, Sendable {
+  /// A numbered database.
+  public struct Database: Hashable, Sendable {
+    /// The number.
+    public var number: Int
+    /// The number of keys, including expired ones that are not removed yet.
+    public var keys: Int
+    /// The number of keys with an expiry.
+    public var expiring: Int
+  }
+
+  /// The databases that have keys.
+  public var databases: [Database] = []
+  /// The number of keys that have expired since the node started.
+  public var expired: UInt64 = 0
+  /// The number of changes to keys since the node started.
+  public var changes: UInt64 = 0
+  /// The number of keys in all namespaces, including expired ones that are not removed yet.
+  public var keys = 0
+}

@@ -1,0 +1,156 @@
+import RaftCore
+import RaftStore
+
+/// The storage for a node's data, which is in memory until the node provides its own store.
+///
+/// The keyspace and the commands use this concrete type, not a protocol, so that the compiler can specialize
+/// the code. With a generic store, each write takes a fifth longer.
+package struct NodeBackend: Sendable {
+  private var memory = MemoryBackend()
+  /// Whether it discards everything, to validate a snapshot without keeping it.
+  private var isBlank = false
+  private var state: MachineState?
+  private var view: MachineStateView?
+  /// The former values of the pairs that change while it's open.
+  var undoLog = UndoLog()
+
+  /// Creates an empty backend in memory.
+  package init() {}
+
+  /// Creates a backend on the node's store, including its existing data.
+  init(in state: MachineState) { self.state = state }
+
+  /// Creates a backend that shows a read-only view of the data at one instant.
+  init(_ view: MachineStateView) { self.view = view }
+
+  /// A backend that discards everything written to it.
+  package static var blank: NodeBackend {
+    var backend = NodeBackend()
+    backend.isBlank = true
+    return backend
+  }
+
+  /// Returns the value of `key`, or nil if it's absent.
+  package func get(_ key: Bytes) -> Bytes? {
+    if let state { return state.get(key) }
+    if let view { return view.get(key) }
+    return memory.get(key)
+  }
+
+  /// Returns the bytes in `range` of the value of `key`, or nil if the key is absent.
+  package func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
+    if let state { return state.part(range, of: key) }
+    if let view { return view.part(range, of: key) }
+    return memory.part(range, of: key)
+  }
+
+  /// Undoes the changes after a position in the ``undoLog``.
+  mutating func undo(to mark: UndoLog.Mark) {
+    for (key, former) in undoLog.rewind(to: mark) { write(former, for: key) }
+  }
+
+  /// Sets or removes the value of `key`, without noting the former one.
+  private mutating func write(_ value: Bytes?, for key: Bytes) {
+    if let value {
+      if let state { state.put(value, for: key) } else if !isBlank { memory.put(value, for: key) }
+    } else {
+      if let state { state.delete(key) } else { memory.delete(key) }
+    }
+  }
+
+  /// Returns the number in a record of 8 bytes, little-endian, or 0 if there is none.
+  func number(at key: Bytes) -> UInt64 {
+    guard let bytes = get(key), bytes.count == 8 else { return 0 }
+    return bytes.littleEndian(at: 0)
+  }
+
+  /// Sets `key` to a number of 8 bytes, little-endian.
+  mutating func put(number: UInt64, for key: Bytes) {
+    var bytes: Bytes = []
+    bytes.append(littleEndian: number)
+    put(bytes, for: key)
+  }
+
+  /// Sets the value of `key`, which must be absent.
+  mutating func add(_ value: Bytes, for key: Bytes) {
+    assert(get(key) == nil, "otherwise, removing the key could bring back its former value")
+    if undoLog.isOpen { undoLog.note(key, former: nil) }
+    if let state { state.add(value, for: key) } else { memory.put(value, for: key) }
+  }
+
+  /// Sets or removes the value of `key`, and returns the previous value.
+  mutating func replace(_ value: Bytes?, for key: Bytes) -> Bytes? {
+    let former: Bytes?
+    if let state {
+      former = state.exchange(value, for: key, returning: 0..<Int.max)?.bytes
+    } else if let value {
+      former = memory.exchange(value, for: key, returning: 0..<Int.max)?.bytes
+    } else {
+      former = get(key)
+      if former != nil { memory.delete(key) }
+    }
+    if undoLog.isOpen { undoLog.note(key, former: former) }
+    return former
+  }
+
+  private mutating func record(_ key: Bytes) {
+    if undoLog.isOpen { undoLog.note(key, former: get(key)) }
+  }
+
+  /// Sets the value of `key`.
+  package mutating func put(_ value: Bytes, for key: Bytes) {
+    record(key)
+    write(value, for: key)
+  }
+
+  /// Sets the value of `key`, and returns the bytes in `range` of the previous value, or nil if there was
+  /// none.
+  package mutating func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
+    if undoLog.isOpen { return replace(value, for: key).map { ValuePart(range, of: $0) } }
+    if let state { return state.exchange(value, for: key, returning: range) }
+    return memory.exchange(value, for: key, returning: range)
+  }
+
+  /// Removes `key` if it exists.
+  package mutating func delete(_ key: Bytes) {
+    record(key)
+    write(nil, for: key)
+  }
+
+  /// The memory use of all pairs; nil if they are in the node's store.
+  package var memoryBytes: Int? { state == nil ? memory.bytes : nil }
+
+  /// Saves statistics in the node's store, together with the pairs.
+  func keep(_ counts: KeyspaceCounts, at time: UInt64) {
+    if let state { counts.write(into: &state.counts, at: time) }
+  }
+
+  /// Removes all keys with `lower <= key < upper`, however many there are.
+  package mutating func delete(from lower: Bytes, to upper: Bytes) {
+    if undoLog.isOpen {
+      var former: [(key: Bytes, value: Bytes?)] = []
+      scan(from: lower, to: upper) { key, value in
+        former.append((key, value))
+        return true
+      }
+      for (key, value) in former { undoLog.note(key, former: value) }
+    }
+    if let state { state.delete(from: lower, to: upper) } else { memory.delete(from: lower, to: upper) }
+  }
+
+  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
+  package func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
+    if let state { return state.scan(from: lower, to: upper, visit) }
+    if let view { return view.scan(from: lower, to: upper, visit) }
+    memory.scan(from: lower, to: upper, visit)
+  }
+
+  /// Visits pairs in the same way, with only the first `length` bytes of each value.
+  package func scan(
+    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    if let state { return state.scan(from: lower, to: upper, upTo: length, visit) }
+    if let view { return view.scan(from: lower, to: upper, upTo: length, visit) }
+    memory.scan(from: lower, to: upper, upTo: length, visit)
+  }
+}

@@ -1,0 +1,52 @@
+import RaftCore
+
+/// The tables in which the machine stores its state. Each stored key starts with the Raft group (4 bytes, big-endian,
+/// always 0) and the number of its table.
+///
+/// The page on the disk format lists these cases, which a test checks. A new table also needs a rule in
+/// `RestoredPairs`, or snapshots that contain it are rejected.
+package enum StoredTable: UInt8, CaseIterable, Sendable {
+  /// The keys of clients, as ``KeyLayout`` describes. Each value is a ``StoredValue``.
+  case values = 1
+  /// The expiry times. See ``ExpiryIndex``.
+  case expiries = 2
+  /// The number of keys in each namespace. See ``NamespaceCounts``.
+  case keyCounts = 3
+  /// One record with the time of the log in milliseconds since 1970 (8 bytes, little-endian).
+  case time = 4
+  /// Each ``User`` by name.
+  case users = 5
+  /// One record with the ``BackupState``.
+  case backups = 6
+  /// The texts of scripts by their SHA-1 digest in hexadecimal.
+  case scripts = 7
+  /// The members of collections. A key has the namespace as in ``values``, the number of the collection (8 bytes,
+  /// big-endian), a ``StoredCollection/Section``, and the part that is specific to that section.
+  case members = 8
+  /// The collections whose members must be removed. See ``CollectionGarbage``.
+  case garbage = 9
+  /// One record with the number of the newest collection (8 bytes, little-endian).
+  case latestCollection = 10
+  /// The texts of libraries by name.
+  case libraries = 11
+  /// The functions by name. Each value is a byte, which is 1 if the function is read-only, and the name of its library.
+  case functions = 12
+
+  /// The length of the group and the table number in bytes.
+  static var prefixBytes: Int { 5 }
+
+  /// The prefixes by number, including the one after the last table, so that using one allocates no memory.
+  private static let prefixes: [Bytes] = (0...UInt8(allCases.count + 1)).map { [0, 0, 0, 0, $0] }
+
+  /// The start of all keys in the table. In a table with one record, it's the whole key.
+  var prefix: Bytes { Self.prefixes[Int(rawValue)] }
+
+  /// The first key after the table.
+  var end: Bytes { Self.prefixes[Int(rawValue) + 1] }
+
+  /// Creates the table of a stored key, or returns nil if it belongs to none.
+  init?(of key: Bytes) {
+    guard key.count >= Self.prefixBytes, key[0] | key[1] | key[2] | key[3] == 0 else { return nil }
+    self.init(rawValue: key[4])
+  }
+}

@@ -1,0 +1,106 @@
+import RaftCore
+import RaftServer
+
+extension KeyValueMachine {
+  /// Writes all pairs in key order. Each pair is true, the key, and the value. False marks the end.
+  public func snapshot(into writer: inout SnapshotWriter) {
+    defer { writer.write(false) }
+    keyspace.backend.scan(from: [], to: nil) { key, value in
+      writer.write(true)
+      writer.write(key)
+      writer.write(value)
+      return true
+    }
+  }
+
+  /// Replaces the data with the pairs of a snapshot, after checking each of them.
+  ///
+  /// - Throws: `MalformedBytes` if a pair is unreadable, or could not have been written by commands.
+  public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
+    var pairs = RestoredPairs()
+    while try reader.read(Bool.self) {
+      let key = try reader.read(Bytes.self)
+      let value = try reader.read(Bytes.self)
+      try pairs.take(key, value, into: &keyspace.backend)
+      keyspace.counts.count(restored: key, value)
+    }
+    pairs.end(in: &keyspace.backend)
+    keyspace.time = keyspace.storedTime
+    users = UserTable(in: keyspace.backend)
+    keyspace.backend.keep(keyspace.counts, at: keyspace.time)
+  }
+}
+
+/// Adds the pairs of a snapshot to a store. It trusts only the values, the time, and the users, and derives
+/// the expiry times and key counts from the values.
+///
+/// Counter-example: a checksum doesn't prove who made a file. A snapshot that claims 2^63 - 1 keys would
+/// crash the node at the next key. One that lists an expiry for a missing key would make every later command
+/// look for that key in vain.
+private struct RestoredPairs {
+  private var last: Bytes?
+  private var namespace: Bytes?
+  private var count = 0
+  private var userBytes = 0
+
+  mutating func take(_ key: Bytes, _ value: Bytes, into backend: inout NodeBackend) throws(MalformedBytes) {
+    guard last.map({ $0.lexicographicallyPrecedes(key) }) ?? true else {
+      throw MalformedBytes("the keys of the state are not in order", offset: 0)
+    }
+    last = key
+    let isKnown: Bool
+    switch StoredTable(of: key) {
+    case .values: isKnown = try index(key, value, in: &backend)
+    case .expiries, .keyCounts: return
+    case .time: isKnown = key == StoredTable.time.prefix && Self.isNumber(value, upTo: Keyspace.latestTime)
+    case .users:
+      userBytes += value.count
+      isKnown = userBytes <= UserTable.bytesMax && UserTable.isReadable(key, value)
+    case .backups: isKnown = BackupState.isReadable(key, value)
+    case .scripts: isKnown = StoredScripts.isReadable(key, value)
+    // No content makes a command trap. Whether the records fit together isn't checked.
+    case .members: isKnown = StoredCollection.isReadable(member: key)
+    case .garbage: isKnown = CollectionGarbage.split(key) != nil
+    // New collections get higher numbers.
+    case .latestCollection:
+      isKnown = key == StoredTable.latestCollection.prefix && Self.isNumber(value, upTo: 1 << 62 - 1)
+    // The content isn't checked here, because a library is parsed again each time it runs.
+    case .libraries, .functions: isKnown = key.count > StoredTable.prefixBytes
+    case nil: isKnown = false
+    }
+    guard isKnown else {
+      throw MalformedBytes("the state has a record that this version does not know", offset: 0)
+    }
+    backend.put(value, for: key)
+  }
+
+  private static func isNumber(_ value: Bytes, upTo limit: UInt64) -> Bool {
+    value.count == 8 && value.littleEndian(at: 0) <= limit
+  }
+
+  /// Counts a value, and stores its expiry. Returns false if its key has no namespace.
+  private mutating func index(_ key: Bytes, _ value: Bytes, in backend: inout NodeBackend)
+    throws(MalformedBytes) -> Bool
+  {
+    guard let namespace = KeyLayout.split(key)?.namespace else { return false }
+    guard StoredValue.isReadable(value) else {
+      throw MalformedBytes("the value of a key of \(key.count) bytes is damaged", offset: 0)
+    }
+    if namespace != self.namespace {
+      end(in: &backend)
+      self.namespace = namespace
+    }
+    count += 1
+    if let expiry = StoredValue.Header(value)?.expiry {
+      backend.put([], for: ExpiryIndex.key(at: expiry, of: key))
+    }
+    return true
+  }
+
+  /// Stores the key count of the last namespace.
+  mutating func end(in backend: inout NodeBackend) {
+    guard let namespace, count > 0 else { return }
+    NamespaceCounts.set(count, of: namespace, in: &backend)
+    count = 0
+  }
+}

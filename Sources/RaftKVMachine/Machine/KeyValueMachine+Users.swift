@@ -1,0 +1,183 @@
+import RaftCore
+import RaftServer
+
+// Rights are checked when data is accessed, that is, when a command is applied or a query is answered. So a
+// change to a user is effective on all nodes as soon as it's acknowledged.
+//
+// Counter-example to checking only on the node that receives the request: the node lags behind, and doesn't
+// know yet that the user is off.
+
+extension KeyValueMachine {
+  /// Returns the lowest level that can read a command. Users came with level 2, backups with level 3, and
+  /// scripts with level 4.
+  public static func level(of command: KeyValueCommand) -> UInt8 {
+    switch command {
+    case .by(_, let command): max(2, level(of: command))
+    case .users: 2
+    case .backup: 3
+    case .run(let calls, _):
+      calls.reduce(FeatureLevel.lowest) { max($0, CommandTable.command(of: $1.arguments)?.level ?? $0) }
+    case .put, .delete, .tick, .change: FeatureLevel.lowest
+    }
+  }
+
+  /// Applies the parts of a command that its user has the right to run.
+  mutating func perform(_ command: KeyValueCommand, by login: Login) -> KeyValueOutcome {
+    // Time passes regardless of rights.
+    if case .tick = command { return perform(command) }
+    // Nodes report on backups themselves, without a user.
+    if case .backup(let change) = command, !change.isOfOperator { return perform(command) }
+    let entry = users.entry(for: login)
+    if let entry, entry.rights.isUnrestricted { return perform(command) }
+    guard case .run(let calls, let watched) = command else {
+      do throws(Denial) {
+        guard let entry else { throw .loginRequired }
+        try entry.rights.check(command, &keyspace.meter)
+      } catch {
+        return .refused(KeyChangeRefusal(position: 0, reason: error.changeReason, version: 0))
+      }
+      return perform(command)
+    }
+    let denials = calls.map { Self.denial(of: $0, entry, &keyspace.meter) }
+    let allowed = zip(calls, denials).filter { $0.1 == nil }.map(\.0)
+    guard allowed.count < calls.count else { return perform(command, with: entry?.rights) }
+    guard case .replies(let replies) = perform(.run(allowed, watched: watched), with: entry?.rights) else {
+      return .changed
+    }
+    var rest = replies[...]
+    return .replies(denials.map { $0.map { .error($0.text) } ?? rest.popFirst() ?? .null })
+  }
+
+  private static func denial(
+    of call: KeyValueCall, _ entry: UserTable.Entry?, _ meter: inout WorkMeter
+  ) -> Denial? {
+    guard let entry else { return .loginRequired }
+    // Unknown commands get their own error when they run.
+    guard let info = call.arguments.first.flatMap(CommandTable.find) else { return nil }
+    do throws(Denial) {
+      try entry.rights.check(call.arguments, info, in: call.namespace, &meter)
+      return nil
+    } catch {
+      return error
+    }
+  }
+
+  mutating func change(users changes: [UserChange]) -> KeyValueOutcome {
+    do throws(CommandError) {
+      let isMade = try users.make(changes, at: keyspace.revision, in: &keyspace.backend)
+      return isMade ? .made(version: keyspace.revision, []) : .changed
+    } catch {
+      return .replies([.error(error.text)])
+    }
+  }
+
+  /// Answers the parts of a query that its user has the right to ask.
+  func answer(_ query: KeyValueQuery, by login: Login) -> KeyValueAnswer {
+    guard query.isOfClient else { return answer(query) }
+    let entry = users.entry(for: login)
+    if let entry, entry.rights.isUnrestricted { return answer(query) }
+    var meter = WorkMeter()
+    guard case .run(let calls) = query else {
+      guard let entry else { return .forbidden(needsLogin: true) }
+      do throws(Denial) { try entry.rights.check(query, &meter) } catch {
+        return .forbidden(needsLogin: false)
+      }
+      return answer(query)
+    }
+    // Answers the calls up to the point where the next one changes between allowed and denied. The connection
+    // sends the rest again.
+    var denials: [Reply] = []
+    for (position, call) in calls.enumerated() {
+      let denial = Self.denial(of: call, entry, &meter)
+      if let denial, position == denials.count {
+        denials.append(.error(denial.text))
+      } else if denial != nil {
+        return answer(.run(Array(calls[..<position])), with: entry?.rights)
+      } else if !denials.isEmpty {
+        break
+      }
+    }
+    return denials.isEmpty ? answer(query, with: entry?.rights) : .replies(denials)
+  }
+}
+
+extension KeyValueQuery {
+  /// Whether the query comes from a client, not from the node itself.
+  fileprivate var isOfClient: Bool {
+    switch self {
+    case .get, .run, .namespaces, .versions, .lookup, .page, .namespacePage, .changes: true
+    case .clock, .changed, .messages, .position, .figures, .users, .backups, .by: false
+    }
+  }
+}
+
+// MARK: - JSON requests need the rights of the equivalent commands
+
+extension Rights {
+  private func checkCommand(_ name: String) throws(Denial) {
+    guard allows(name) else { throw .command(name) }
+  }
+
+  /// Checks a write other than a list of commands.
+  func check(_ command: KeyValueCommand, _ meter: inout WorkMeter) throws(Denial) {
+    switch command {
+    case .put(let namespace, let key, _): try check("set", namespace, key, .write, &meter)
+    case .delete(let namespace, let key): try check("del", namespace, key, .write, &meter)
+    case .change(let changes):
+      for change in changes {
+        let (name, access): (String, User.KeyAccess) =
+          switch change.action {
+          case .put: ("set", change.condition.value == nil ? .write : .all)
+          case .delete: ("del", change.condition.value == nil ? .write : .all)
+          case .add: ("incrby", .all)
+          }
+        try check(name, change.namespace, change.key, access, &meter)
+      }
+    case .users, .backup: try checkCommand("acl|setuser")
+    case .run, .tick, .by: break
+    }
+  }
+
+  /// Checks a query other than a list of commands.
+  func check(_ query: KeyValueQuery, _ meter: inout WorkMeter) throws(Denial) {
+    switch query {
+    case .get(let namespace, let key), .lookup(let namespace, let key):
+      try check("get", namespace, key, .read, &meter)
+    case .versions(let keys):
+      for key in keys { try check("watch", key.namespace, key.key, [], &meter) }
+    case .page(let page):
+      try checkCommand("scan")
+      try checkDatabase(page.namespace)
+      if page.hasValues { try checkRange(from: page.lower, to: page.upper) }
+    case .changes(let changes):
+      let filter = changes.filter
+      guard filter.isPrefix else { return try check("get", filter.namespace, filter.key, .read, &meter) }
+      try checkCommand("get")
+      try checkDatabase(filter.namespace)
+      try checkRange(from: filter.key, to: filter.key.afterAllWithPrefix)
+    case .namespaces, .namespacePage:
+      try checkCommand("namespaces")
+      try checkDatabase(nil)
+    case .run, .clock, .changed, .messages, .position, .figures, .users, .backups, .by: break
+    }
+  }
+
+  private func check(
+    _ name: String, _ namespace: Bytes, _ key: Bytes, _ access: User.KeyAccess, _ meter: inout WorkMeter
+  ) throws(Denial) {
+    try checkCommand(name)
+    try checkDatabase(namespace)
+    try checkKey(key, access, &meter)
+  }
+}
+
+extension Denial {
+  /// The reason, as the error of a rejected change.
+  fileprivate var changeReason: KeyChangeRefusal.Reason {
+    switch self {
+    case .loginRequired: .loginRequired
+    case .tooMuchWork: .tooMuchWork
+    case .command, .key, .channel, .database: .forbidden
+    }
+  }
+}

@@ -1,0 +1,191 @@
+import RaftCore
+import RaftServer
+import RaftStore
+
+/// The replicated key-value store. It has isolated namespaces of keys. Namespaces and keys are bytes, and
+/// each value is a ``StoredValue``. The client protocols give them their meaning and enforce their limits.
+///
+/// Time comes from the log. It advances with each command, and stands still in between.
+public struct KeyValueMachine: StateMachine {
+  /// The number of expired keys that each command, or tick, removes in addition to its own work. It grows
+  /// with that work, so that reclaiming keeps up with clients that create many keys at once.
+  private var reclaimedWithCommand: Int { 4 + min(keyspace.meter.units / WorkMeter.changeUnits, 1_024) }
+  private static var reclaimedWithTick: Int { 1_000 }
+  /// The same limit for members of removed collections.
+  private var membersWithCommand: Int { min(16 + keyspace.meter.units / WorkMeter.lookupUnits, 10_000) }
+  private static var membersWithTick: Int { 1_000 }
+
+  /// The data.
+  package internal(set) var keyspace: Keyspace
+  /// The users and their rights.
+  var users: UserTable
+  /// The context for commands in the log, and the one for reads that only this node runs.
+  private let logContext = CommandContext()
+  private let readContext: CommandContext
+
+  /// Creates an empty store in memory.
+  public init() { self.init(backend: NodeBackend()) }
+
+  /// Creates a store with the contents of `backend`, which must be the same on all replicas.
+  ///
+  /// - Parameters:
+  ///   - backend: The storage for the data.
+  ///   - history: The history of the latest changes, for clients that follow them. Each replica has its own.
+  package init(backend: NodeBackend = NodeBackend(), history: ChangeHistory = ChangeHistory()) {
+    keyspace = Keyspace(backend: backend)
+    users = UserTable(in: backend)
+    readContext = logContext.forReads()
+    keyspace.history = history
+    keyspace.time = keyspace.storedTime
+  }
+
+  /// Applies a command to the store.
+  public mutating func apply(_ command: KeyValueCommand, at context: ApplyContext) -> KeyValueOutcome {
+    defer { keyspace.backend.keep(keyspace.counts, at: keyspace.time) }
+    keyspace.revision = context.revision
+    keyspace.rules = Rules(context)
+    keyspace.history.begin(context.revision)
+    keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
+    if context.time > keyspace.time {
+      keyspace.time = context.time
+      keyspace.storeTime()
+    }
+    switch command {
+    case .by(let login, let command): return perform(command, by: login)
+    case .users: return perform(command, by: .anonymous)
+    default: return users.isOpen ? perform(command) : perform(command, by: .anonymous)
+    }
+  }
+
+  /// Applies a command. Only scripts are checked against the user's rights.
+  mutating func perform(_ command: KeyValueCommand, with rights: Rights? = nil) -> KeyValueOutcome {
+    switch command {
+    case .put(let namespace, let key, let value):
+      _ = make([KeyChange(namespace: namespace, key: key, action: .put(value, milliseconds: nil))])
+    case .delete(let namespace, let key):
+      _ = make([KeyChange(namespace: namespace, key: key, action: .delete)])
+    case .run(let calls, let watched):
+      for key in watched {
+        // If these checks take too much work, the commands fail for the same reason.
+        guard let version = try? keyspace.version(of: key) else { break }
+        guard version == key.version else { return .changed }
+      }
+      let replies = execute(calls, in: logContext.limited(to: rights))
+      keyspace.reclaimExpired(limit: reclaimedWithCommand)
+      keyspace.reclaimMembers(limit: membersWithCommand)
+      return .replies(replies)
+    case .tick:
+      keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
+      keyspace.reclaimMembers(limit: Self.membersWithTick)
+    case .change(let changes):
+      let outcome = make(changes)
+      keyspace.reclaimExpired(limit: reclaimedWithCommand)
+      return outcome
+    case .users(let changes): return change(users: changes)
+    case .backup(let change): return self.change(backups: change)
+    case .by(let login, let command): return perform(command, by: login)
+    }
+    return .done
+  }
+
+  private mutating func execute(_ calls: [KeyValueCall], in context: CommandContext) -> [Reply] {
+    guard keyspace.rules.limitsWork else {
+      var budget = ByteBudget()
+      return calls.map { budget.execute($0, on: &keyspace) }
+    }
+    return calls.map {
+      CommandInterpreter.execute($0.arguments, namespace: $0.namespace, in: context, on: &keyspace)
+    }
+  }
+
+  /// Answers a query from the state after the last command.
+  public func read(_ query: KeyValueQuery) -> KeyValueAnswer {
+    if case .by(let login, let query) = query { return answer(query, by: login) }
+    return users.isOpen ? answer(query) : answer(query, by: .anonymous)
+  }
+
+  /// Answers a query. Only scripts are checked against the user's rights.
+  func answer(_ query: KeyValueQuery, with rights: Rights? = nil) -> KeyValueAnswer {
+    let revision = keyspace.revision
+    var view = keyspace
+    (view.meter, view.rules) = (WorkMeter(answerBytesMax: .max), .latest)
+    switch query {
+    case .get(let namespace, let key):
+      guard let value = JSONView.value(of: key, in: namespace, &view) else { return .value(nil) }
+      return value.json.map { .value($0) } ?? .notText
+    case .run(let calls):
+      let context = readContext.limited(to: rights)
+      var replies: [Reply] = []
+      var bytes = 0
+      for call in calls where bytes < AnswerLimit.readBytes {
+        let info = CommandTable.command(of: call.arguments)
+        guard info?.isWrite != true else {
+          replies.append(.error("ERR a command that changes something is proposed, not asked"))
+          continue
+        }
+        let reply = CommandInterpreter.execute(
+          call.arguments, info, namespace: call.namespace, in: context, on: &view)
+        // The next batch starts with it, and has its own budget.
+        if view.meter.refusal != nil, !replies.isEmpty { break }
+        bytes += reply.bytes
+        replies.append(reply)
+      }
+      return .replies(replies)
+    case .namespaces:
+      // One more than a client receives.
+      return .namespaces(NamespaceCounts.names(limit: AnswerLimit.namespaces + 1, in: keyspace.backend))
+    case .versions(let keys):
+      return .versions(
+        keys.map { key in
+          view.meter = WorkMeter()
+          let version = (try? view.version(of: key)) ?? 0
+          return WatchedKey(namespace: key.namespace, key: key.key, version: version)
+        })
+    case .clock:
+      // Ticks also remove the remains of deleted collections.
+      return .clock(now: keyspace.time, nextExpiry: keyspace.hasGarbage ? keyspace.time : keyspace.nextExpiry)
+    case .lookup(let namespace, let key):
+      return .found(KeyFinding(value: JSONView.value(of: key, in: namespace, &view), time: keyspace.time))
+    case .page(let query): return .page(.read(query, from: keyspace))
+    case .namespacePage(let lower, let limit):
+      return .namespacePage(.read(from: lower, limit: limit, in: keyspace.backend))
+    case .changes(let query):
+      return keyspace.history.page(query, applied: revision).map { .changes($0) }
+        ?? .forgotten(before: keyspace.history.forgottenThrough + 1)
+    case .changed(let first):
+      return .changed(keyspace.history.events(from: first), through: revision)
+    case .messages(let first): return .changed(keyspace.messages.remembered(from: first), through: revision)
+    case .position: return .position(revision)
+    case .figures: return .figures(keyspace.figures)
+    case .users: return .users(users)
+    case .backups: return .backups(backups)
+    case .by(let login, let query): return answer(query, by: login)
+    }
+  }
+
+  /// The approximate size of the data in bytes, either in memory or as stored.
+  public var dataBytes: Int { keyspace.backend.memoryBytes ?? max(keyspace.counts.bytes, 0) }
+
+  /// Continues from existing data that includes all commands up to `revision`. Earlier changes are unknown.
+  public mutating func resume(after revision: UInt64) {
+    keyspace.revision = revision
+    keyspace.history.restart(after: revision)
+  }
+}
+
+extension KeyValueMachine: StoredStateMachine {
+  /// Makes `state` the storage for the data, including any data already in it.
+  public mutating func keep(in state: MachineState) {
+    self = KeyValueMachine(backend: NodeBackend(in: state), history: keyspace.history)
+    if let counts = state.storedCounts.flatMap({ KeyspaceCounts($0, at: keyspace.time) }) {
+      keyspace.counts = counts
+    } else {
+      keyspace.counts = KeyspaceCounts(recounting: keyspace.backend, bytes: state.estimatedBytes)
+    }
+  }
+
+  /// Returns a read-only store with the contents of `view`.
+  public func frozen(in view: MachineStateView) -> KeyValueMachine {
+    KeyValueMachine(backend: NodeBackend(view))
+  }
+}

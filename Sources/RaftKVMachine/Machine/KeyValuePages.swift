@@ -1,0 +1,117 @@
+import RaftCore
+import RaftStore
+
+/// A key's value, with the time at which it was read.
+public struct KeyFinding: Hashable, Sendable {
+  /// The value; nil if the key is absent.
+  public var value: StoredValue?
+  /// The time of the log.
+  public var time: UInt64
+}
+
+/// A request for a page of keys, in the order of their bytes.
+public struct PageQuery: Hashable, Sendable {
+  public var namespace: Bytes
+  /// The first key of the range.
+  public var lower: Bytes
+  /// The end of the range, exclusive; nil for no end.
+  public var upper: Bytes?
+  /// The maximum number of keys in the page.
+  public var limit: Int
+  /// The size limit in bytes. Once the keys and values reach it, the page ends.
+  public var bytesMax: Int
+  /// Whether the page includes values.
+  public var hasValues: Bool
+
+  /// Creates a request for keys.
+  public init(
+    namespace: Bytes, from lower: Bytes, to upper: Bytes?, limit: Int, bytesMax: Int, hasValues: Bool = true
+  ) {
+    self.namespace = namespace
+    self.lower = lower
+    self.upper = upper
+    self.limit = limit
+    self.bytesMax = bytesMax
+    self.hasValues = hasValues
+  }
+}
+
+/// A page of keys, in the order of their bytes.
+public struct KeyPage: Hashable, Sendable {
+  /// A key and its value.
+  public struct Item: Hashable, Sendable {
+    public var key: Bytes
+    /// The value; without its payload if the request didn't ask for values.
+    public var value: StoredValue
+  }
+
+  /// The keys in the page.
+  public var items: [Item] = []
+  /// The first key after the page; nil at the end of the range.
+  public var next: Bytes?
+  /// The revision of the data.
+  public var index: UInt64
+}
+
+/// A page of namespaces, in the order of their bytes.
+public struct NamespacePage: Hashable, Sendable {
+  /// The names in the page.
+  public var names: [Bytes] = []
+  /// The first name after the page; nil at the end.
+  public var next: Bytes?
+}
+
+extension KeyPage {
+  /// The share of its size that an omitted value still counts for, because the store may have to read it
+  /// anyway.
+  private static var unwantedShare: Int { 16 }
+
+  /// The number of expired keys that a page skips before it ends early.
+  private static var expiredMax: Int { 1_000 }
+
+  /// Reads the keys that a query asks for.
+  ///
+  /// - Complexity: O(log n + keys in the page).
+  static func read(_ query: PageQuery, from store: Keyspace) -> KeyPage {
+    var page = KeyPage(index: store.revision)
+    if let upper = query.upper, !query.lower.lexicographicallyPrecedes(upper) { return page }
+    let range = KeyLayout.range(of: query.namespace)
+    var (bytes, expired, units) = (0, 0, 0)
+    store.backend.scan(
+      from: range.lower + query.lower, to: query.upper.map { range.lower + $0 } ?? range.upper,
+      upTo: query.hasValues ? .max : StoredValue.headRange.count
+    ) { stored, record in
+      let key = Bytes(stored[range.lower.count...])
+      guard page.items.count < query.limit, bytes < query.bytesMax, expired < Self.expiredMax,
+        units < WorkMeter.unitsMax
+      else {
+        page.next = key
+        return false
+      }
+      guard let header = StoredValue.Header(record.bytes), !header.isExpired(at: store.time) else {
+        expired += 1
+        return true
+      }
+      var value = StoredValue(
+        kind: header.kind, payload: query.hasValues ? Bytes(record.bytes[header.length...]) : [],
+        expiry: header.expiry, version: header.version)
+      if query.hasValues, header.kind.isCollection {
+        value = JSONView.shown(value, namespace: query.namespace, key: key, units: &units, store)
+      }
+      bytes += key.count + max(value.payload.count, record.total / Self.unwantedShare)
+      page.items.append(.init(key: key, value: value))
+      return true
+    }
+    return page
+  }
+
+}
+
+extension NamespacePage {
+  /// Reads up to `limit` namespaces that have keys, starting from `lower`.
+  static func read(from lower: Bytes, limit: Int, in backend: NodeBackend) -> NamespacePage {
+    let names = NamespaceCounts.names(from: lower, limit: min(limit, .max - 1) + 1, in: backend)
+    return names.count > limit
+      ? NamespacePage(names: names.dropLast(), next: names.last) : NamespacePage(names: names)
+  }
+}

@@ -1,0 +1,195 @@
+import RaftCore
+
+/// All users of the cluster, with compiled rules. The table is part of the replicated state, and cheap to
+/// copy.
+public struct UserTable: Sendable {
+  /// The maximum size of all users in bytes, as stored.
+  static let bytesMax = 256 << 10
+
+  /// A user with compiled rules.
+  final class Entry: Sendable {
+    let user: User
+    let rights: Rights
+
+    init(_ user: User) {
+      self.user = user
+      rights = Rights(user)
+    }
+  }
+
+  private static let untouchedDefault = Entry(.untouchedDefault)
+  private static let keyHolder: Entry = {
+    var user = User.untouchedDefault
+    user.name = Login.keyHolder.user
+    user.flags = [.on, .allDatabases]
+    return Entry(user)
+  }()
+
+  /// The users that have ever been changed, in the order of their names.
+  private var entries: [Entry] = []
+  private var bytes = 0
+  private var defaultEntry = untouchedDefault
+  /// Whether every connection has all rights without a login.
+  private(set) var isOpen = true
+
+  /// Creates the initial table, in which no user has been changed.
+  init() {}
+
+  /// Reads the users that are stored in `backend`.
+  init(in backend: NodeBackend) {
+    backend.scan(from: StoredTable.users.prefix, to: StoredTable.users.end) { key, record in
+      var reader = ByteReader(record)
+      // An unreadable record counts as a user that is off. If the one of `default` were skipped, every client
+      // would have access.
+      let user = (try? User(from: &reader)) ?? User(name: Bytes(key.dropFirst(StoredTable.prefixBytes)))
+      entries.append(Entry(user))
+      bytes += record.count
+      return true
+    }
+    noteDefault()
+  }
+
+  /// Whether there are any users besides an unchanged `default`.
+  var isTouched: Bool { !entries.isEmpty }
+
+  /// The users in the order of their names.
+  var all: [User] {
+    let users = entries.map(\.user)
+    guard defaultEntry === Self.untouchedDefault else { return users }
+    let position = users.firstIndex { User.defaultName.lexicographicallyPrecedes($0.name) } ?? users.count
+    return users[..<position] + [defaultEntry.user] + users[position...]
+  }
+
+  /// Whether there is an administrator with a password.
+  var hasAdministrator: Bool {
+    entries.contains { $0.user.isOn && !$0.user.passwords.isEmpty && $0.rights.isAdministrator }
+  }
+
+  /// Whether there is an administrator, with or without a password.
+  private var canBeChanged: Bool {
+    hasAdministrator
+      || (entries + [defaultEntry]).contains {
+        $0.user.isOn && $0.user.hasNoPassword && $0.rights.isAdministrator
+      }
+  }
+
+  subscript(name: Bytes) -> Entry? {
+    if name == User.defaultName { return defaultEntry }
+    let position = position(of: name)
+    return position < entries.count && entries[position].user.name == name ? entries[position] : nil
+  }
+
+  /// Returns the user of a login, or nil if the login isn't valid, or no longer valid.
+  func entry(for login: Login) -> Entry? {
+    if login == .keyHolder { return Self.keyHolder }
+    guard let entry = self[login.user], entry.user.isOn else { return nil }
+    guard entry.user.hasNoPassword || login.generation >= max(entry.user.firstValidGeneration, 1) else {
+      return nil
+    }
+    return entry
+  }
+
+  private func position(of name: Bytes) -> Int {
+    var (low, high) = (0, entries.count)
+    while low < high {
+      let middle = (low + high) / 2
+      if entries[middle].user.name.lexicographicallyPrecedes(name) { low = middle + 1 } else { high = middle }
+    }
+    return low
+  }
+
+  private mutating func noteDefault() {
+    let position = position(of: User.defaultName)
+    let isStored = position < entries.count && entries[position].user.name == User.defaultName
+    defaultEntry = isStored ? entries[position] : Self.untouchedDefault
+    isOpen =
+      defaultEntry.user.isOn && defaultEntry.user.hasNoPassword && defaultEntry.rights.isUnrestricted
+  }
+
+  // MARK: - Changing
+
+  /// Applies changes at a revision, either all of them or none.
+  ///
+  /// - Returns: Whether all users were as expected.
+  /// - Throws: ``CommandError`` if there would be too many users, or no administrator.
+  mutating func make(
+    _ changes: [UserChange], at index: UInt64, in backend: inout NodeBackend
+  ) throws(CommandError) -> Bool {
+    guard changes.allSatisfy({ expectedGeneration(of: $0.name) == $0.expected }) else { return false }
+    // Compiled rules take a hundred times as much memory as their text.
+    guard changes.allSatisfy({ $0.user?.encoded().count ?? 0 <= Self.bytesMax }) else { throw .tooManyUsers }
+    var changed = self
+    var records: [(key: Bytes, record: Bytes?)] = []
+    for change in changes {
+      let record = changed.replace(change, at: index)
+      records.append((Self.key(of: change.name), record))
+    }
+    guard changed.bytes <= max(Self.bytesMax, bytes) else { throw .tooManyUsers }
+    changed.noteDefault()
+    // In Redis, a connection can switch `default` off first and create an administrator afterwards. Here,
+    // that would permanently lock everyone out.
+    guard changed.canBeChanged || !canBeChanged else { throw .noAdministrator }
+    for (key, record) in records {
+      if let record { backend.put(record, for: key) } else { backend.delete(key) }
+    }
+    self = changed
+    return true
+  }
+
+  /// Returns the generation that a change to this user must expect.
+  func expectedGeneration(of name: Bytes) -> UInt64 { self[name]?.user.generation ?? 0 }
+
+  /// Replaces or removes a user, and returns the record to store.
+  private mutating func replace(_ change: UserChange, at index: UInt64) -> Bytes? {
+    let place = position(of: change.name)
+    let isThere = place < entries.count && entries[place].user.name == change.name
+    let former = isThere ? entries[place].user : change.name == User.defaultName ? .untouchedDefault : nil
+    if isThere { bytes -= entries.remove(at: place).user.encoded().count }
+    guard var user = change.user else { return nil }
+    user.name = change.name
+    user.generation = index
+    // Once a user gets its first password, connections that never had to provide one must log in.
+    let staysIn = former.map { $0.isOn && (!$0.hasNoPassword || user.hasNoPassword) } ?? false
+    user.firstValidGeneration = staysIn ? former?.firstValidGeneration ?? index : index
+    let record = user.encoded()
+    entries.insert(Entry(user), at: place)
+    bytes += record.count
+    return record
+  }
+}
+
+extension UserTable: Hashable {
+  /// Whether both have the same users.
+  public static func == (one: UserTable, other: UserTable) -> Bool {
+    one.entries.map(\.user) == other.entries.map(\.user)
+  }
+
+  /// Feeds the users into `hasher`.
+  public func hash(into hasher: inout Hasher) { hasher.combine(entries.map(\.user)) }
+}
+
+extension CommandError {
+  fileprivate static var tooManyUsers: Self {
+    Self("ERR all users together would take more than \(UserTable.bytesMax) bytes")
+  }
+}
+
+extension CommandError {
+  fileprivate static var noAdministrator: Self {
+    Self(
+      "ERR nobody could change users any more; first make an administrator: "
+        + "ACL SETUSER name on >password ~* &* +@all")
+  }
+}
+
+extension UserTable {
+  /// Returns the stored key of a user.
+  private static func key(of name: Bytes) -> Bytes { StoredTable.users.prefix + name }
+
+  /// Whether a pair of a snapshot is a user that this version can read.
+  static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
+    var reader = ByteReader(value)
+    guard let user = try? User(from: &reader), (try? reader.expectEnd()) != nil else { return false }
+    return Self.key(of: user.name) == key
+  }
+}

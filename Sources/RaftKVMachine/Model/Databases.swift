@@ -1,0 +1,28 @@
+import RaftCore
+
+/// The numbered databases of Redis. Each one is a namespace.
+package enum Databases {
+  /// The number of numbered databases.
+  package static let count = 16
+
+  private static let namespaces = (0..<count).map { namespace(of: $0) }
+
+  /// Returns the namespace of a numbered database, or nil if the number is invalid.
+  package static func namespace(of number: Int) -> Bytes? {
+    guard (0..<count).contains(number) else { return nil }
+    return Bytes((number == 0 ? "default" : String(number)).utf8)
+  }
+
+  /// Returns the namespace of a database, given as a number or a name, or nil if there is none.
+  package static func namespace(named word: Bytes) -> Bytes? {
+    guard !word.isEmpty, word.count <= 1_024 else { return nil }
+    guard let number = NumberText.integer(word) else { return word }
+    return namespace(of: Int(number))
+  }
+
+  /// Returns the database number of a namespace, or nil if it has none.
+  package static func number(of namespace: Bytes) -> Int? {
+    guard namespace.count <= 7 else { return nil }
+    return (0..<count).first { namespaces[$0] == namespace }
+  }
+}

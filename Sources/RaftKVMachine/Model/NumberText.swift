@@ -1,0 +1,46 @@
+import RaftCore
+
+/// Conversions between numbers and the text in commands.
+@usableFromInline package enum NumberText {
+  /// The maximum length of an integer in bytes.
+  static let longest = 20
+
+  /// Parses an integer. Returns nil if `text` isn't an integer in canonical form, which has no spaces, plus
+  /// sign, or leading zeros.
+  static func integer(_ text: Bytes) -> Int64? { integer(text[...]) }
+
+  /// Parses an integer in a slice.
+  static func integer(_ text: ArraySlice<UInt8>) -> Int64? {
+    guard let first = text.first, text.count <= longest else { return nil }
+    if first == 0x30, text.count == 1 { return 0 }
+    let isNegative = first == 0x2D
+    let digits = isNegative ? text.dropFirst() : text
+    guard let leading = digits.first, leading != 0x30 else { return nil }
+    var value: Int64 = 0
+    for byte in digits {
+      guard let digit = digit(byte) else { return nil }
+      let (shifted, overflow) = value.multipliedReportingOverflow(by: 10)
+      // The value is built up as a negative number, because the lowest integer has no positive counterpart.
+      let (next, overflowed) = shifted.subtractingReportingOverflow(Int64(digit))
+      guard !overflow, !overflowed else { return nil }
+      value = next
+    }
+    guard !isNegative else { return value }
+    return value == .min ? nil : -value
+  }
+
+  static func text(_ value: Int64) -> Bytes { Bytes(String(value).utf8) }
+
+  @inlinable package static func digit(_ byte: UInt8) -> UInt8? {
+    (0x30...0x39).contains(byte) ? byte - 0x30 : nil
+  }
+
+  static func hexadecimalDigit(_ byte: UInt8) -> UInt8? {
+    switch byte {
+    case 0x30...0x39: byte - 0x30
+    case 0x41...0x46: byte - 0x37
+    case 0x61...0x66: byte - 0x57
+    default: nil
+    }
+  }
+}

@@ -1,0 +1,84 @@
+import RaftCore
+
+/// An error reply that tells a connection what to do next.
+///
+/// Outcomes are stored in sessions, and are the same in all versions, so a signal travels as a ``Reply/error(_:)``.
+/// The spellings in this file are therefore a format, not messages, and must never change. All other code creates
+/// and inspects signals through this type, and can reword its errors freely.
+package enum ReplySignal: Hashable, Sendable {
+  /// The command did not run because of a limit for work or answers, and neither did those after it. It may succeed
+  /// if it runs on its own.
+  case overBudget
+  /// A stream has no entries yet. The client waits for those after these IDs, and never sees this reply.
+  case waiting(after: [Bytes])
+  /// The key holds a value of another kind.
+  case wrongType
+  /// The consumer group doesn't exist.
+  case noGroup
+
+  fileprivate static let waitingCode = "WAITING "
+  fileprivate static let wrongTypeCode = "WRONGTYPE "
+  fileprivate static let noGroupCode = "NOGROUP "
+}
+
+extension CommandError {
+  /// The error for ``ReplySignal/overBudget`` because of work.
+  package static var tooMuchWork: Self {
+    Self("ERR not executed: this command and those sent together with it take too much work at once")
+  }
+
+  /// The error for ``ReplySignal/overBudget`` because of answers.
+  static var answersTooLong: Self {
+    Self(
+      "ERR not executed: this command and those sent together with it answer more than "
+        + "\(AnswerLimit.entryBytes) bytes")
+  }
+
+  /// The error for ``ReplySignal/wrongType``.
+  static var wrongType: Self { wrongType("Operation against a key holding the wrong kind of value") }
+
+  /// Returns an error for ``ReplySignal/wrongType`` with another message.
+  static func wrongType(_ message: String) -> Self { Self(ReplySignal.wrongTypeCode + message) }
+
+  /// Returns an error for ``ReplySignal/noGroup``.
+  package static func noGroup(_ message: String) -> Self { Self(ReplySignal.noGroupCode + message) }
+
+  /// The text without the general code `ERR`, for quoting it in another error.
+  package var message: String { text.utf8.starts(with: "ERR ".utf8) ? String(text.dropFirst(4)) : text }
+}
+
+extension Reply {
+  /// Returns the reply for ``ReplySignal/waiting(after:)``.
+  static func waiting(from ids: [String]) -> Reply {
+    .error(ReplySignal.waitingCode + ids.joined(separator: " "))
+  }
+
+  /// The signal in the reply; nil for all other replies.
+  package var signal: ReplySignal? {
+    guard case .error(let error) = self else { return nil }
+    // Scripts choose their errors, and comparing strings of combining characters takes quadratic time.
+    let text = error.utf8
+    if text.starts(with: ReplySignal.waitingCode.utf8) {
+      return .waiting(after: text.split(separator: 0x20).dropFirst().map { Bytes($0) })
+    }
+    if text.starts(with: ReplySignal.wrongTypeCode.utf8) { return .wrongType }
+    if text.starts(with: ReplySignal.noGroupCode.utf8) { return .noGroup }
+    return isOverBudget ? .overBudget : nil
+  }
+
+  /// Whether the signal is ``ReplySignal/overBudget``.
+  package var isOverBudget: Bool {
+    guard case .error(let text) = self else { return false }
+    return text.utf8.elementsEqual(CommandError.tooMuchWork.text.utf8)
+      || text.utf8.elementsEqual(CommandError.answersTooLong.text.utf8)
+  }
+
+  /// Whether the signal is ``ReplySignal/waiting(after:)``. It doesn't read the IDs, because a script can make up
+  /// any number of them.
+  package var isWaiting: Bool {
+    if case .error(let text) = self { text.utf8.starts(with: ReplySignal.waitingCode.utf8) } else { false }
+  }
+
+  /// The reply for transactions and scripts, where commands can't wait.
+  package var withoutWaiting: Reply { isWaiting ? .nullArray : self }
+}

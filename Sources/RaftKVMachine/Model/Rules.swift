@@ -1,0 +1,48 @@
+import RaftServer
+
+/// The rules by which a log entry runs, which are those of the time when it was written.
+///
+/// This is the only list of the differences between versions, and the only place that compares levels. To change
+/// a result, a charge, or a stored byte, add a property that is true from the level in development on, and keep
+/// the old behavior while it is false.
+///
+/// Counter-example to one set of rules for all entries: version 0.2 acknowledges an MSET of 20,000 keys, and a
+/// follower stops before it has applied it. After the upgrade, the follower rejects the entry as too much work,
+/// and is the only node without the keys.
+struct Rules: Hashable, Sendable {
+  /// The feature level of the entry; 0 if version 0.2 wrote it.
+  private let level: UInt8
+
+  /// The rules for reads, which are in no log.
+  static let latest = Rules(ApplyContext(revision: 0, time: 0))
+
+  init(_ context: ApplyContext) { level = context.isOfFirstFormat ? 0 : context.level }
+
+  /// Whether an entry can run a command. If not, the command is unknown, as it was to the entry's author.
+  /// Version 0.3 ran all of its commands at every level, and only proposed none too early.
+  func knows(commandOf needed: UInt8) -> Bool { needed <= (level == 0 ? FeatureLevel.lowest : max(level, 5)) }
+
+  /// Whether a script can call a command.
+  func letsScriptsCall(commandOf needed: UInt8) -> Bool { needed <= level }
+
+  // MARK: - Since version 0.3
+
+  /// Whether ``WorkMeter`` limits work and answers. Before, ``ByteBudget`` did.
+  var limitsWork: Bool { level >= 1 }
+  /// Whether deleting an expired key leaves it to be reclaimed. Before, it was removed at once.
+  var leavesExpiredKeys: Bool { level >= 1 }
+  /// Whether RANDOMKEY chooses among the first 1,000 keys. Before, it chose among all.
+  var limitsRandomKey: Bool { level >= 1 }
+  /// Whether a cursor of SCAN is a ``ScanCursor``. Before, it was a ``PrefixCursor``.
+  var scansAlongPaths: Bool { level >= 1 }
+  /// Whether the parts of a Bloom filter have a smallest error rate. Before, the rate halved without end.
+  var limitsErrorRates: Bool { level >= 1 }
+  /// Whether a HyperLogLog with a longer run than a hash can have is invalid.
+  var checksRuns: Bool { level >= 1 }
+  /// Whether INCRBYFLOAT accepts a number that is rounded up to the smallest one of the 80-bit format.
+  var acceptsNumbersBelowSmallest: Bool { level >= 1 }
+  /// Whether a value that isn't valid JSON is stored as a string. Before, it was stored as JSON.
+  var checksJSON: Bool { level >= 1 }
+  /// Whether options are short and ASCII. Before, they were compared as Unicode, and errors quoted all of them.
+  var limitsOptions: Bool { level >= 1 }
+}

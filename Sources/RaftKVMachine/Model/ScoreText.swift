@@ -1,0 +1,46 @@
+import RaftCore
+import RaftScript
+
+/// Conversions between scores and the text in commands.
+enum ScoreText {
+  /// The maximum length of the text of a score.
+  private static let longest = 1_024
+
+  /// Parses a score, or returns nil if the text is invalid.
+  static func parse(_ text: ArraySlice<UInt8>) -> Double? {
+    // Most scores are small integers, which convert exactly.
+    if (1...15).contains(text.count), text.allSatisfy({ $0 &- 0x30 < 10 }) {
+      return Double(text.reduce(0) { 10 * $0 + Int($1 - 0x30) })
+    }
+    guard text.count <= longest, let first = text.first, first > 0x20, let last = text.last, last > 0x20,
+      let score = LuaNumber.parse(Bytes(text)), !score.isNaN
+    else { return nil }
+    // Only a word stands for infinity. A number that is too large is an error.
+    let hasWord = text.contains { $0 | 0x20 == UInt8(ascii: "i") }
+    return score.isInfinite == hasWord ? score : nil
+  }
+
+  /// Returns a score as a JSON number, with the fewest digits that identify it.
+  static func shortest(_ score: Double) -> Bytes {
+    // Swift writes the fewest digits, so the slow search needn't try any fewer.
+    let mantissa: Bytes = Bytes(score.description.utf8.prefix { $0 != UInt8(ascii: "e") })
+    let figures: Bytes = mantissa.filter { $0 >= 0x30 }
+    let first: Int = figures.firstIndex { $0 != 0x30 } ?? 0
+    let last: Int = figures.lastIndex { $0 != 0x30 } ?? 0
+    let fewest: Int = min(last - first + 1, 17)
+    let digits = (fewest...17).first {
+      Double(String(decoding: LuaNumber.text(score, digits: $0), as: UTF8.self)) == score
+    }
+    return LuaNumber.text(score, digits: digits ?? 17)
+  }
+
+  /// Returns a score as a reply, with the fewest digits that identify it.
+  static func reply(_ score: Double) -> Reply {
+    .double(String(decoding: LuaNumber.text(score, digits: 17), as: UTF8.self))
+  }
+}
+
+extension WorkMeter {
+  /// Charges for a score that is unusually slow to write as text.
+  mutating func charge(score: Double) throws(CommandError) { try charge(LuaNumber.extraUnits(score)) }
+}

@@ -1,0 +1,28 @@
+import RaftCore
+
+/// A key, and the version that it must still have.
+public struct WatchedKey: ByteCodable, Hashable {
+  public var namespace: Bytes
+  public var key: Bytes
+  /// The revision of its last change; 0 if there was no such key.
+  public var version: UInt64
+
+  /// Creates a watched key.
+  public init(namespace: Bytes, key: Bytes, version: UInt64) {
+    self.namespace = namespace
+    self.key = key
+    self.version = version
+  }
+
+  public func encode(into writer: inout ByteWriter) {
+    writer.write(namespace)
+    writer.write(key)
+    writer.write(version)
+  }
+
+  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+    namespace = try reader.readBytes()
+    key = try reader.readBytes()
+    version = try reader.readUInt64()
+  }
+}

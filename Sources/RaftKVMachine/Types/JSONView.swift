@@ -1,0 +1,127 @@
+import RaftCore
+import RaftJSON
+
+/// The JSON form of values. A hash is an object, and so is a sorted set, with the scores as values. A list is an array,
+/// and so is a set.
+enum JSONView {
+  /// Returns the value of a key for JSON clients, or nil if there is none.
+  static func value(of key: Bytes, in namespace: Bytes, _ store: inout Keyspace) -> StoredValue? {
+    guard let value = try? store.value(namespace: namespace, key: key) else { return nil }
+    var units = 0
+    return value.kind.isCollection
+      ? shown(value, namespace: namespace, key: key, units: &units, store) : value
+  }
+
+  /// Returns a collection as JSON with all of its members. If there are too many, or if one of them isn't
+  /// valid text, returns the value unchanged. The work is added to `units`.
+  static func shown(
+    _ value: StoredValue, namespace: Bytes, key: Bytes, units: inout Int, _ store: Keyspace
+  ) -> StoredValue {
+    var view = store
+    view.meter = WorkMeter(answerBytesMax: .max)
+    defer { units += WorkMeter.unitsMax - view.meter.unitsLeft }
+    guard let collection = StoredCollection(value, namespace: namespace, key: key),
+      let text = (try? json(of: collection, &view)) ?? nil
+    else { return value }
+    return StoredValue(kind: .json, payload: text, expiry: value.expiry, version: value.version)
+  }
+
+  private static func json(of collection: StoredCollection, _ store: inout Keyspace) throws(CommandError)
+    -> Bytes?
+  {
+    switch collection.kind {
+    case .hash:
+      var fields = try StoredHash(collection).fields(&store)
+      try charge(texts: fields.flatMap { [$0.field, $0.value] }, &store.meter)
+      fields.sort { MemberOrder.precedes($0.field, $1.field) }
+      return Self.object(fields) { value, writer in writer.write(text: value) }
+    case .sortedSet:
+      let members = try StoredSortedSet(collection).all(&store).map { ($0.member, $0.score) }
+      try charge(texts: members.map(\.0), &store.meter)
+      for (_, score) in members { try store.meter.charge(score: score) }
+      return Self.object(members) { score, writer in
+        guard score.isFinite else { return writer.write(text: Bytes((score > 0 ? "inf" : "-inf").utf8)) }
+        writer.write(raw: ScoreText.shortest(score))
+        return true
+      }
+    case .set:
+      let members = try StoredSet(collection).members(&store)
+      try charge(texts: members, &store.meter)
+      return Self.array(members.sorted(by: MemberOrder.precedes))
+    case .list:
+      let elements = try StoredList(collection).elements(0..<collection.count, &store)
+      try charge(texts: elements, &store.meter)
+      return Self.array(elements)
+    case .stream:
+      let records = try StoredStream(collection).entries.records(at: OrderRange(), &store)
+      try charge(texts: records.map(\.value), &store.meter)
+      let entries = records.map { record in
+        (Bytes(StreamID(record.place).text.utf8), StreamEntry.pairs(record.value))
+      }
+      return Self.object(entries) { pairs, writer in
+        guard let object = Self.object(pairs, { value, writer in writer.write(text: value) }) else {
+          return false
+        }
+        writer.write(raw: object)
+        return true
+      }
+    case .string, .json, .bloomFilter: return nil
+    }
+  }
+
+  /// Charges for writing texts as JSON. A control character becomes six bytes.
+  private static func charge(texts: [Bytes], _ meter: inout WorkMeter) throws(CommandError) {
+    for text in texts { try meter.charge(16 * text.count + 80 * text.count { $0 < 0x20 }) }
+  }
+
+  private static func object<Value>(
+    _ members: [(Bytes, Value)], _ write: (Value, inout JSONWriter) -> Bool
+  ) -> Bytes? {
+    var writer = JSONWriter()
+    writer.write(raw: "{")
+    for (place, (name, value)) in members.enumerated() {
+      if place > 0 { writer.write(raw: ",") }
+      guard writer.write(text: name) else { return nil }
+      writer.write(raw: ":")
+      guard write(value, &writer) else { return nil }
+    }
+    writer.write(raw: "}")
+    return writer.bytes
+  }
+
+  private static func array(_ items: [Bytes]) -> Bytes? {
+    var writer = JSONWriter()
+    writer.write(raw: "[")
+    for (place, item) in items.enumerated() {
+      if place > 0 { writer.write(raw: ",") }
+      guard writer.write(text: item) else { return nil }
+    }
+    writer.write(raw: "]")
+    return writer.bytes
+  }
+}
+
+extension JSONWriter {
+  /// Writes bytes as a string, or returns false if they aren't valid text.
+  fileprivate mutating func write(text: Bytes) -> Bool {
+    guard let text = String(validating: text, as: UTF8.self) else { return false }
+    write(text)
+    return true
+  }
+}
+
+extension StoredValue.Kind {
+  /// The name that JSON clients see if JSON cannot hold the value.
+  var jsonName: String {
+    switch self {
+    case .string: "string"
+    case .json: "json"
+    case .bloomFilter: "bloom_filter"
+    case .hash: "hash"
+    case .set: "set"
+    case .sortedSet: "sorted_set"
+    case .list: "list"
+    case .stream: "stream"
+    }
+  }
+}

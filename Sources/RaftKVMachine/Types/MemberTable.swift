@@ -1,0 +1,126 @@
+import RaftCore
+
+/// The members of a hash, a set, or a sorted set, in the order of their hashes.
+struct MemberTable {
+  private let record: StoredCollection
+
+  init(_ record: StoredCollection) { self.record = record }
+
+  /// Returns the value of a member, or nil if it's absent.
+  func value(of member: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
+    try store.member(record.stored(member: member))
+  }
+
+  /// Returns about `count` members from a cursor on, and the next cursor, which is 0 at the end. Members with the same
+  /// hash stay in one page.
+  func page(
+    from cursor: UInt64, count: Int, _ store: inout Keyspace
+  ) throws(CommandError) -> (members: [(member: Bytes, value: Bytes)], next: UInt64) {
+    guard cursor < StoredCollection.placesEnd else { return ([], 0) }
+    // Redis returns small collections in one page, and programs rely on that.
+    let count = record.isLarge ? count : .max
+    var (last, next) = (Bytes(), UInt64(0))
+    var found: [(member: Bytes, value: Bytes)] = []
+    try store.visit(.members, of: record, from: StoredCollection.bytes(ofPlace: cursor)) { rest, value in
+      let place = Bytes(rest.prefix(StoredCollection.hashBytes))
+      if found.count >= count, place != last {
+        next = place.reduce(0) { $0 << 8 | UInt64($1) }
+        return false
+      }
+      last = place
+      found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
+      return true
+    }
+    return (found, next)
+  }
+
+  /// Returns all members with their values. The members of a set have an empty value.
+  func all(_ store: inout Keyspace) throws(CommandError) -> [(
+    field: Bytes, value: Bytes
+  )] {
+    var (found, bytes) = ([(field: Bytes, value: Bytes)](), 0)
+    try store.visit(.members, of: record) { rest, value throws(CommandError) in
+      bytes += rest.count + value.count
+      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
+      return true
+    }
+    return found
+  }
+
+  /// The maximum size of a collection for which random members are always picked from the full list.
+  private static var drawnFromAllMax: Int { 1_024 }
+
+  /// Returns random members. If the command is in the log, the choice depends on its position there.
+  func chosen(
+    _ count: Int, mayRepeat: Bool = false, walk: RandomWalk?, _ store: inout Keyspace
+  ) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
+    guard count > 0 else { return [] }
+    var random = Self.draws(walk, store)
+    if record.count <= Self.drawnFromAllMax || !mayRepeat && count >= record.count / 8 {
+      var all = try self.all(&store)
+      guard !all.isEmpty else { return [] }
+      guard !mayRepeat else {
+        // A short request can ask for any number of members.
+        try store.meter.charge(min(count, WorkMeter.unitsMax / 128) * 128)
+        return (0..<count).map { _ in all[random.below(all.count)] }
+      }
+      for place in 0..<min(count, all.count - 1) {
+        all.swapAt(place, place + random.below(all.count - place))
+      }
+      return Array(all.prefix(count))
+    }
+    var (found, seen) = ([(field: Bytes, value: Bytes)](), Set<Bytes>())
+    var misses = 0
+    while found.count < count {
+      let before = found.count
+      // Popping leaves wide gaps, and most draws then hit the few members behind them. The last draw takes
+      // all missing members in a row.
+      let isFinalDraw = misses > 8 + count / 4
+      try visitMembers(from: random.next() >> 16, &store) { field, value in
+        if mayRepeat || seen.insert(field).inserted { found.append((field, value)) }
+        return isFinalDraw && found.count < count
+      }
+      if isFinalDraw { break }
+      if found.count == before { misses += 1 }
+    }
+    return found
+  }
+
+  /// Visits the members from a position on, until `visit` returns false. After the last member, it continues with
+  /// the first one.
+  private func visitMembers(
+    from place: UInt64, _ store: inout Keyspace, _ visit: (Bytes, Bytes) -> Bool
+  ) throws(CommandError) {
+    var isGoingOn = true
+    for lower in [StoredCollection.bytes(ofPlace: place), []] where isGoingOn {
+      try store.visit(.members, of: record, from: lower) { rest, value in
+        isGoingOn = visit(Bytes(rest.dropFirst(StoredCollection.hashBytes)), value)
+        return isGoingOn
+      }
+    }
+  }
+
+  /// Returns a source of random numbers, which is different for each command.
+  private static func draws(_ walk: RandomWalk?, _ store: borrowing Keyspace) -> Draws {
+    var seed: Bytes = []
+    for number in [store.revision, store.time, walk?.draw() ?? UInt64(store.meter.units)] {
+      seed.append(littleEndian: number)
+    }
+    return Draws(state: ByteHash.hash(seed, seed: 1))
+  }
+}
+
+/// A sequence of pseudorandom numbers with a given seed.
+private struct Draws {
+  var state: UInt64
+
+  mutating func next() -> UInt64 {
+    state &+= 0x9E37_79B9_7F4A_7C15
+    var mixed = (state ^ state >> 30) &* 0xBF58_476D_1CE4_E5B9
+    mixed = (mixed ^ mixed >> 27) &* 0x94D0_49BB_1331_11EB
+    return mixed ^ mixed >> 31
+  }
+
+  mutating func below(_ end: Int) -> Int { Int(next() % UInt64(max(end, 1))) }
+}

@@ -1,0 +1,125 @@
+import RaftCore
+
+/// Reads the order of a sorted set or a stream by rank and by place. ``OrderIndex`` maintains its blocks.
+struct OrderReader {
+  private let collection: StoredCollection
+
+  init(_ collection: StoredCollection) { self.collection = collection }
+
+  /// Returns the number of records before a place.
+  func rank(of place: Bytes?, _ store: inout Keyspace) throws(CommandError) -> Int {
+    guard let place else { return collection.count }
+    if collection.hasBlocks, let last = try block(endingAt: OrderBlock.lastEnd, &store), !last.start.isEmpty,
+      last.starts(before: place)
+    {
+      return max(collection.count - (try self.places(in: OrderRange(lower: place), &store).count), 0)
+    }
+    let start = try skipBlocks(&store) { block, _ in block.ends(before: place) }
+    let rest = try self.places(in: OrderRange(lower: start.place, upper: place), &store)
+    // Blocks from a damaged snapshot can claim more records than there are.
+    return min(start.rank + rest.count, collection.count)
+  }
+
+  private func places(in range: OrderRange, _ store: inout Keyspace) throws(CommandError) -> [ArraySlice<
+    UInt8
+  >] {
+    var found: [ArraySlice<UInt8>] = []
+    try store.visit(.order, of: collection, from: range.lower, to: range.upper, valueBytes: 0) { place, _ in
+      found.append(place)
+      return true
+    }
+    return found
+  }
+
+  private func block(endingAt end: Bytes, _ store: inout Keyspace) throws(CommandError)
+    -> OrderBlock?
+  {
+    let key = collection.stored(.blocks, end)
+    return try store.member(key).flatMap { OrderBlock(key: key, value: $0, in: collection) }
+  }
+
+  /// Returns the ranks of the records in a range of places.
+  func ranks(of range: OrderRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
+    let lower = try range.lower.isEmpty ? 0 : rank(of: range.lower, &store)
+    return lower..<max(lower, try rank(of: range.upper, &store))
+  }
+
+  /// Returns the records in a range of ranks, in order.
+  func records(
+    ranked range: Range<Int>, _ store: inout Keyspace
+  ) throws(CommandError) -> [OrderedRecord] {
+    guard !range.isEmpty else { return [] }
+    let first = range.lowerBound
+    guard first > 0 else { return try records(at: OrderRange(), limit: range.count, &store) }
+    // A step back to the previous block costs several steps forward.
+    let isNearEnd = collection.count - first < collection.count / 8
+    let start = try isNearEnd ? searchBack(for: first, &store) : skipBlocks(&store) { $1 <= first }
+    return try records(
+      at: OrderRange(lower: start.place), offset: first - start.rank, limit: range.count, &store)
+  }
+
+  /// Returns the start of the first block that isn't skipped, and the rank at that start.
+  ///
+  /// - Parameter isSkipped: Receives each block but the last, and the rank after it.
+  private func skipBlocks(
+    _ store: inout Keyspace, while isSkipped: (OrderBlock, Int) -> Bool
+  ) throws(CommandError) -> (place: Bytes, rank: Int) {
+    guard collection.hasBlocks else { return ([], 0) }
+    var (rank, end) = (0, ArraySlice<UInt8>())
+    try store.visit(.blocks, of: collection) { key, value in
+      guard let block = OrderBlock(key: collection.stored(.blocks, key), value: value, in: collection),
+        !block.isLast,
+        isSkipped(block, rank + block.count)
+      else { return false }
+      (rank, end) = (rank + block.count, key)
+      return true
+    }
+    return (OrderIndex.behind(Bytes(end)), rank)
+  }
+
+  /// Returns a place at a rank or shortly before it, and the rank of that place. It starts at the last block.
+  private func searchBack(for sought: Int, _ store: inout Keyspace) throws(CommandError) -> (
+    place: Bytes, rank: Int
+  ) {
+    var start = try collection.hasBlocks ? block(endingAt: OrderBlock.lastEnd, &store)?.start ?? [] : []
+    let last = try self.places(in: OrderRange(lower: OrderIndex.behind(start)), &store)
+    var rank = collection.count - last.count
+    if last.indices.contains(sought - rank) { return (Bytes(last[sought - rank]), sought) }
+    while rank > sought, let previous = try block(endingAt: start, &store) {
+      rank -= previous.count
+      start = previous.start
+    }
+    return (OrderIndex.behind(start), rank)
+  }
+
+  /// Returns the records in a range of places, in order.
+  ///
+  /// - Parameters:
+  ///   - offset: The number of records to skip at the start.
+  ///   - limit: The maximum number of records.
+  func records(
+    at places: OrderRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
+  ) throws(CommandError) -> [OrderedRecord] {
+    guard limit > 0 else { return [] }
+    var (found, position, bytes) = ([OrderedRecord](), 0, 0)
+    try store.visit(.order, of: collection, from: places.lower, to: places.upper) {
+      place, value throws(CommandError) in
+      defer { position += 1 }
+      guard position >= offset else { return true }
+      bytes += place.count + value.count
+      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      found.append(OrderedRecord(place: Bytes(place), value: value))
+      return found.count < limit
+    }
+    return found
+  }
+
+  /// Returns the last records in a range of places, in reverse order.
+  func lastRecords(
+    at places: OrderRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
+  ) throws(CommandError) -> [OrderedRecord] {
+    let ranks = try self.ranks(of: places, &store)
+    let end = ranks.upperBound - min(offset, ranks.count)
+    return try records(ranked: end - min(limit, end - ranks.lowerBound)..<end, &store).reversed()
+  }
+}

@@ -1,0 +1,37 @@
+import RaftCore
+
+import struct RaftSystem.ByteFiller
+
+/// A member of a sorted set.
+struct ScoredMember: Hashable {
+  var member: Bytes
+  var score: Double
+
+  /// Returns the common prefix of the places of all members with a score. These prefixes sort like the
+  /// scores.
+  static func place(of score: Double) -> Bytes { ScoredMember([], score).place }
+
+  /// The place among all members, which are ordered by score, and then by their bytes.
+  var place: Bytes {
+    // Both zeros have the same place.
+    let bits = (score == 0 ? 0 : score).bitPattern
+    return Bytes(upTo: 8 + member.count) {
+      $0.append(bigEndian: bits >> 63 == 0 ? bits | 1 << 63 : ~bits)
+      $0.append(member)
+    }
+  }
+
+  init(_ member: Bytes, _ score: Double) { (self.member, self.score) = (member, score) }
+
+  /// The value stored at the member's place. It marks a score of negative zero, which has the same place as
+  /// zero.
+  var mark: Bytes { score == 0 && score.sign == .minus ? [1] : [] }
+
+  /// Creates a member from its ``place`` and ``mark``.
+  init(_ record: OrderedRecord) {
+    let (place, mark) = (record.place, record.value)
+    let bits = place.count < 8 ? 1 << 63 : place.bigEndian(at: 0)
+    score = mark.isEmpty ? Double(bitPattern: bits >> 63 == 0 ? ~bits : bits & ~(1 << 63)) : -0.0
+    member = Bytes(place.dropFirst(8))
+  }
+}

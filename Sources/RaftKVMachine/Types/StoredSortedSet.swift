@@ -1,0 +1,218 @@
+import RaftCore
+import RaftStore
+
+import struct RaftSystem.ByteFiller
+
+/// Members ordered by score. Each one has a record with its score in the ``MemberTable``, and another one in the
+/// ``OrderIndex``.
+struct StoredSortedSet: DataType {
+  static var kind: StoredValue.Kind { .sortedSet }
+  private(set) var record: StoredCollection
+
+  init(_ record: StoredCollection) { self.record = record }
+
+  private var order: OrderReader { OrderReader(record) }
+
+  /// Returns the score of a member.
+  func score(
+    of member: some Collection<UInt8>, _ store: inout Keyspace
+  ) throws(CommandError) -> Double? {
+    try store.member(record.stored(member: member)).map(Self.score)
+  }
+
+  /// Returns the score in the record of a member.
+  static func score(_ value: Bytes) -> Double {
+    value.count == 8 ? Double(bitPattern: value.littleEndian(at: 0)) : 0
+  }
+
+  /// Sets the score of a member, which may already have another one.
+  ///
+  /// - Parameter isLast: Whether the member sorts after every member that the set has ever held.
+  mutating func set(
+    _ member: ScoredMember, formerly former: Double?, isLast: Bool = false, _ store: inout Keyspace
+  ) throws(CommandError) {
+    if let former {
+      guard former != member.score else { return }
+      try OrderIndex.remove(
+        at: CollectionOfOne(ScoredMember(member.member, former).place), from: record, &store)
+    } else {
+      record.count += 1
+    }
+    let value = Bytes(upTo: 8) { $0.append(littleEndian: member.score.bitPattern) }
+    try store.setMember(record.stored(member: member.member), to: value)
+    try OrderIndex.add(
+      OrderedRecord(place: member.place, value: member.mark), isLast: isLast, to: &record, &store)
+    if member.member.count > 64 || record.count > 128 { record.isLarge = true }
+  }
+
+  /// Removes members, which must be in order.
+  mutating func remove(
+    _ members: [ScoredMember], _ store: inout Keyspace
+  ) throws(CommandError) {
+    for member in members { try store.removeMember(record.stored(member: member.member)) }
+    record.count -= members.count
+    try OrderIndex.remove(at: members.map(\.place), from: record, &store)
+  }
+
+  /// Returns the members in a range of ranks, in order.
+  func members(
+    ranked range: Range<Int>, _ store: inout Keyspace
+  ) throws(CommandError) -> [ScoredMember] {
+    try order.records(ranked: range, &store).map { ScoredMember($0) }
+  }
+
+  /// Returns all members in order.
+  func all(_ store: inout Keyspace) throws(CommandError) -> [ScoredMember] {
+    try members(ranked: 0..<record.count, &store)
+  }
+
+  /// Returns the number of members before one.
+  func rank(of member: ScoredMember, _ store: inout Keyspace) throws(CommandError) -> Int {
+    try order.rank(of: member.place, &store)
+  }
+
+  /// Removes the members with the lowest or highest scores, and saves the set. Returns them in that order, starting with the
+  /// extreme.
+  func pop(
+    _ count: Int, isHighest: Bool, _ store: inout Keyspace
+  ) throws(CommandError) -> [ScoredMember] {
+    let count = min(count, record.count)
+    let range = isHighest ? record.count - count..<record.count : 0..<count
+    let found = try members(ranked: range, &store)
+    var rest = self
+    try rest.remove(found, &store)
+    if !found.isEmpty { try rest.save(&store) }
+    return isHighest ? found.reversed() : found
+  }
+
+  // MARK: - Ranges
+
+  /// Returns the places of the members in a range, or nil if it's a range of ranks.
+  private func places(_ range: SortedRange, _ store: inout Keyspace) throws(CommandError) -> OrderRange? {
+    switch range {
+    case .ranks: return nil
+    case .scores(let lower, let upper):
+      return OrderRange(lower: lower.place(isLower: true) ?? [], upper: upper.place(isLower: false))
+    case .texts(let lower, let upper): return try self.places(from: lower, to: upper, &store)
+    }
+  }
+
+  private static var nowhere: OrderRange { OrderRange(lower: [0xFF, 0xFF], upper: [0xFF, 0xFF]) }
+
+  /// Returns the places of the members between two texts. Such ranges are meant for sets in which all members
+  /// have the same score. In other sets, the range starts with the first member that isn't below the lower
+  /// text, and ends before the next one that is above the upper text.
+  private func places(
+    from lower: SortedRange.TextBound, to upper: SortedRange.TextBound, _ store: inout Keyspace
+  ) throws(CommandError) -> OrderRange {
+    guard let first = try members(ranked: 0..<1, &store).first,
+      let last = try members(ranked: record.count - 1..<record.count, &store).first
+    else { return Self.nowhere }
+    if case .end = lower { return Self.nowhere }
+    if case .start = upper { return Self.nowhere }
+    var places = OrderRange()
+    guard first.score == last.score else {
+      var start: Bytes?
+      try store.visit(.order, of: record, valueBytes: 0) { place, _ in
+        let member = place.dropFirst(8)
+        if start == nil, lower.isBelow(member) { start = Bytes(place) }
+        guard start != nil, !upper.isAbove(member) else { return true }
+        places.upper = Bytes(place)
+        return false
+      }
+      places.lower = start ?? [0xFF, 0xFF]
+      return places
+    }
+    let score = ScoredMember.place(of: first.score)
+    if case .text(let text, let isIncluded) = lower { places.lower = score + text + (isIncluded ? [] : [0]) }
+    if case .text(let text, let isIncluded) = upper { places.upper = score + text + (isIncluded ? [0] : []) }
+    return places
+  }
+
+  /// Returns the ranks of the members in a range.
+  func ranks(_ range: SortedRange, _ store: inout Keyspace) throws(CommandError) -> Range<Int> {
+    if case .ranks(let start, let stop) = range {
+      return Range(from: start, through: stop, count: record.count)
+    }
+    guard let places = try self.places(range, &store) else { return 0..<0 }
+    return try order.ranks(of: places, &store)
+  }
+
+  /// Returns the members in a range.
+  ///
+  /// - Parameters:
+  ///   - isReversed: Whether the order is reversed. Ranks then count from the end.
+  ///   - offset: The number of members to skip at the start. It's ignored for ranges of ranks.
+  ///   - limit: The maximum number of members. It's also ignored for ranges of ranks.
+  func members(
+    _ range: SortedRange, isReversed: Bool, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
+  ) throws(CommandError) -> [ScoredMember] {
+    if let places = try self.places(range, &store) {
+      if offset > Self.scannedMax, !isReversed {
+        return try members(
+          ranked: try order.ranks(of: places, &store).dropFirst(offset).prefix(limit), &store)
+      }
+      let found =
+        isReversed
+        ? try order.lastRecords(at: places, offset: offset, limit: limit, &store)
+        : try order.records(at: places, offset: offset, limit: limit, &store)
+      return found.map { ScoredMember($0) }
+    }
+    let ranks = try self.ranks(range, &store)
+    guard isReversed else { return try members(ranked: ranks, &store) }
+    return try members(ranked: record.count - ranks.upperBound..<record.count - ranks.lowerBound, &store)
+      .reversed()
+  }
+
+  /// The number of members up to which a scan is cheaper than finding their ranks.
+  private static var scannedMax: Int { 1_024 }
+
+  /// Removes the members in a range, saves the set, and returns their number. If there are too many to remove
+  /// one by one, it copies the others.
+  ///
+  /// Counter-example to always removing them: after a pause, most entries of a rate limiter are out of date. Removing
+  /// them exceeds the budget, and so does every later attempt.
+  func remove(_ range: SortedRange, _ store: inout Keyspace) throws(CommandError) -> Int {
+    var found: [OrderedRecord] = []
+    let places = try self.places(range, &store)
+    if let places { found = try order.records(at: places, limit: Self.scannedMax, &store) }
+    if places == nil || found.count == Self.scannedMax {
+      let ranks = try self.ranks(range, &store)
+      // The other members may be long, so copying them is the last resort. Removing a member changes
+      // two records, and the third share covers reading it.
+      let fits = ranks.count < store.meter.unitsLeft / (3 * WorkMeter.memberUnits)
+      if ranks.count == record.count || !fits && ranks.count > record.count / 2 {
+        try rebuild(without: ranks, &store)
+        return ranks.count
+      }
+      found += try order.records(ranked: ranks.dropFirst(found.count), &store)
+    }
+    guard !found.isEmpty else { return 0 }
+    var rest = self
+    try rest.remove(found.map { ScoredMember($0) }, &store)
+    try rest.save(&store)
+    return found.count
+  }
+
+  /// Replaces a sorted set with a copy that lacks a range of ranks.
+  private func rebuild(
+    without ranks: Range<Int>, _ store: inout Keyspace
+  ) throws(CommandError) {
+    let kept =
+      try members(ranked: 0..<ranks.lowerBound, &store)
+      + members(ranked: ranks.upperBound..<record.count, &store)
+    guard !kept.isEmpty else {
+      try store.remove(namespace: record.namespace, key: record.key)
+      return
+    }
+    var copy = try Self.create(record.key, in: record.namespace, &store)
+    (copy.record.expiry, copy.record.isLarge) = (record.expiry, record.isLarge)
+    // If a damaged snapshot has wrong counts, the two parts can overlap.
+    var previous: Bytes = []
+    for member in kept where compare(previous, member.place) < 0 {
+      try copy.set(member, formerly: nil, isLast: true, &store)
+      previous = member.place
+    }
+    try copy.save(&store)
+  }
+}

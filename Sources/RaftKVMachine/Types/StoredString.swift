@@ -1,0 +1,49 @@
+import RaftCore
+
+/// Access to strings, which are stored whole in the record of their key. String commands also see a JSON text as a
+/// string.
+enum StoredString {
+  /// The maximum size to which a string can grow through repeated changes. The client protocols have a lower
+  /// limit for a single request.
+  static let bytesMax = 32 << 20
+
+  /// The end of the valid bit positions, which is that of the longest string in Redis.
+  static let bitOffsetEnd: Int64 = 1 << 32
+
+  /// Returns the value of `key`, or nil if there is none.
+  static func find(_ key: Bytes, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError)
+    -> StoredValue?
+  {
+    try find(key, upTo: .max, in: namespace, &store)?.value
+  }
+
+  /// Returns the first `length` bytes of a string, and its total size.
+  static func find(
+    _ key: Bytes, upTo length: Int, in namespace: Bytes, _ store: inout Keyspace
+  ) throws(CommandError) -> (value: StoredValue, count: Int)? {
+    guard let found = try store.value(namespace: namespace, key: key, upTo: length) else { return nil }
+    guard found.value.kind.isString else { throw .wrongType }
+    return found
+  }
+
+  /// Returns the header and size of a string, or nil if there is none.
+  static func measure(
+    _ key: Bytes, in namespace: Bytes, _ store: inout Keyspace
+  ) throws(CommandError) -> (header: StoredValue.Header, count: Int)? {
+    guard let found = try store.measure(namespace: namespace, key: key) else { return nil }
+    guard found.header.kind.isString else { throw .wrongType }
+    return found
+  }
+
+  /// Stores a string under `key`.
+  static func set(
+    _ payload: Bytes, expiry: UInt64? = nil, _ key: Bytes, in namespace: Bytes, _ store: inout Keyspace
+  ) throws(CommandError) {
+    try store.set(.string, payload[...], expiry: expiry, namespace: namespace, key: key)
+  }
+
+  /// Throws an error if a string, or a member of a collection, would exceed the maximum size.
+  static func checkLength(_ count: Int) throws(CommandError) {
+    guard count <= bytesMax else { throw .tooLong }
+  }
+}

@@ -1,0 +1,80 @@
+import RaftCore
+import RaftJSON
+
+// Conversions between JSON values and stored values. A JSON string is stored as its text, and all other JSON
+// values keep their kind.
+
+extension StoredValue {
+  /// Creates a value from a JSON text in the format of ``JSONParser``.
+  ///
+  /// Another node may send invalid JSON. It becomes a string, so that a client never receives it as part of a
+  /// JSON answer.
+  init(json text: Bytes, rules: Rules = .latest) {
+    if let content = Self.content(ofString: text) {
+      self.init(kind: .string, payload: content)
+    } else {
+      self.init(kind: !rules.checksJSON || JSONParser.accepts(text) ? .json : .string, payload: text)
+    }
+  }
+
+  /// Decodes a JSON string. Returns nil if its content isn't valid text, or if `text` is another JSON value.
+  private static func content(ofString text: Bytes) -> Bytes? {
+    let quote = UInt8(ascii: "\"")
+    guard text.count >= 2, text.first == quote, text.last == quote else { return nil }
+    let inside = Bytes(text[1..<(text.count - 1)])
+    // Most strings have no escapes.
+    return inside.isPlainInJSON
+      ? inside : JSONDocument(text: text, members: []).decodedString(at: 0..<text.count)
+  }
+
+  /// The maximum size of the six-byte escapes in one string, which is the most that a JSON client can put.
+  /// Counter-example to no limit: a bitmap of 32 MiB of zeros becomes 192 MiB of JSON, which takes seconds.
+  private static var escapedBytesMax: Int { 16 << 20 }
+
+  /// The value as a JSON text; nil if it has no JSON form.
+  var json: Bytes? {
+    switch kind {
+    case .json: return payload
+    case .bloomFilter, .hash, .set, .sortedSet, .list, .stream: return nil
+    case .string:
+      guard let text = String(validating: payload, as: UTF8.self) else { return nil }
+      var writer = JSONWriter(capacity: payload.count + 2)
+      guard payload.isPlainInJSON else {
+        let escapes = payload.count { $0 < 0x08 || $0 == 0x0B || (0x0E..<0x20).contains($0) }
+        guard 6 * escapes <= Self.escapedBytesMax else { return nil }
+        writer.write(text)
+        return writer.bytes
+      }
+      writer.write(raw: "\"")
+      writer.write(raw: payload)
+      writer.write(raw: "\"")
+      return writer.bytes
+    }
+  }
+}
+
+extension Bytes {
+  /// Whether these bytes need no escaping in a JSON string. They must have no quotes, backslashes, or control
+  /// characters. Checks eight bytes at a time.
+  fileprivate var isPlainInJSON: Bool {
+    withUnsafeBytes { bytes in
+      let ones: UInt64 = 0x0101_0101_0101_0101
+      let highs = ones << 7
+      var offset = 0
+      while offset + 8 <= bytes.count {
+        let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+        let quotes = word ^ (ones &* 0x22)
+        let backslashes = word ^ (ones &* 0x5C)
+        let controls = (word &- ones &* 0x20) & ~word
+        let found = controls | (quotes &- ones) & ~quotes | (backslashes &- ones) & ~backslashes
+        if found & highs != 0 { return false }
+        offset += 8
+      }
+      while offset < bytes.count {
+        if bytes[offset] < 0x20 || bytes[offset] == 0x22 || bytes[offset] == 0x5C { return false }
+        offset += 1
+      }
+      return true
+    }
+  }
+}

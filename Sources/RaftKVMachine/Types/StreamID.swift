@@ -1,0 +1,157 @@
+import RaftCore
+
+/// The ID of a stream entry. It consists of a time in milliseconds, and a number that distinguishes entries
+/// with the same time.
+struct StreamID: Hashable, Comparable {
+  var time: UInt64 = 0
+  var number: UInt64 = 0
+
+  static let zero = StreamID()
+  static let last = StreamID(time: .max, number: .max)
+
+  static func < (one: Self, other: Self) -> Bool { (one.time, one.number) < (other.time, other.number) }
+
+  var text: String { "\(time)-\(number)" }
+
+  /// The next ID; nil if this is the last one.
+  var next: StreamID? {
+    if number < .max { return StreamID(time: time, number: number + 1) }
+    return time < .max ? StreamID(time: time + 1) : nil
+  }
+
+  /// The previous ID; nil if this is the first one.
+  var previous: StreamID? {
+    if number > 0 { return StreamID(time: time, number: number - 1) }
+    return time > 0 ? StreamID(time: time - 1, number: .max) : nil
+  }
+
+  /// The place of the entry. Its first byte keeps it below the end of all places.
+  var place: Bytes {
+    var place: Bytes = [0]
+    place.append(bigEndian: time)
+    place.append(bigEndian: number)
+    return place
+  }
+
+  init(time: UInt64 = 0, number: UInt64 = 0) { (self.time, self.number) = (time, number) }
+
+  /// Creates an ID from its ``place``.
+  init(_ place: Bytes) {
+    guard place.count == 17 else { return }
+    (time, number) = (place.bigEndian(at: 1), place.bigEndian(at: 9))
+  }
+
+  /// Parses an ID in the format of clients.
+  ///
+  /// - Parameter missing: The default for the second part.
+  init(_ text: ArraySlice<UInt8>, missing: UInt64 = 0) throws(CommandError) {
+    guard let id = Self.parsed(text, missing: missing) else { throw Self.invalid }
+    self = id
+  }
+
+  static var invalid: CommandError {
+    CommandError("ERR Invalid stream ID specified as stream command argument")
+  }
+
+  private static func parsed(_ text: ArraySlice<UInt8>, missing: UInt64) -> StreamID? {
+    let parts = text.split(separator: UInt8(ascii: "-"), maxSplits: 1, omittingEmptySubsequences: false)
+    guard let first = parts.first, let time = whole(first) else { return nil }
+    guard parts.count == 2 else { return StreamID(time: time, number: missing) }
+    return whole(parts[1]).map { StreamID(time: time, number: $0) }
+  }
+
+  static func whole(_ digits: ArraySlice<UInt8>) -> UInt64? {
+    guard !digits.isEmpty, digits.count <= 20 else { return nil }
+    var value: UInt64 = 0
+    for byte in digits {
+      guard let digit = NumberText.digit(byte) else { return nil }
+      let (shifted, overflow) = value.multipliedReportingOverflow(by: 10)
+      let (sum, overflowed) = shifted.addingReportingOverflow(UInt64(digit))
+      guard !overflow, !overflowed else { return nil }
+      value = sum
+    }
+    return value
+  }
+}
+
+/// The state of a stream in addition to its entries.
+struct StreamState {
+  /// The ID of the last entry ever added.
+  var last = StreamID.zero
+  /// The highest ID of a deleted entry.
+  var deleted = StreamID.zero
+  /// The number of entries ever added.
+  var added: UInt64 = 0
+
+  static let bytes = StoredCollection.detailsBytes
+
+  init() {}
+
+  init(_ details: Bytes) {
+    guard details.count == Self.bytes else { return }
+    last = StreamID(Bytes(details[..<17]))
+    deleted = StreamID(Bytes(details[17..<34]))
+    added = details.littleEndian(at: 34)
+  }
+
+  /// Whether entries after an ID may have been deleted.
+  func mayLackEntries(after id: StreamID) -> Bool { deleted != .zero && id <= deleted }
+
+  /// Returns the number of entries ever added up to an ID, or nil if it's unknown.
+  func added(through id: StreamID, first: StreamID?, count: Int) -> UInt64? {
+    guard added > 0 else { return 0 }
+    guard id < last else { return id == last ? added : nil }
+    guard let first else { return added }
+    guard deleted == .zero || deleted < first, id <= first else { return nil }
+    return added - min(UInt64(count), added) + (id == first ? 1 : 0)
+  }
+
+  var details: Bytes {
+    var details = last.place + deleted.place
+    details.append(littleEndian: added)
+    return details
+  }
+}
+
+/// The encoding of a stream entry, which is a list of fields with their values.
+enum StreamEntry {
+  static func encoded(_ words: some Sequence<Bytes>) -> Bytes {
+    var writer = ByteWriter()
+    for word in words { writer.write(word) }
+    return writer.bytes
+  }
+
+  static func words(_ value: Bytes) -> [Bytes] {
+    var (reader, words) = (ByteReader(value), [Bytes]())
+    while reader.remaining > 0, let word = try? reader.readBytes() { words.append(word) }
+    return words
+  }
+
+  /// Counts the words without copying them.
+  static func wordCount(_ value: Bytes) -> Int {
+    var (reader, count) = (ByteReader(value), 0)
+    while reader.remaining > 0, (try? reader.readPart()) != nil { count += 1 }
+    return count
+  }
+
+  static func pairs(_ value: Bytes) -> [(Bytes, Bytes)] {
+    let words = words(value)
+    return stride(from: 0, to: words.count - 1, by: 2).map { (words[$0], words[$0 + 1]) }
+  }
+
+  /// Returns a stream entry in the format of clients.
+  static func reply(for record: OrderedRecord, _ meter: inout WorkMeter) throws(CommandError) -> Reply {
+    let words = Self.words(record.value)
+    // Reading the entry pays for a few words only. An empty word takes far more work than its four bytes.
+    try meter.charge(max(words.count - 16, 0) * 2 * WorkMeter.wordUnits)
+    return .array([.bulk(StreamID(record.place).text), .array(words.map { .bulk($0) })])
+  }
+
+  /// Returns stream entries in the format of clients.
+  static func replies(for records: [OrderedRecord], _ meter: inout WorkMeter) throws(CommandError) -> [Reply]
+  {
+    var found: [Reply] = []
+    for record in records { found.append(try reply(for: record, &meter)) }
+    return found
+  }
+}
