@@ -69,8 +69,8 @@ test-upgrade: ## Upgrade clusters under load from the last release, which it bui
 api: ## Check that programs written for the releases still work: compare the build with the lists in API/
 	@Scripts/prerequisites.sh python3
 	Scripts/build.sh
-	python3 Scripts/api/test_api.py
-	@Scripts/api/api.py check
+	cd Scripts && python3 -m unittest api.test_checker
+	@Scripts/check-api.py check
 
 test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
 	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container

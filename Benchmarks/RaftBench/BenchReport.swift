@@ -1,41 +1,42 @@
 /// The results of a load test.
-package struct BenchReport: Sendable {
+@_documentation(visibility: package)
+public struct BenchReport: Sendable {
   /// A group of requests that failed with the same error.
-  package struct Failure: Sendable {
+  public struct Failure: Sendable {
     /// The error code. It's the first word of an error in the Redis protocol, and `code` in JSON. The load
     /// generator itself adds `connection_lost` and `timeout`.
-    package var code: String
+    public var code: String
     /// The number of requests that failed this way.
-    package var count: UInt64
+    public var count: UInt64
     /// The first error of this kind.
-    package var example: String
+    public var example: String
   }
 
   /// The latencies of successful reads, in nanoseconds.
-  package internal(set) var reads = LatencyHistogram()
+  public internal(set) var reads = LatencyHistogram()
   /// The latencies of successful writes, in nanoseconds.
-  package internal(set) var writes = LatencyHistogram()
+  public internal(set) var writes = LatencyHistogram()
   /// The failures, in order of decreasing frequency.
-  package internal(set) var failures: [Failure] = []
+  public internal(set) var failures: [Failure] = []
   /// The duration of the measurement, in seconds.
-  package internal(set) var seconds = 0.0
+  public internal(set) var seconds = 0.0
   /// The longest period without a successful request, in nanoseconds.
-  package internal(set) var longestGap: UInt64 = 0
+  public internal(set) var longestGap: UInt64 = 0
   /// The longest time that any client was still waiting for an answer at the end, in nanoseconds.
   package internal(set) var longestUnanswered: UInt64 = 0
   /// The number of reconnections, including the warm-up.
-  package internal(set) var reconnections = 0
+  public internal(set) var reconnections = 0
   /// The processor time of the load generator during the measurement, in seconds.
-  package internal(set) var generatorSeconds = 0.0
+  public internal(set) var generatorSeconds = 0.0
 
   /// The number of successful requests.
-  package var succeeded: UInt64 { reads.count + writes.count }
+  public var succeeded: UInt64 { reads.count + writes.count }
   /// The number of requests that ended with an error or without an answer.
-  package var failed: UInt64 { failures.reduce(0) { $0 + $1.count } }
+  public var failed: UInt64 { failures.reduce(0) { $0 + $1.count } }
   /// The number of successful requests per second.
-  package var throughput: Double { Double(succeeded) / max(seconds, 1e-9) }
+  public var throughput: Double { Double(succeeded) / max(seconds, 1e-9) }
   /// The latencies of all successful requests, in nanoseconds.
-  package var latencies: LatencyHistogram {
+  public var latencies: LatencyHistogram {
     var all = reads
     all.add(writes)
     return all
@@ -52,13 +53,14 @@ package struct BenchReport: Sendable {
   mutating func sortFailures() { failures.sort { ($0.count, $1.code) > ($1.count, $0.code) } }
 }
 
+@_documentation(visibility: package)
 extension BenchReport {
   private static let percentiles: [(name: String, percent: Double)] = [
     ("p50", 50), ("p90", 90), ("p99", 99), ("p99.9", 99.9), ("max", 100),
   ]
 
   /// A human-readable report.
-  package var text: String {
+  public var text: String {
     var lines = [
       "throughput   \(Int(throughput.rounded())) requests/s: \(succeeded) in \(Self.decimal(seconds, 2)) s",
       "",
@@ -108,9 +110,10 @@ extension BenchReport {
   }
 }
 
+@_documentation(visibility: package)
 extension BenchReport {
   /// Returns the report and its plan as one JSON object. Latencies are in microseconds.
-  package func json(of plan: BenchPlan) -> String {
+  public func json(of plan: BenchPlan) -> String {
     let codes = failures.map { "\(Self.quoted($0.code)):\($0.count)" }.joined(separator: ",")
     let examples = failures.map { "\(Self.quoted($0.code)):\(Self.quoted($0.example))" }.joined(
       separator: ",")

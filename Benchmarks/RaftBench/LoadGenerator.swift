@@ -4,7 +4,8 @@ import RaftSystem
 ///
 /// The generator shares the machine with the nodes it measures, so it's designed to use few resources. It
 /// runs on one thread, copies requests from a template, and only searches answers for their end.
-package final class LoadGenerator {
+@_documentation(visibility: package)
+public final class LoadGenerator {
   /// The pause of a client after an error. Without it, fast rejections would take processor time away from
   /// nodes that are about to become available.
   static let pauseNanoseconds: UInt64 = 5_000_000
@@ -36,7 +37,7 @@ package final class LoadGenerator {
   let incoming: UnsafeMutableRawBufferPointer
 
   /// Creates a load generator for a plan.
-  package init(_ plan: BenchPlan) {
+  public init(_ plan: BenchPlan) {
     self.plan = plan
     scanner = AnswerScanner(wireProtocol: plan.wireProtocol)
     encoder = RequestEncoder(plan)
@@ -57,7 +58,7 @@ package final class LoadGenerator {
   /// - Parameter progress: Called about once a second with the results so far.
   /// - Throws: ``BenchError`` if the plan is invalid. Also if a node can't be reached at the start, rejects
   ///   the first request, or speaks another protocol.
-  package func run(_ progress: (BenchReport) -> Void = { _ in }) throws(BenchError) -> BenchReport {
+  public func run(_ progress: (BenchReport) -> Void = { _ in }) throws(BenchError) -> BenchReport {
     if let fault = plan.fault { throw BenchError(fault) }
     try connectAll()
     start = Self.now

@@ -6,7 +6,7 @@ import pathlib
 import re
 import subprocess
 
-import declarations
+from . import declarations
 
 
 class Checkout:

@@ -1,4 +1,4 @@
-"""The public declarations of a built Swift module as lines of text, and the changes to them that break programs.
+"""The public declarations of a built Swift module as lines of text.
 
 A line is `Owner: declaration`, where the owner of a top-level declaration is `-`. It leaves out what can change without
 harm: the inner names of parameters, the values of defaults, and whether a property is stored.
@@ -9,7 +9,6 @@ import pathlib
 import re
 import subprocess
 import tempfile
-from collections.abc import Iterable
 from typing import Any
 
 Node = dict[str, Any]
@@ -128,24 +127,3 @@ def without_default_values(text: str) -> str:
         elif skipping_at is None:
             result += token
     return result
-
-
-def additions_that_break(released: set[str], current: set[str]) -> list[str]:
-    """The new cases of released enums, and the new requirements without a default of released protocols."""
-    types = set(declared_types(released))
-    faults = []
-    for line in sorted(current - released):
-        owner, _, text = line.partition(": ")
-        if owner not in types:
-            continue
-        if text.startswith("case "):
-            faults.append(f"new case of a released enum: {line}")
-        elif text.startswith("requires ") and f"{owner}: has a default for {text[9:]}" not in current:
-            faults.append(f"new requirement without a default: {line}")
-    return faults
-
-
-def declared_types(lines: Iterable[str]) -> Iterable[str]:
-    for line in lines:
-        if match := re.match(r"(\S+): (?:@\w+ )*(?:enum|protocol) (\w+)", line):
-            yield f"{match[1]}.{match[2]}".removeprefix("-.")

@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 import tempfile
 
-from checkout import Checkout
+from .checkout import Checkout
 
 
 def git(checkout: Checkout, *arguments: str) -> str:

@@ -97,7 +97,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   }
 
   /// Queries the current state.
-  func read(_ query: Machine.Query) -> Machine.Answer { machine.read(query) }
+  func read(_ query: Machine.Query) -> Machine.Answer { machine.read(query, at: LogIndex(revision.number)) }
 
   /// Performs an operation. Does nothing if it can't be read.
   ///

@@ -21,7 +21,7 @@ package enum RestoredVolume {
     if VolumeFolder.isFolder(path) {
       let names: [String]
       do throws(StoreError) { names = try VolumeFolder.names(in: path) } catch { throw .failed("\(error)") }
-      if let name = names.first(where: { $0 != "lost+found" }) {
+      if let name = names.first(where: { $0 != "lost+found" && $0 != VolumeFolder.download }) {
         throw .noVolume("\(path) is not empty, it holds '\(name)': name a folder that is empty or missing")
       }
     }

@@ -54,8 +54,9 @@ package struct VolumeCheck {
   private mutating func countFiles() {
     do throws(StoreError) {
       report.files.append(.init(name: ".", try VolumeFolder.sizes(in: folder.path)))
+      // At a mount point, `lost+found` belongs to the file system, and only root may read it.
       for name in try VolumeFolder.names(in: folder.path)
-      where VolumeFolder.isFolder("\(folder.path)/\(name)") {
+      where name != "lost+found" && VolumeFolder.isFolder("\(folder.path)/\(name)") {
         report.files.append(.init(name: name, try VolumeFolder.sizes(in: "\(folder.path)/\(name)")))
       }
     } catch { report.note(error) }
@@ -70,7 +71,13 @@ package struct VolumeCheck {
     do throws(StoreError) {
       var options = RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: 16 << 20)
       options.isReadOnly = true
-      return try RocksDatabase(at: path, options, holding: folder)
+      // The report has its own advice.
+      options.remedy = ""
+      let database = try RocksDatabase(at: path, options, holding: folder)
+      // Scans skip removed data, but a compaction will read it.
+      tell("the files in \(name)")
+      do throws(StoreError) { try database.readAllBlocks() } catch { report.note(error) }
+      return database
     } catch {
       if let damage = try? LogFiles(in: path).firstDamage() {
         guard !damage.isTorn else {
@@ -271,7 +278,7 @@ package struct VolumeCheck {
     }
   }
 
-  /// Visits records and reports any defects. RocksDB verifies the checksum of every block along the way.
+  /// Visits records and reports any defects.
   private mutating func scan(
     _ database: RocksDatabase, _ what: String, from lower: Bytes, to upper: Bytes?,
     _ visit: (inout VolumeCheck, Bytes, Bytes) throws(StoreError) -> Void

@@ -15,6 +15,7 @@ package final class RocksDatabase {
 
   package func write(_ changes: WriteBatch, isSynced: Bool) throws(StoreError) {}
   func checkpoint(to folder: String) throws(StoreError) {}
+  func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
   func syncLog() throws(StoreError) {}
   func leave() {}
 }

@@ -8,6 +8,11 @@ extension RocksDatabase {
     /// Whether the database is opened without changing it. Data that exists only in the log is read into
     /// memory.
     var isReadOnly = false
+    /// The text that follows each report of damage.
+    var remedy =
+      ". To replace the damaged data, move this node's folder aside, start the node with an empty one, and run "
+      + "`raftnode member replace` with its address as both the old and the new one. If it is the only member, "
+      + "restore a backup"
 
     package init(hasLog: Bool, cacheBytes: Int, writeBufferBytes: Int) {
       self.hasLog = hasLog

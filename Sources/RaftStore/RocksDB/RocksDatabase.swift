@@ -4,13 +4,15 @@ import RaftSystem
 import RaftCore
 import Synchronization
 
-/// One RocksDB database. No other file uses the RocksDB library.
+/// One RocksDB database. No file outside of this folder uses the RocksDB library.
 ///
 /// `@unchecked Sendable` because all threads may use the library's handle, and the lock guards the reused
 /// batch.
 package final class RocksDatabase: @unchecked Sendable {
   let path: String
-  private let handle: OpaquePointer
+  let cacheBytes: Int
+  let handle: OpaquePointer
+  private let remedy: String
   private let options: OpaquePointer
   private let writing: OpaquePointer
   private let writingSynced: OpaquePointer
@@ -31,9 +33,9 @@ package final class RocksDatabase: @unchecked Sendable {
   ) throws(StoreError) {
     self.folder = folder
     self.copies = copies
-    let (hasLog, cacheBytes, writeBufferBytes) = (
-      settings.hasLog, settings.cacheBytes, settings.writeBufferBytes
-    )
+    let (hasLog, writeBufferBytes) = (settings.hasLog, settings.writeBufferBytes)
+    cacheBytes = settings.cacheBytes
+    remedy = settings.remedy
     self.path = path
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
@@ -49,15 +51,9 @@ package final class RocksDatabase: @unchecked Sendable {
     // node can report why it is stopping.
     rocksdb_options_set_info_log_level(options, 4)
     rocksdb_options_set_max_total_wal_size(options, UInt64(4 * writeBufferBytes))
-    let table = rocksdb_block_based_options_create()
-    // End a block before a long value, so that reading the keys before it doesn't load it.
-    rocksdb_block_based_options_set_block_size_deviation(table, 99)
-    let cache = Self.makeCache(bytes: cacheBytes)
-    rocksdb_block_based_options_set_block_cache(table, cache)
-    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10))
-    rocksdb_options_set_block_based_table_factory(options, table)
-    rocksdb_cache_destroy(cache)
-    rocksdb_block_based_options_destroy(table)
+    // A check must not jump over the blocks that hold former values of a key.
+    if settings.isReadOnly { rocksdb_options_set_max_sequential_skip_in_iterations(options, .max) }
+    Self.setTables(of: options, cacheBytes: settings.cacheBytes)
     writing = rocksdb_writeoptions_create()
     writingSynced = rocksdb_writeoptions_create()
     if hasLog {
@@ -68,7 +64,29 @@ package final class RocksDatabase: @unchecked Sendable {
     }
     reading = rocksdb_readoptions_create()
     batch = rocksdb_writebatch_create()
-    handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
+    do throws(StoreError) {
+      handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
+    } catch {
+      throw Self.adding(settings.remedy, to: error)
+    }
+  }
+
+  private static func setTables(of options: OpaquePointer, cacheBytes: Int) {
+    let table = rocksdb_block_based_options_create()
+    // Nodes send each other these files, so all versions of the library must write what 7.8 reads.
+    // Counter-example to its defaults: a leader built with 9.9 sends format 6, and the follower stops.
+    let (format, xxh3): (Int32, CChar) = (5, 4)
+    rocksdb_block_based_options_set_format_version(table, format)
+    rocksdb_block_based_options_set_checksum(table, xxh3)
+    rocksdb_options_set_compression(options, Int32(rocksdb_snappy_compression))
+    // End a block before a long value, so that reading the keys before it doesn't load it.
+    rocksdb_block_based_options_set_block_size_deviation(table, 99)
+    let cache = makeCache(bytes: cacheBytes)
+    rocksdb_block_based_options_set_block_cache(table, cache)
+    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10))
+    rocksdb_options_set_block_based_table_factory(options, table)
+    rocksdb_cache_destroy(cache)
+    rocksdb_block_based_options_destroy(table)
   }
 
   /// Creates a cache with a single shard. By default it has up to 64, and a value of 1 MB fits into none of them.
@@ -134,8 +152,12 @@ package final class RocksDatabase: @unchecked Sendable {
       ? .corrupt("\(path): \(reason)") : .failed("\(doing) \(path): \(reason)")
   }
 
-  private func check(_ fault: UnsafeMutablePointer<CChar>?, _ doing: String) throws(StoreError) {
-    if let fault { throw Self.error(fault, doing, path) }
+  private static func adding(_ remedy: String, to error: StoreError) -> StoreError {
+    if case .corrupt(let reason) = error { .corrupt(reason + remedy) } else { error }
+  }
+
+  func check(_ fault: UnsafeMutablePointer<CChar>?, _ doing: String) throws(StoreError) {
+    if let fault { throw Self.adding(remedy, to: Self.error(fault, doing, path)) }
   }
 
   package func get(_ key: Bytes) throws(StoreError) -> Bytes? { try part(0..<Int.max, of: key)?.bytes }
@@ -206,44 +228,14 @@ package final class RocksDatabase: @unchecked Sendable {
   package func scan(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) throws(StoreError) {
-    try scan(from: lower, to: upper, upTo: length, at: nil, visit)
+    try CheckedScan(database: self, instant: nil, upper: upper).run(from: lower, upTo: length, visit)
   }
 
-  /// Visits the pairs as they were at `instant`, or as they are now if that is nil.
-  private func scan(
-    from lower: Bytes, to upper: Bytes?, upTo length: Int, at instant: OpaquePointer?,
-    _ visit: (Bytes, ValuePart) -> Bool
-  ) throws(StoreError) {
-    let options = rocksdb_readoptions_create()
-    defer { rocksdb_readoptions_destroy(options) }
-    if let instant { rocksdb_readoptions_set_snapshot(options, instant) }
-    let fault: UnsafeMutablePointer<CChar>? = (upper ?? []).withUnsafeBytes { bound in
-      // The bytes of the bound must live as long as the iterator.
-      if upper != nil {
-        rocksdb_readoptions_set_iterate_upper_bound(
-          options, bound.baseAddress?.assumingMemoryBound(to: CChar.self), bound.count)
-      }
-      let iterator = rocksdb_create_iterator(handle, options)
-      defer { rocksdb_iter_destroy(iterator) }
-      lower.withUnsafeBytes {
-        rocksdb_iter_seek(iterator, $0.baseAddress?.assumingMemoryBound(to: CChar.self), $0.count)
-      }
-      while rocksdb_iter_valid(iterator) != 0 {
-        var (keyCount, valueCount) = (0, 0)
-        let key = rocksdb_iter_key(iterator, &keyCount)
-        let value = rocksdb_iter_value(iterator, &valueCount)
-        guard
-          visit(
-            Bytes(UnsafeRawBufferPointer(start: key, count: keyCount)),
-            ValuePart(0..<length, of: UnsafeRawBufferPointer(start: value, count: valueCount)))
-        else { break }
-        rocksdb_iter_next(iterator)
-      }
-      var fault: UnsafeMutablePointer<CChar>?
-      rocksdb_iter_get_error(iterator, &fault)
-      return fault
-    }
-    try check(fault, "scanning")
+  /// Reads every block that holds data, including removed data, and so verifies its checksum.
+  ///
+  /// - Parameter isBroken: Checked repeatedly. Returns whether to end with an error.
+  func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {
+    try CheckedScan(database: self, instant: nil, upper: nil).readBlocks(from: [], unless: isBroken)
   }
 
   package func flush() throws(StoreError) {
@@ -372,7 +364,8 @@ extension RocksDatabase: StateDevice {
     func scan(
       from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
     ) throws(StoreError) {
-      try database.scan(from: lower, to: upper, upTo: length, at: instant, visit)
+      try CheckedScan(database: database, instant: instant, upper: upper).run(
+        from: lower, upTo: length, visit)
     }
   }
 }

@@ -57,18 +57,22 @@ public final class SnapshotFolder: @unchecked Sendable {
   /// Returns the state in the files, for reading.
   ///
   /// - Throws: ``StoreError``.
-  package func state() throws(StoreError) -> MachineState {
+  package func state() throws(StoreError) -> MachineState { MachineState(try database(), generation: 0) }
+
+  private func database() throws(StoreError) -> RocksDatabase {
     var options = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20)
     options.isReadOnly = true
-    return MachineState(try RocksDatabase(at: path, options, holding: self), generation: 0)
+    return try RocksDatabase(at: path, options, holding: self)
   }
 
-  /// Reads all files to compute the fingerprint.
+  /// Verifies all files, and computes the fingerprint. Otherwise, the fingerprint would vouch for damaged
+  /// files, and the receiver would inherit the damage.
   ///
   /// - Parameter isBroken: Checked repeatedly. Returns whether to end with an error because the node is
   ///   stopping.
   /// - Throws: ``StoreError``.
   package func takeFingerprint(unless isBroken: () -> Bool) throws(StoreError) {
+    try database().readAllBlocks(unless: isBroken)
     var running = SnapshotFingerprint()
     var offset: UInt64 = 0
     while offset < bytes {

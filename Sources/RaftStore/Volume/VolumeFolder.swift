@@ -6,6 +6,8 @@ import RaftSystem
 package final class VolumeFolder: @unchecked Sendable {
   /// The only format so far.
   static let format = 1
+  /// The name of a backup that is downloaded into the folder in which it will be restored.
+  package static let download = "backup.fetched"
   private static let mark = "raftnode volume, format "
 
   let path: String
@@ -153,7 +155,8 @@ package final class VolumeFolder: @unchecked Sendable {
   /// count.
   private static func firstForeignName(in path: String) throws(StoreError) -> String? {
     try names(in: path).first { name in
-      !["LOCK", "VOLUME.new", "SYNCED", "lost+found"].contains(name) && !name.hasPrefix("members-of-")
+      !["LOCK", "VOLUME.new", "SYNCED", "lost+found", download].contains(name)
+        && !name.hasPrefix("members-of-")
     }
   }
 

@@ -2,10 +2,11 @@ import RaftCore
 
 /// The accepting half of a link, as a value. It waits for a hello, checks and answers it, and then yields
 /// frames. Sans-I/O and deterministic.
-package struct InboundLink: Sendable {
+@_documentation(visibility: package)
+public struct InboundLink: Sendable {
   /// An action for the shell to perform. Actions must be performed in order. After ``Effect/closeAfterFlush``
   /// or ``Effect/close``, the link is over.
-  package enum Effect: Hashable, Sendable {
+  public enum Effect: Hashable, Sendable {
     /// Send these bytes.
     case send(Bytes)
     /// The handshake is complete.
@@ -32,9 +33,9 @@ package struct InboundLink: Sendable {
   }
 
   /// The node at the other end, once it is known.
-  package private(set) var peer: RemotePeer?
+  public private(set) var peer: RemotePeer?
   /// The traffic class of the link, once it is known.
-  package private(set) var trafficClass: TrafficClass?
+  public private(set) var trafficClass: TrafficClass?
   private let identity: LocalIdentity
   private let isStopping: Bool
   private let proof: Proof
@@ -75,7 +76,7 @@ package struct InboundLink: Sendable {
   }
 
   /// The time of the next deadline, at which to call ``advance(to:into:)``.
-  package var nextDeadline: UInt64? {
+  public var nextDeadline: UInt64? {
     switch phase {
     case .awaitingHello(let deadline): deadline
     case .established(let deadline): deadline
@@ -84,7 +85,7 @@ package struct InboundLink: Sendable {
   }
 
   /// Advances the time to `now`.
-  package mutating func advance(to now: UInt64, into effects: inout [Effect]) {
+  public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
     if case .established = phase {
       return violated("a frame did not arrive whole within \(frameMillisecondsMax) ms", into: &effects)

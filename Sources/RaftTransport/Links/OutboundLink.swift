@@ -1,19 +1,20 @@
 import RaftCore
 
 /// The timeouts and delays of a dialer, in milliseconds.
-package struct LinkTiming: Hashable, Sendable {
+@_documentation(visibility: package)
+public struct LinkTiming: Hashable, Sendable {
   /// The first delay before a new attempt.
-  package var reconnectMin: UInt64
+  public var reconnectMin: UInt64
   /// The maximum delay before a new attempt.
-  package var reconnectMax: UInt64
+  public var reconnectMax: UInt64
   /// The timeout for connecting, once the address is known.
-  package var connectMax: UInt64
+  public var connectMax: UInt64
   /// The timeout for the handshake, which applies to both the dialer and the acceptor. Resolving a host name
   /// has the same timeout.
-  package var handshakeMax: UInt64
+  public var handshakeMax: UInt64
 
   /// Creates timings with all four values.
-  package init(reconnectMin: UInt64, reconnectMax: UInt64, connectMax: UInt64, handshakeMax: UInt64) {
+  public init(reconnectMin: UInt64, reconnectMax: UInt64, connectMax: UInt64, handshakeMax: UInt64) {
     self.reconnectMin = reconnectMin
     self.reconnectMax = reconnectMax
     self.connectMax = connectMax
@@ -27,9 +28,10 @@ package struct LinkTiming: Hashable, Sendable {
 /// It cycles through the phases backing off, resolving, connecting, handshaking and established. After
 /// ``Effect/close`` and ``Effect/failed(reason:)``, the shell must report no more events from the old
 /// connection.
-package struct OutboundLink: Sendable {
+@_documentation(visibility: package)
+public struct OutboundLink: Sendable {
   /// An action for the shell to perform. Actions must be performed in order.
-  package enum Effect: Hashable, Sendable {
+  public enum Effect: Hashable, Sendable {
     /// Dial the address.
     case connect
     /// Send these bytes.
@@ -55,16 +57,16 @@ package struct OutboundLink: Sendable {
   }
 
   /// The hello sent to the acceptor.
-  package let hello: Hello
+  public let hello: Hello
   /// The acceptor's answer, while the link is established.
-  package private(set) var welcome: Welcome?
+  public private(set) var welcome: Welcome?
   private let timing: LinkTiming
   private var phase: Phase
   private var backoff: Backoff
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// Creates a link that dials as soon as it is advanced to `now`, in milliseconds.
-  package init(hello: Hello, timing: LinkTiming, seed: UInt64, now: UInt64) {
+  public init(hello: Hello, timing: LinkTiming, seed: UInt64, now: UInt64) {
     self.hello = hello
     self.timing = timing
     phase = .backingOff(until: now)
@@ -74,7 +76,7 @@ package struct OutboundLink: Sendable {
 
   /// The time of the next deadline, at which to call ``advance(to:into:)``, or nil while only the other side
   /// can cause a change.
-  package var nextDeadline: UInt64? {
+  public var nextDeadline: UInt64? {
     switch phase {
     case .backingOff(let deadline), .resolving(let deadline), .connecting(let deadline),
       .handshaking(let deadline):
@@ -84,7 +86,7 @@ package struct OutboundLink: Sendable {
   }
 
   /// Whether a connection is being made. Only then may the shell report a new one.
-  package var isConnecting: Bool {
+  public var isConnecting: Bool {
     switch phase {
     case .resolving, .connecting: true
     case .backingOff, .handshaking, .established: false
@@ -92,10 +94,10 @@ package struct OutboundLink: Sendable {
   }
 
   /// Whether frames may be sent.
-  package var isEstablished: Bool { welcome != nil }
+  public var isEstablished: Bool { welcome != nil }
 
   /// Advances the time to `now`.
-  package mutating func advance(to now: UInt64, into effects: inout [Effect]) {
+  public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
     switch phase {
     case .backingOff:
@@ -121,7 +123,7 @@ package struct OutboundLink: Sendable {
   ///
   /// It is not dialed at once. Otherwise, two nodes whose links break as soon as they are established would
   /// keep dialing each other endlessly.
-  package mutating func heardFrom(at now: UInt64) {
+  public mutating func heardFrom(at now: UInt64) {
     guard case .backingOff(let deadline) = phase else { return }
     phase = .backingOff(until: min(deadline, now + timing.reconnectMin))
   }
@@ -133,7 +135,7 @@ package struct OutboundLink: Sendable {
   }
 
   /// Records that the connection is established.
-  package mutating func connected(at now: UInt64, into effects: inout [Effect]) {
+  public mutating func connected(at now: UInt64, into effects: inout [Effect]) {
     guard isConnecting else { return }
     phase = .handshaking(deadline: now + timing.handshakeMax)
     decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
@@ -143,13 +145,13 @@ package struct OutboundLink: Sendable {
   }
 
   /// Records that the connection failed or has closed.
-  package mutating func closed(_ reason: String, at now: UInt64, into effects: inout [Effect]) {
+  public mutating func closed(_ reason: String, at now: UInt64, into effects: inout [Effect]) {
     if case .backingOff = phase { return }
     end(reason, mustClose: false, at: now, into: &effects)
   }
 
   /// Processes bytes from the acceptor.
-  package mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
+  public mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
     decoder.append(bytes)
     do {
       while let frame = try decoder.next() {

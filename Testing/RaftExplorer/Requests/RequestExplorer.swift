@@ -7,18 +7,18 @@
 /// For a few ticks after an event, the next one may happen between any two of those steps, except while no node
 /// makes progress. After each event, a copy of the cluster recovers from all faults. Its members must then answer
 /// every request that no crash has ended.
-public struct RequestExplorer {
+package struct RequestExplorer {
   /// The results of an exploration.
-  public struct Report: Sendable, CustomStringConvertible {
+  package struct Report: Sendable, CustomStringConvertible {
     /// The number of runs that were checked to their end.
-    public var runs = 0
+    package var runs = 0
     /// The number of those runs in which all events of the plan happened.
-    public var completeRuns = 0
+    package var completeRuns = 0
     /// The broken rule, and the events that led to it.
-    public var violation: (rule: String, steps: [String])?
+    package var violation: (rule: String, steps: [String])?
 
     /// The numbers in one line, followed by the broken rule and the events that led to it, if any.
-    public var description: String {
+    package var description: String {
       guard let violation else {
         return "\(runs) runs, \(completeRuns) with all events, and none breaks a rule"
       }
@@ -30,12 +30,12 @@ public struct RequestExplorer {
   private let plan: RequestPlan
 
   /// Creates an explorer for `plan`.
-  public init(_ plan: RequestPlan) { self.plan = plan }
+  package init(_ plan: RequestPlan) { self.plan = plan }
 
   /// Tries all runs, until one breaks a rule.
   ///
   /// - Throws: An error of the core or the store if the cluster can't start.
-  public func run() throws -> Report {
+  package func run() throws -> Report {
     var report = Report()
     explore(plan.events[...], from: try DriverWorld(plan), into: &report)
     return report

@@ -1,5 +1,5 @@
 /// A sequence of requests and faults. The plan doesn't say when an event happens, or at which node.
-public struct RequestPlan: Sendable {
+package struct RequestPlan: Sendable {
   /// A request or a fault.
   enum Event: String, Sendable {
     case write = "a client writes at"
@@ -36,13 +36,13 @@ public struct RequestPlan: Sendable {
   }
 
   /// The name that `raftsim explore` accepts.
-  public let name: String
+  package let name: String
   let events: [Event]
 
   init(_ name: String, _ events: Event...) { (self.name, self.events) = (name, events) }
 
   /// The plans that cover the rules for batches.
-  public static let all = [
+  package static let all = [
     RequestPlan("lost-frame", .write, .loseFrame, .write),
     RequestPlan("copied-batch", .write, .copyBatch, .write, .release),
     RequestPlan("late-batch", .write, .delayBatch, .transfer, .transfer),

@@ -14,7 +14,8 @@ struct FetchedBackup {
   ///
   /// - Parameters:
   ///   - source: A file, the address of a backup, or a bucket or folder, for its newest backup.
-  ///   - volume: The directory that the command will create. The download is next to it in the meantime.
+  ///   - volume: The directory that the command will create. The download is next to it in the meantime,
+  ///     or inside it if only that is writable, as at a mount point.
   /// - Throws: ``NodeError`` if the backup doesn't exist, or can't be read.
   init(_ source: String, beside volume: String) throws(NodeError) {
     guard source.contains("://") else {
@@ -23,7 +24,8 @@ struct FetchedBackup {
     }
     var folder = volume[...]
     while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
-    (file, isFetched) = ("\(folder).fetched", true)
+    let isInside = access("\(folder)", W_OK) == 0 && access("\(folder)/..", W_OK) != 0
+    (file, isFetched) = (isInside ? "\(folder)/\(VolumeFolder.download)" : "\(folder).fetched", true)
     do throws(BackupError) {
       let address = try BackupAddress(source)
       let (place, name) =

@@ -5,9 +5,8 @@ import subprocess
 import tempfile
 import unittest
 
-import api
-import examples
-from checkout import Checkout
+from . import changes, examples, program
+from .checkout import Checkout
 
 RELEASED = """
 public struct Box: Hashable {
@@ -17,6 +16,8 @@ public struct Box: Hashable {
   public func close() {}
 }
 public enum Color { case red }
+public struct Status { public func merged(with other: Status) {} }
+public protocol Store: Sendable { func read() }
 public protocol Machine {
   func apply()
   func reset()
@@ -37,6 +38,10 @@ public struct Box: Hashable, Sendable {
 extension Box { public func close() {} }
 public enum Color { case red }
 public enum Shape { case round }
+public struct Report { public func merged(with other: Report) {} }
+public typealias Status = Report
+public protocol View: Sendable { func read() }
+public protocol Store: View {}
 public protocol Machine {
   associatedtype Extra = Int
   func apply()
@@ -61,6 +66,10 @@ public struct Box {
   package func close() {}
 }
 public enum Color { case red, green }
+public struct Report {}
+public typealias Status = Report
+public protocol View: Sendable { func read(); func count() }
+public protocol Store: View, Equatable {}
 public protocol Machine {
   associatedtype Extra
   func apply()
@@ -93,7 +102,7 @@ class CheckerTests(unittest.TestCase):
             subprocess.run(command, check=True)
 
     def faults(self, module):
-        return api.module_faults(self.checkout.own_lines("Released"), self.checkout.visible_lines(module))
+        return changes.of_module(self.checkout.own_lines("Released"), self.checkout.visible_lines(module))
 
     def test_additions_and_hidden_forwarders_pass(self):
         self.assertEqual(self.faults("Harmless"), [])
@@ -112,10 +121,13 @@ class CheckerTests(unittest.TestCase):
                 "gone: Int: func apply()",
                 "gone: Machine: func reset()",
                 "gone: Machine: has a default for func reset()",
+                "gone: Report: func merged(with: Report)",
                 "new case of a released enum: Color: case green",
                 "new requirement without a default: Machine: requires associatedtype Extra",
                 "new requirement without a default: Machine: requires func pause()",
                 "new requirement without a default: Machine: requires func stop()",
+                "new requirement without a default: Store: conforms to Equatable",
+                "new requirement without a default: Store: requires func count()",
             ],
         )
 
@@ -128,10 +140,42 @@ class CheckerTests(unittest.TestCase):
         self.assertEqual(self.checkout.own_lines("Hiding"), set())
 
     def test_an_example_may_use_what_is_deprecated_but_not_what_is_gone(self):
-        program = "func use(_ box: Box) { box.close() }"
-        self.assertEqual(examples.errors(self.checkout, f"import Facade\n{program}"), [])
-        self.assertRegex(examples.errors(self.checkout, f"import Breaking\n{program}")[0], "'close' is inaccessible")
+        source = "func use(_ box: Box) { box.close() }"
+        self.assertEqual(examples.errors(self.checkout, f"import Facade\n{source}"), [])
+        self.assertRegex(examples.errors(self.checkout, f"import Breaking\n{source}")[0], "'close' is inaccessible")
 
 
-if __name__ == "__main__":
-    unittest.main()
+class ProgramTests(unittest.TestCase):
+    def lines(self, *arguments):
+        described = [
+            {"kind": kind, "isOptional": is_optional, "names": [{"kind": "long", "name": name}]}
+            for kind, name, is_optional in arguments
+        ]
+        return set(program.command_lines({"commandName": "a", "subcommands": [{"commandName": "b", "arguments": described}]}))
+
+    def test_options_may_be_added_and_become_optional(self):
+        released = self.lines(("option", "ip", False))
+        current = self.lines(("option", "ip", True), ("flag", "json", True))
+        self.assertEqual(changes.of_program(released, current), [])
+
+    def test_options_may_not_vanish_change_their_kind_or_become_required(self):
+        released = self.lines(("option", "ip", True), ("flag", "json", True), ("flag", "yes", True))
+        current = self.lines(("option", "ip", False), ("option", "json", True))
+        self.assertEqual(
+            changes.of_program(released, current),
+            ["gone: a b: flag --json", "gone: a b: flag --yes", "newly required: a b: needs --ip"],
+        )
+
+    def test_fields_may_not_vanish_or_change_their_type(self):
+        released = set(program.fields({"term": 1, "leader": None, "members": [{"id": "n1"}]}))
+        current = set(program.fields({"term": "1", "leader": "n1", "members": [{"name": "n1"}]}))
+        self.assertEqual(
+            changes.of_program(released, current),
+            ["gone: field members[].id", "gone: field members[].id is a string", "gone: field term is a number"],
+        )
+
+    def test_an_exception_excuses_only_its_own_line_and_must_be_needed(self):
+        self.assertEqual(
+            changes.unexcused(["gone: a", "gone: ab"], "# The reason.\ngone: a\n\ngone: c\n"),
+            ["gone: ab", "needless exception: gone: c"],
+        )

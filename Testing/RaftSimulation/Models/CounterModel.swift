@@ -1,9 +1,8 @@
-import RaftSimulation
-
 /// A model of counters that only grow, each initially 0.
-struct CounterModel: SequentialModel {
+@_documentation(visibility: package)
+public struct CounterModel: SequentialModel {
   /// A client's request. The answer is always the counter's value after the operation.
-  enum Input: Hashable, Sendable {
+  public enum Input: Hashable, Sendable {
     /// Reads a counter.
     case read(String)
     /// Adds 0 or more to a counter.
@@ -11,20 +10,20 @@ struct CounterModel: SequentialModel {
   }
 
   /// Creates the model.
-  init() {}
+  public init() {}
 
   /// Zero.
-  var initialState: UInt64 { 0 }
+  public var initialState: UInt64 { 0 }
 
   /// The name of the counter.
-  func partition(of input: Input) -> String {
+  public func partition(of input: Input) -> String {
     switch input {
     case .read(let key), .add(let key, _): key
     }
   }
 
   /// The value after an operation, which must match the answer. A full counter keeps its value.
-  func step(_ state: UInt64, _ input: Input, _ output: UInt64?) -> UInt64? {
+  public func step(_ state: UInt64, _ input: Input, _ output: UInt64?) -> UInt64? {
     let next =
       switch input {
       case .read: state
@@ -34,7 +33,7 @@ struct CounterModel: SequentialModel {
   }
 
   /// The effect of an operation. The answer reveals the counter's previous value.
-  func effect(of input: Input, _ output: UInt64?) -> OperationEffect<UInt64> {
+  public func effect(of input: Input, _ output: UInt64?) -> OperationEffect<UInt64> {
     switch (input, output) {
     case (.read, _): .observes(output)
     case (.add(_, 0), nil): .observes(nil)
@@ -47,10 +46,10 @@ struct CounterModel: SequentialModel {
   }
 
   /// The value itself.
-  func progress(of state: UInt64) -> UInt64? { state }
+  public func progress(of state: UInt64) -> UInt64? { state }
 
   /// Returns a description such as "add 2 -> 7".
-  func describe(_ input: Input, _ output: UInt64?) -> String {
+  public func describe(_ input: Input, _ output: UInt64?) -> String {
     let asked =
       switch input {
       case .read: "read"

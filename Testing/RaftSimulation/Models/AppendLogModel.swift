@@ -1,9 +1,8 @@
-import RaftSimulation
-
 /// A model of append-only lists, each initially empty.
-struct AppendLogModel: SequentialModel {
+@_documentation(visibility: package)
+public struct AppendLogModel: SequentialModel {
   /// A client's request.
-  enum Input: Hashable, Sendable {
+  public enum Input: Hashable, Sendable {
     /// Reads a list's length and last number.
     case read(String)
     /// Appends a number to a list.
@@ -11,7 +10,7 @@ struct AppendLogModel: SequentialModel {
   }
 
   /// An answer to a client.
-  enum Output: Hashable, Sendable {
+  public enum Output: Hashable, Sendable {
     /// The number was appended, and the list now has this length.
     case appended(length: Int)
     /// The list has this length and ends with this number, or nil if it is empty.
@@ -19,28 +18,28 @@ struct AppendLogModel: SequentialModel {
   }
 
   /// The part of a list's state that answers can reveal.
-  struct State: Hashable, Sendable {
+  public struct State: Hashable, Sendable {
     /// The number of elements.
-    var length = 0
+    public var length = 0
     /// The last element; nil if the list is empty.
-    var last: UInt64?
+    public var last: UInt64?
   }
 
   /// Creates the model.
-  init() {}
+  public init() {}
 
   /// The empty list.
-  var initialState: State { State() }
+  public var initialState: State { State() }
 
   /// The name of the list.
-  func partition(of input: Input) -> String {
+  public func partition(of input: Input) -> String {
     switch input {
     case .read(let key), .append(let key, _): key
     }
   }
 
   /// The list after an operation.
-  func step(_ state: State, _ input: Input, _ output: Output?) -> State? {
+  public func step(_ state: State, _ input: Input, _ output: Output?) -> State? {
     switch (input, output) {
     case (.read, nil): return state
     case (.read, .list(let length, let last)): return state == State(length: length, last: last) ? state : nil
@@ -52,7 +51,7 @@ struct AppendLogModel: SequentialModel {
   }
 
   /// The effect of an operation. Reads reveal a list, and answered appends reveal their position.
-  func effect(of input: Input, _ output: Output?) -> OperationEffect<State> {
+  public func effect(of input: Input, _ output: Output?) -> OperationEffect<State> {
     switch (input, output) {
     case (.read, .list(let length, let last)): return .observes(State(length: length, last: last))
     case (.read, _): return .observes(nil)
@@ -66,12 +65,12 @@ struct AppendLogModel: SequentialModel {
   }
 
   /// The length of the list.
-  func progress(of state: State) -> UInt64? { UInt64(state.length) }
+  public func progress(of state: State) -> UInt64? { UInt64(state.length) }
 
   /// Merges appends that no answer can tell apart. If an append's outcome is unknown and no answer shows its
   /// number, it's interchangeable with any other such append. If a number was appended once and seen in one
   /// place, the append can only have happened there.
-  func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
+  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
     /// The place where each number was seen; 0 if there are several.
     var places: [UInt64: Int] = [:]
     var appends: [UInt64: Int] = [:]
@@ -95,7 +94,7 @@ struct AppendLogModel: SequentialModel {
   }
 
   /// Returns a description such as "append 12 -> length 3".
-  func describe(_ input: Input, _ output: Output?) -> String {
+  public func describe(_ input: Input, _ output: Output?) -> String {
     let asked =
       switch input {
       case .read: "read"
@@ -110,7 +109,7 @@ struct AppendLogModel: SequentialModel {
   }
 
   /// Returns a description such as "length 3, last 12".
-  func describe(state: State) -> String {
+  public func describe(state: State) -> String {
     "length \(state.length)" + (state.last.map { ", last \($0)" } ?? "")
   }
 }

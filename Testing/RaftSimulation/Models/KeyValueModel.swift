@@ -1,9 +1,8 @@
-import RaftSimulation
-
 /// A model of a map from names to numbers. Any key may be absent.
-struct KeyValueModel: SequentialModel {
+@_documentation(visibility: package)
+public struct KeyValueModel: SequentialModel {
   /// A client's request.
-  enum Input: Hashable, Sendable {
+  public enum Input: Hashable, Sendable {
     /// Reads a key.
     case read(String)
     /// Writes a key, or removes it if the value is nil.
@@ -19,7 +18,7 @@ struct KeyValueModel: SequentialModel {
   }
 
   /// An answer to a client.
-  enum Output: Hashable, Sendable {
+  public enum Output: Hashable, Sendable {
     /// The write succeeded.
     case written
     /// The value found by a read, or by a comparison that failed and therefore set nothing.
@@ -29,15 +28,15 @@ struct KeyValueModel: SequentialModel {
   }
 
   /// Creates the model. All keys are initially absent.
-  init() {}
+  public init() {}
 
   /// The absent value.
-  var initialState: Int? { nil }
+  public var initialState: Int? { nil }
 
-  func partition(of input: Input) -> String { input.key }
+  public func partition(of input: Input) -> String { input.key }
 
   /// The value after an operation. The outer optional is nil if the answer is impossible.
-  func step(_ state: Int?, _ input: Input, _ output: Output?) -> Int?? {
+  public func step(_ state: Int?, _ input: Input, _ output: Output?) -> Int?? {
     switch (input, output) {
     case (.read, nil): .some(state)
     case (.read, .value(let value)): value == state ? .some(state) : nil
@@ -53,7 +52,7 @@ struct KeyValueModel: SequentialModel {
 
   /// The effect of an operation. A read reveals a value, a write leaves one, and a successful comparison does
   /// both.
-  func effect(of input: Input, _ output: Output?) -> OperationEffect<Int?> {
+  public func effect(of input: Input, _ output: Output?) -> OperationEffect<Int?> {
     switch (input, output) {
     case (.read, nil), (.compareAndSet, .compared(false)): .observes(nil)
     case (.read, .value(let value)), (.compareAndSet, .value(let value)): .observes(.some(value))
@@ -66,7 +65,7 @@ struct KeyValueModel: SequentialModel {
   }
 
   /// Merges writes whose values no answer or comparison mentions, because they're interchangeable.
-  func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
+  public func simplify(_ operations: inout [ConsideredOperation<Input, Output>]) {
     var mentioned: Set<Int?> = [nil]
     for operation in operations {
       if case .value(let value) = operation.output { mentioned.insert(value) }
@@ -89,7 +88,7 @@ struct KeyValueModel: SequentialModel {
   }
 
   /// Returns a description such as "write 4" or "read -> nothing".
-  func describe(_ input: Input, _ output: Output?) -> String {
+  public func describe(_ input: Input, _ output: Output?) -> String {
     let asked =
       switch input {
       case .read: "read"
@@ -106,5 +105,5 @@ struct KeyValueModel: SequentialModel {
   }
 
   /// Returns the value, or "nothing".
-  func describe(state: Int?) -> String { state.map { "\($0)" } ?? "nothing" }
+  public func describe(state: Int?) -> String { state.map { "\($0)" } ?? "nothing" }
 }

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks that programs written for a release still work with the debug build of this checkout.
 
-  api.py check                     compares the build with the lists in API/, and compiles the releases' examples
-  api.py record VERSION CHECKOUT   writes API/VERSION from the debug build in a checkout of that release
+  check-api.py check                     compares the build with the lists in API/, and compiles the examples
+  check-api.py record VERSION CHECKOUT   writes API/VERSION from the debug build in a checkout of that release
 
 API/README.md describes the lists.
 """
@@ -13,11 +13,10 @@ import os
 import pathlib
 import sys
 
-import declarations
-import examples
-from checkout import Checkout
+from api import changes, examples, program
+from api.checkout import Checkout
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[1]
 LISTS = ROOT / "API"
 
 
@@ -25,18 +24,15 @@ def read(path: pathlib.Path) -> set[str]:
     return set(path.read_text().splitlines())
 
 
-def module_faults(released: set[str], current: set[str]) -> list[str]:
-    """The differences that break a program."""
-    gone = [f"gone: {line}" for line in sorted(released - current)]
-    return gone + declarations.additions_that_break(released, current)
-
-
-def list_faults(release: pathlib.Path, today: Checkout) -> list[str]:
-    return [
+def list_faults(release: pathlib.Path, today: Checkout, programs: set[str]) -> list[str]:
+    faults = [
         f"{path.stem}: {fault}"
         for path in sorted(release.glob("Raft*.txt"))
-        for fault in module_faults(read(path), today.visible_lines(path.stem))
+        for fault in changes.of_module(read(path), today.visible_lines(path.stem))
     ]
+    faults += [f"programs: {fault}" for fault in changes.of_program(read(release / "programs.txt"), programs)]
+    exceptions = release / "exceptions.txt"
+    return changes.unexcused(faults, exceptions.read_text() if exceptions.exists() else "")
 
 
 def example_faults(release: pathlib.Path, today: Checkout) -> list[str]:
@@ -49,11 +45,20 @@ def example_faults(release: pathlib.Path, today: Checkout) -> list[str]:
         return [fault for found in pool.map(faults, examples.of_commit(today, commit)) for fault in found]
 
 
+def awaited_lines(releases: list[pathlib.Path]) -> set[str]:
+    """The lines that the programs must show."""
+    excused = {line for release in releases for path in release.glob("exceptions.txt") for line in read(path)}
+    listed = {line for release in releases for line in read(release / "programs.txt")}
+    return {line for line in listed if f"programs: gone: {line}" not in excused and ": needs " not in line}
+
+
 def check() -> bool:
     today = Checkout(ROOT)
     is_kept = True
-    for release in sorted(path for path in LISTS.iterdir() if path.is_dir()):
-        faults = list_faults(release, today) + example_faults(release, today)
+    releases = sorted(path for path in LISTS.iterdir() if path.is_dir())
+    programs = program.observed(today.build, awaited_lines(releases))
+    for release in releases:
+        faults = list_faults(release, today, programs) + example_faults(release, today)
         print(f"{release.name}: {f'{len(faults)} changes break its programs' if faults else 'kept'}")
         print("".join(f"  {fault}\n" for fault in faults), end="")
         is_kept = is_kept and not faults
@@ -65,6 +70,7 @@ def record(version: str, release: Checkout) -> None:
     if folder.exists():
         raise SystemExit(f"{folder} exists; the lists of a release never change")
     lists = {module: release.own_lines(module) for module in release.products("library")}
+    lists["programs"] = program.promised(release.build)
     commit = examples.git(release, "rev-parse", "HEAD")
     folder.mkdir(parents=True)
     (folder / "commit").write_text(commit)

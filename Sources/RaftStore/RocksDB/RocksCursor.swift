@@ -1,0 +1,79 @@
+#if RocksDB
+import RaftCRocksDB
+import RaftCore
+
+/// An iterator of RocksDB. It sees the same contents wherever it's moved.
+final class RocksCursor {
+  private let database: RocksDatabase
+  private let options: OpaquePointer
+  private let iterator: OpaquePointer
+  /// The bytes of the upper bound, which must live as long as the iterator.
+  private let bound: UnsafeMutablePointer<CChar>?
+
+  /// Creates a cursor without a position.
+  ///
+  /// - Parameters:
+  ///   - instant: The snapshot to read, or nil for the current contents.
+  ///   - upper: The exclusive upper bound, or nil for none.
+  ///   - isRaw: Whether to pass through removed ranges as if they still existed, and to bypass the cache.
+  init(_ database: RocksDatabase, at instant: OpaquePointer?, before upper: Bytes?, isRaw: Bool = false) {
+    self.database = database
+    options = rocksdb_readoptions_create()
+    if let instant { rocksdb_readoptions_set_snapshot(options, instant) }
+    if let upper {
+      let bytes = UnsafeMutablePointer<CChar>.allocate(capacity: upper.count + 1)
+      UnsafeMutableRawBufferPointer(start: bytes, count: upper.count).copyBytes(from: upper)
+      rocksdb_readoptions_set_iterate_upper_bound(options, bytes, upper.count)
+      bound = bytes
+    } else {
+      bound = nil
+    }
+    if isRaw {
+      rocksdb_readoptions_set_ignore_range_deletions(options, 1)
+      rocksdb_readoptions_set_fill_cache(options, 0)
+    }
+    iterator = rocksdb_create_iterator(database.handle, options)
+  }
+
+  deinit {
+    rocksdb_iter_destroy(iterator)
+    rocksdb_readoptions_destroy(options)
+    bound?.deallocate()
+  }
+
+  /// Whether the cursor is at a pair.
+  var isValid: Bool { rocksdb_iter_valid(iterator) != 0 }
+
+  /// The current key, or nil at the end.
+  var key: Bytes? {
+    guard isValid else { return nil }
+    var count = 0
+    let start = rocksdb_iter_key(iterator, &count)
+    return Bytes(UnsafeRawBufferPointer(start: start, count: count))
+  }
+
+  /// Returns the first bytes of the current value. The cursor must be at a pair.
+  func value(upTo length: Int) -> ValuePart {
+    var count = 0
+    let start = rocksdb_iter_value(iterator, &count)
+    return ValuePart(0..<length, of: UnsafeRawBufferPointer(start: start, count: count))
+  }
+
+  /// Moves to the first pair whose key is not less than `key`.
+  func seek(_ key: Bytes) {
+    key.withUnsafeBytes {
+      rocksdb_iter_seek(iterator, $0.baseAddress?.assumingMemoryBound(to: CChar.self), $0.count)
+    }
+  }
+
+  /// Moves to the next pair. The cursor must be at a pair.
+  func advance() { rocksdb_iter_next(iterator) }
+
+  /// Throws the error that has ended the iteration, if the library reports one.
+  func check() throws(StoreError) {
+    var fault: UnsafeMutablePointer<CChar>?
+    rocksdb_iter_get_error(iterator, &fault)
+    try database.check(fault, "scanning")
+  }
+}
+#endif
