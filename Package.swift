@@ -107,7 +107,7 @@ let package = Package(
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
     library(
       "Sources/RaftService",
-      "RaftCore RaftStore RaftTransport RaftServer CoreMetrics Logging ServiceLifecycle"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftLogging CoreMetrics Logging ServiceLifecycle"),
 
     // The modules that support it.
     .systemLibrary(name: "RaftCSystem", path: "Sources/Support/RaftCSystem"),
@@ -122,9 +122,10 @@ let package = Package(
     library("Sources/Support/RaftJSON", "RaftCore"),
     library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
     library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftSystem RaftCOpenSSL"),
+    library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
     library(
       "Sources/Support/RaftProcess",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem Logging"),
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftLogging Logging"),
     library(
       "Sources/Support/RaftOperator",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftBench RaftProcess ArgumentParser"
@@ -160,7 +161,7 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBackup RaftDigest"),
     tests(
       "RaftNodeTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator ArgumentParser Logging"
     ),
     tests("RaftScriptTests", "RaftCore RaftScript"),
     tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest"),

@@ -180,6 +180,12 @@ struct Options: ParsableArguments {
     "The maximum rate at which this node sends snapshots, in bytes per second.")
   var snapshotBandwidth: Setting?
 
+  @Option(
+    \.replica.heldLevel, .level, default: "no hold",
+    "Keep the cluster from rising above this feature level, so that you can go back to the previous version. Version 0.3 has level 5."
+  )
+  var holdLevel: Setting?
+
   @Option(\.logLevel, "Minimum log level. The log goes to standard error.")
   var logLevel: Setting?
 }

@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import RaftCore
+import RaftLogging
 import RaftServer
 import Testing
 

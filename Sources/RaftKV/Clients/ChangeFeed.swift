@@ -41,7 +41,7 @@ final class ChangeFeed: @unchecked Sendable {
     }
     guard !isAttached else { return }
     isAttached = true
-    replica.whenApplied { [weak self, weak replica] in
+    replica.alsoWhenApplied { [weak self, weak replica] in
       guard let self, let replica else { return }
       guard followers.contains(where: \.isFollowing) else {
         next = nil

@@ -266,6 +266,11 @@ struct ClientWrites: Sendable {
     return end(in: batches.indices) { $0.deadline <= now }
   }
 
+  /// Ends the writes with certain tickets.
+  mutating func cancel(where isCancelled: (UInt64) -> Bool) -> [Ended] {
+    end(in: batches.indices) { isCancelled($0.ticket) }
+  }
+
   /// Ends all writes.
   mutating func endAll() -> [Ended] { end(in: batches.indices) { _ in true } }
 

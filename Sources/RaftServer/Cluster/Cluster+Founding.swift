@@ -33,8 +33,12 @@ extension Cluster {
           members: members, voters: members.map(\.id),
           leaseTimeoutTicks: options.foundsWithLeaseReads
             ? UInt32(clamping: options.raft.electionTimeoutTicksMin) : nil,
-          level: founding.level(reading: options.featureLevel))
-        begin(Founded(cluster: drawCluster(), configuration: configuration))
+          level: founding.level(reading: identity.level))
+        let version =
+          configuration.level < FeatureLevel.ofMachineVersions
+          ? 1 : founding.version(running: identity.machineVersion)
+        begin(
+          Founded(cluster: drawCluster(), configuration: configuration.raisingMachineVersion(to: version)))
       } catch {
         report(.violation(from: "the listed peers", reason: error.description))
       }
@@ -95,6 +99,7 @@ extension Cluster {
       node: node, boot: identity.boot, cluster: cluster, address: address,
       founders: founding?.announced ?? [],
       store: identity.store, former: founding?.former, level: identity.level)
+    identity.machineVersion = options.announcedVersion
     act(.identify(identity))
   }
 

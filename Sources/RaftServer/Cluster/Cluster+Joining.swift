@@ -94,6 +94,16 @@ extension Cluster {
     }
   }
 
+  /// Returns what a node announces too little of for a cluster; nil if it can follow the log.
+  private static func shortfall(of node: LocalIdentity, in configuration: Configuration) -> String? {
+    if node.level < configuration.level {
+      return "reads feature level \(node.level), and the cluster is at level \(configuration.level)"
+    }
+    guard node.machineVersion < configuration.machineVersion else { return nil }
+    return
+      "runs version \(node.machineVersion) of the state machine, and the cluster is at version \(configuration.machineVersion)"
+  }
+
   /// Judges a joining node. Returns nil if the response has to wait until a change has started.
   private mutating func reply(to newcomer: Member) -> JoinReply? {
     guard let standing, let cluster = identity.cluster else { return nil }
@@ -101,12 +111,13 @@ extension Cluster {
       return standing.leaderAddress.map { .ask(address: $0) } ?? .wait(reason: "no leader is known")
     }
     let configuration = standing.configuration
-    let level = around.linked.first { $0.node == newcomer.id }?.identity.level ?? configuration.level
-    guard level >= configuration.level else {
+    if let known = around.linked.first(where: { $0.node == newcomer.id })?.identity,
+      let reason = Self.shortfall(of: known, in: configuration)
+    {
       return refuse(
         newcomer,
-        "\(newcomer.address) reads feature level \(level), and the cluster is at level \(configuration.level): install the "
-          + "version there that the other nodes run")
+        "\(newcomer.address) \(reason): install the version there that the other nodes run, and hold nothing back"
+      )
     }
     let admission = Admission(
       of: newcomer, in: configuration, replacing: around.replaced(at: newcomer.address, now: now),

@@ -141,8 +141,10 @@ package struct Cluster: Sendable {
     }
     identity = LocalIdentity(
       node: known.node, boot: boot, cluster: isMember ? known.cluster : nil, address: known.address,
-      founders: founding?.announced ?? [], store: store, former: founding?.former, level: options.featureLevel
+      founders: founding?.announced ?? [], store: store, former: founding?.former,
+      level: options.announcedLevel
     )
+    identity.machineVersion = options.announcedVersion
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
     around.isJoining = isMember && known.isJoining

@@ -97,6 +97,11 @@ struct Founding: Sendable {
   /// ``FeatureLevel``.
   func level(reading level: UInt8) -> UInt8 { peers.reduce(level) { min($0, $1.identity.level) } }
 
+  /// Returns the highest version of the state machine that all founders run, where this one runs `version`.
+  func version(running version: UInt32) -> UInt32 {
+    peers.reduce(version) { min($0, $1.identity.machineVersion) }
+  }
+
   /// Returns the next step.
   func decide() -> Decision {
     let members = peers.filter { $0.identity.cluster != nil }

@@ -56,6 +56,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
         return (try? Machine.Command(from: &reader)) != nil && reader.remaining == 0
       })
     core.appliedTime = self.applier.time
+    resumeVersion(from: core.node.configuration(at: self.applier.last.index))
     core.keepUp(with: self.applier.time)
     if self.applier.state != nil { core.disk.flushed = self.applier.last.index }
   }
@@ -107,11 +108,12 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   /// Handles a new connection to a peer.
   ///
-  /// - Parameter level: The highest ``FeatureLevel`` that the peer supports.
+  /// The peer announces its highest ``FeatureLevel``, and the version of its state machine.
   package mutating func linkUp(
-    _ peer: NodeID, _ trafficClass: TrafficClass, reading level: UInt8 = FeatureLevel.highest
+    _ peer: NodeID, _ trafficClass: TrafficClass, reading level: UInt8 = FeatureLevel.highest,
+    running version: UInt32 = 1
   ) {
-    core.linkUp(peer, trafficClass, reading: level)
+    core.linkUp(peer, trafficClass, reading: level, running: version)
   }
 
   /// Handles the loss of a connection to a peer. Frames sent on it may or may not have arrived.
@@ -132,21 +134,24 @@ package struct Driver<Machine: StateMachine>: Sendable {
   ///
   /// - Parameters:
   ///   - level: The lowest ``FeatureLevel`` that supports the command.
+  ///   - version: The first version of the state machine that supports it.
   ///   - command: Encodes the command.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
-    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, deadline: Ticks,
-    command: (inout ByteWriter) -> Void
+    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
+    deadline: Ticks, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
-    core.submit(kind, session: session, level: level, deadline: deadline, command: command)
+    core.submit(kind, session: session, level: level, version: version, deadline: deadline, command: command)
   }
 
   /// Accepts a write whose command is already encoded.
   package mutating func submit(
     _ kind: OperationKind, session: SessionStamp, operation: Bytes,
-    level: UInt8 = FeatureLevel.lowest, deadline: Ticks
+    level: UInt8 = FeatureLevel.lowest, version: Int = 1, deadline: Ticks
   ) -> UInt64 {
-    submit(kind, session: session, level: level, deadline: deadline) { $0.writeRaw(operation) }
+    submit(kind, session: session, level: level, version: version, deadline: deadline) {
+      $0.writeRaw(operation)
+    }
   }
 
   /// Accepts a linearizable read.
@@ -452,6 +457,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
       core.didPersist(proof)
       if let installed {
         applier = installed.applier
+        resumeVersion(from: installed.snapshot.configuration)
         core.didInstall(installed.snapshot, time: applier.time)
       }
     case .saved(let snapshot): core.didSave(snapshot)

@@ -2,7 +2,7 @@ import RaftCore
 import RaftStore
 import RaftTransport
 
-// Feature levels: what this node supports, and what all members support.
+// Feature levels and versions of the state machine: what this node supports, and what all members support.
 
 extension DriverCore {
   /// The level that all members are known to support, because it is committed.
@@ -10,9 +10,14 @@ extension DriverCore {
     node.configuration(at: node.commitIndex)?.configuration.level ?? FeatureLevel.lowest
   }
 
+  /// The version of the state machine that all members are known to run.
+  var committedVersion: UInt32 { node.configuration(at: node.commitIndex)?.configuration.machineVersion ?? 1 }
+
   /// Returns the members that don't support a level that this node supports, or haven't reported theirs.
   private func members(below level: UInt8) -> [Member] {
-    node.configuration.members.filter { $0.id != id && links.level(of: $0.id) ?? 0 < level }
+    node.configuration.members.filter {
+      ($0.id == id ? options.announcedLevel : links.level(of: $0.id) ?? 0) < level
+    }
   }
 
   /// Raises the cluster's level if this node leads and all members support a higher one.
@@ -21,17 +26,32 @@ extension DriverCore {
   /// can join in the meantime.
   mutating func raiseLevel() {
     let level = node.configuration.level
-    guard node.isLeader, options.featureLevel > level else { return }
-    let common = node.configuration.members.reduce(options.featureLevel) { lowest, member in
+    guard node.isLeader else { return }
+    raiseVersion()
+    guard options.announcedLevel > level else { return }
+    let common = node.configuration.members.reduce(options.announcedLevel) { lowest, member in
       member.id == id ? lowest : min(lowest, links.level(of: member.id) ?? 0)
     }
     // If the change can't start now, the leader tries again later.
     if common > level { _ = try? node.changeConfiguration([.raiseLevel(common)], into: &outputs) }
   }
 
+  /// Raises the version of the cluster's state machine if all members run a higher one, like the level.
+  private mutating func raiseVersion() {
+    let current = node.configuration.machineVersion
+    guard options.announcedVersion > current, node.configuration.level >= FeatureLevel.ofMachineVersions
+    else { return }
+    let common = node.configuration.members.reduce(options.announcedVersion) { lowest, member in
+      member.id == id ? lowest : min(lowest, links.version(of: member.id))
+    }
+    if common > current { _ = try? node.changeConfiguration([], machineVersion: common, into: &outputs) }
+  }
+
   /// Adds the known levels to a status.
   func addLevel(to status: inout NodeStatus) {
     status.level = node.configuration.level
+    status.heldLevel = options.heldLevel
+    status.machineVersion = Int(node.configuration.machineVersion)
     if options.featureLevel > status.level {
       status.levelHeldBackBy = members(below: options.featureLevel).map(\.address)
     }
@@ -47,14 +67,26 @@ extension DriverCore {
 
   /// Returns whether this version can read the snapshot that a message announces, if any.
   mutating func canInstall(_ received: ReceivedMessage) -> Bool {
-    guard let snapshot = received.configuration, snapshot.configuration.level > options.featureLevel else {
+    received.configuration.map { canFollow($0) } ?? true
+  }
+
+  /// Returns whether this node can apply the entries under a configuration. If not, it stops.
+  fileprivate mutating func canFollow(_ indexed: IndexedConfiguration) -> Bool {
+    guard
+      let reason = indexed.configuration.obstacle(
+        reading: options.featureLevel, running: options.machineVersion)
+    else {
       return true
     }
-    stop(
-      at: snapshot.index,
-      because:
-        "the cluster is at feature level \(snapshot.configuration.level), and this version reads level "
-        + "\(options.featureLevel)")
+    stop(at: indexed.index, because: reason)
     return false
+  }
+}
+
+extension Driver {
+  /// Tells the applier the version of the state that it was loaded with, which only the configuration records.
+  mutating func resumeVersion(from configuration: IndexedConfiguration?) {
+    guard let configuration, core.canFollow(configuration) else { return }
+    applier.version = configuration.configuration.machineVersion
   }
 }

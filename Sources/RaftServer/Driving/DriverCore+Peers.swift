@@ -18,6 +18,8 @@ struct LinkTable: Sendable {
     var isReportedDown = false
     /// The highest ``FeatureLevel`` that the peer supports; nil while it isn't connected.
     var level: UInt8?
+    /// The version of the peer's state machine; 1 while it isn't connected.
+    var version: UInt32 = 1
   }
 
   private var links: [Link] = []
@@ -44,8 +46,12 @@ struct LinkTable: Sendable {
   /// Returns the highest level that a connected peer supports, as reported by the peer.
   func level(of peer: NodeID) -> UInt8? { links.first { $0.peer == peer }?.level }
 
-  mutating func setLevel(_ level: UInt8?, of peer: NodeID) {
-    if let position = links.firstIndex(where: { $0.peer == peer }) { links[position].level = level }
+  /// Returns the version of a connected peer's state machine, and 1 for any other peer.
+  func version(of peer: NodeID) -> UInt32 { links.first { $0.peer == peer }?.version ?? 1 }
+
+  mutating func setLevel(_ level: UInt8?, version: UInt32 = 1, of peer: NodeID) {
+    guard let position = links.firstIndex(where: { $0.peer == peer }) else { return }
+    (links[position].level, links[position].version) = (level, version)
   }
 
   /// Returns whether a peer is connected and was heard from recently.
@@ -116,10 +122,12 @@ struct LinkTable: Sendable {
 
 extension DriverCore {
   /// Handles a new connection to a peer.
-  mutating func linkUp(_ peer: NodeID, _ trafficClass: TrafficClass, reading level: UInt8) {
+  mutating func linkUp(
+    _ peer: NodeID, _ trafficClass: TrafficClass, reading level: UInt8, running version: UInt32
+  ) {
     let isNews = links.set(true, peer, trafficClass, now: now.ticks)
     if trafficClass == .consensus {
-      links.setLevel(level, of: peer)
+      links.setLevel(level, version: version, of: peer)
       node.connected(to: peer)
     }
     if trafficClass == .bulk { didLoseFrames(isFull: false) } else { tellTime(to: peer) }

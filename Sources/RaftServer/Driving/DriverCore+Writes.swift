@@ -9,11 +9,11 @@ extension DriverCore {
   ///
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
-    _ kind: OperationKind, session: SessionStamp, level: UInt8, deadline: Ticks,
+    _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Ticks,
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     let ticket = takeTicket()
-    if level > FeatureLevel.lowest, level > committedLevel {
+    if level > FeatureLevel.lowest && level > committedLevel || version > 1 && version > committedVersion {
       endings.append(.write(ticket: ticket, .notExecuted(.notSupportedYet)))
     } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
       endings.append(.write(ticket: ticket, .notExecuted(.busy)))
@@ -286,6 +286,17 @@ extension DriverCore {
     for ticket in reads.expire(at: now.ticks) { endings.append(.read(ticket: ticket, .notExecuted(reason))) }
     for change in memberChanges.expire(at: now.ticks) {
       endings.append(.write(ticket: change.ticket, .unknown(reason)))
+    }
+  }
+
+  /// Completes requests whose callers no longer wait. A write that hasn't left the node never will.
+  mutating func cancel(where isCancelled: (UInt64) -> Bool) {
+    end(writes.cancel(where: isCancelled), with: .deadline)
+    for ticket in reads.cancel(where: isCancelled) {
+      endings.append(.read(ticket: ticket, .notExecuted(.deadline)))
+    }
+    for change in memberChanges.cancel(where: isCancelled) {
+      endings.append(.write(ticket: change.ticket, .unknown(.deadline)))
     }
   }
 

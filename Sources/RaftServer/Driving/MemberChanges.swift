@@ -20,6 +20,9 @@ struct MemberChanges: Sendable {
   /// Removes and returns the changes whose deadline has passed.
   mutating func expire(at now: Ticks) -> [Change] { take { $0.deadline <= now } }
 
+  /// Removes and returns the changes with certain tickets.
+  mutating func cancel(where isCancelled: (UInt64) -> Bool) -> [Change] { take { isCancelled($0.ticket) } }
+
   private mutating func take(_ isDue: (Change) -> Bool) -> [Change] {
     guard !changes.isEmpty else { return [] }
     let taken = changes.filter(isDue)

@@ -95,6 +95,9 @@ struct ReadBatches: Sendable {
   /// Removes and returns the reads whose deadline has passed.
   mutating func expire(at now: Ticks) -> [UInt64] { take { $0.deadline <= now } }
 
+  /// Removes and returns the reads with certain tickets.
+  mutating func cancel(where isCancelled: (UInt64) -> Bool) -> [UInt64] { take { isCancelled($0.ticket) } }
+
   /// Removes and returns all reads.
   mutating func takeAll() -> [UInt64] { take { _ in true } }
 

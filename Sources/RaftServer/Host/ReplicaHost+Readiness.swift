@@ -3,20 +3,45 @@ import RaftTransport
 
 // Callers waiting until the replica can serve requests.
 
+/// A caller that waits until the replica can serve requests.
+final class ReadinessWaiter {
+  fileprivate var timer: LoopTimer?
+  fileprivate let handler: (Result<Void, ReplicaError>) -> Void
+
+  fileprivate init(_ handler: @escaping (Result<Void, ReplicaError>) -> Void) { self.handler = handler }
+}
+
 extension ReplicaHost {
-  /// Calls the handler as soon as the replica can serve requests, or once it is certain that it never will.
-  func whenReady(_ handler: @escaping (Result<Void, ReplicaError>) -> Void) {
+  /// Calls the handler as soon as the replica can serve requests, once it is certain that it never will, or
+  /// after the timeout.
+  ///
+  /// - Returns: A function that ends the wait at once.
+  func whenReady(
+    within milliseconds: UInt64?, _ handler: @escaping (Result<Void, ReplicaError>) -> Void
+  ) -> () -> Void {
     loop.preconditionOnLoop()
-    awaitingReadiness.append(handler)
+    let waiter = ReadinessWaiter(handler)
+    let giveUp = { [weak self, weak waiter] in
+      guard let self, let position = awaitingReadiness.firstIndex(where: { $0 === waiter }) else { return }
+      let ended = awaitingReadiness.remove(at: position)
+      ended.timer?.cancel()
+      ended.handler(.failure(.notExecuted(.deadline)))
+    }
+    waiter.timer = milliseconds.map { loop.schedule(after: $0, giveUp) }
+    awaitingReadiness.append(waiter)
     noticeReadiness()
+    return giveUp
   }
 
   /// Calls the waiting handlers if the replica's readiness is known.
   func noticeReadiness() {
     guard !awaitingReadiness.isEmpty, let result = readiness else { return }
-    let handlers = awaitingReadiness
+    let waiters = awaitingReadiness
     awaitingReadiness = []
-    for handler in handlers { handler(result) }
+    for waiter in waiters {
+      waiter.timer?.cancel()
+      waiter.handler(result)
+    }
   }
 
   /// The maximum number of committed entries that a replica may lack and still count as up to date. An entry
@@ -56,6 +81,5 @@ extension ReplicaHost {
 
 extension Replica {
   /// The reason not to send requests to this replica right now, for load balancers; nil if it can serve them.
-  /// Call this on ``loop``.
-  public var unreadyReason: String? { host.unreadyReason }
+  public var unreadyReason: String? { onLoop { host.unreadyReason } }
 }

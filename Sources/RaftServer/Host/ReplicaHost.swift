@@ -18,6 +18,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   let address: String
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
+  let observers = Observers<Machine>()
   /// An applier in its initial state.
   let blank: Applier<Machine>
   /// The applier that the node starts with; nil once the driver exists.
@@ -40,9 +41,13 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
   var running: Running<Machine>?
-  private(set) var isStopped = false
+  var isStopped = false
   /// Whether the node is stopping. It finishes pending work and accepts no new requests.
-  private(set) var isDraining = false
+  var isDraining = false
+  /// The time at which a stopping node no longer waits for pending work.
+  var drainDeadline = UInt64.max
+  /// The handlers to call when the node has stopped; nil once it has.
+  var awaitingStop: [@Sendable () -> Void]? = []
   /// The handler to call when this node has left its cluster and stopped; nil if it isn't leaving.
   var whenLeft: (@Sendable () -> Void)?
   var beatTimer: LoopTimer?
@@ -55,19 +60,26 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   /// The handler to call when the state machine has changed; see ReplicaHost+Freshness.swift.
   var whenApplied: (() -> Void)?
+  /// The same for this package's own modules, so that a program's handler doesn't displace them.
+  var alsoWhenApplied: [() -> Void] = []
   var noticedIndex = LogIndex.zero
+  /// What the observers last learned; see ReplicaHost+Observers.swift.
+  var observedIndex: LogIndex?
+  var observedTerm: Term?
 
   /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
   private var writers = TicketTable<AnyObject>()
   /// The handlers to call when a read can be answered or has failed.
   private var readers = TicketTable<(ReplicaError?) -> Void>()
   /// Callers waiting until the replica can serve requests; see ReplicaHost+Readiness.swift.
-  var awaitingReadiness: [(Result<Void, ReplicaError>) -> Void] = []
+  var awaitingReadiness: [ReadinessWaiter] = []
+  /// The tickets whose callers were cancelled since the last flush.
+  private var cancelled: Set<UInt64> = []
   private var isFlushScheduled = false
   /// Fires at `timerDeadline`. It is replaced only if something is due earlier, because creating a timer
   /// costs more than a flush.
-  private var timer: LoopTimer?
-  private var timerDeadline = UInt64.max
+  var timer: LoopTimer?
+  var timerDeadline = UInt64.max
 
   init(
     opened: OpenedStore<Machine>, blank: Applier<Machine>, address: String, peers: [String],
@@ -77,7 +89,10 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     self.loop = loop
     self.options = options
     self.address = address
-    self.report = report
+    self.report = { [observers] in
+      report($0)
+      observers.report($0)
+    }
     self.random = random
     self.blank = blank
     first = opened.applier
@@ -114,22 +129,34 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   // MARK: - Requests
 
+  /// Accepts a write. Returns its ticket, or nil if it has ended already.
+  @discardableResult
   func write(
-    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest,
+    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
     within milliseconds: UInt64?, command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
-  ) {
+  ) -> UInt64? {
     loop.preconditionOnLoop()
     guard refusal == nil, let running else {
       measurements.metrics.refusedWrites &+= 1
-      return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
+      handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
+      return nil
     }
     beginInput(running)
     let ticket = running.driver.submit(
-      kind, session: session, level: level, deadline: running.driver.deadline(in: milliseconds),
+      kind, session: session, level: level, version: version,
+      deadline: running.driver.deadline(in: milliseconds),
       command: command)
     writers.add(WriteWaiter<Machine>(begunAt: loop.nanoseconds, handler), under: ticket)
     measurements.metrics.pendingWrites += 1
+    return ticket
+  }
+
+  /// Ends a request in the next flush, as if its deadline had passed.
+  func cancel(_ ticket: UInt64?) {
+    guard let ticket, running != nil else { return }
+    cancelled.insert(ticket)
+    scheduleFlush()
   }
 
   /// Calls the handler when a membership change has ended.
@@ -137,10 +164,16 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     writers.add(WriteWaiter<Machine> { handler($0.map { _ in }) }, under: ticket)
   }
 
-  func read(_ query: Machine.Query, within milliseconds: UInt64?, then handler: @escaping ReadHandler) {
+  /// Accepts a linearizable read. Returns its ticket, or nil if it has ended already.
+  @discardableResult
+  func read(_ query: Machine.Query, within milliseconds: UInt64?, then handler: @escaping ReadHandler)
+    -> UInt64?
+  {
     loop.preconditionOnLoop()
-    if let refusal { return handler(.failure(.notExecuted(refusal))) }
-    guard let running else { return handler(.failure(.notExecuted(reasonNotRunning))) }
+    guard refusal == nil, let running else {
+      handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
+      return nil
+    }
     beginInput(running)
     let ticket = running.driver.submitRead(deadline: running.driver.deadline(in: milliseconds))
     let begin = loop.nanoseconds
@@ -156,6 +189,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
         guard waited / 1_000_000 <= patience else { return handler(.failure(.notExecuted(.deadline))) }
         handler(running.driver.ask(query))
       }, under: ticket)
+    return ticket
   }
 
   /// Reads what this node has applied, no matter how old it is.
@@ -215,6 +249,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   func flush() {
     guard let running else { return }
     running.driver.advance(to: moment)
+    // All at once, because each call goes through every pending request.
+    if !cancelled.isEmpty {
+      running.driver.core.cancel(where: cancelled.contains)
+      cancelled = []
+    }
     guard var hasMore = flushDriver() else { return }
     // Followers receive the appends before the leader writes to its own disk, so both writes run in parallel.
     sendAll()
@@ -243,6 +282,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     for completion in running.driver.takeCompletions() { finish(completion) }
     noticeApplied()
     noticeReadiness()
+    noticeLeadership()
   }
 
   /// Answers reads until others need their turn. Counter-example to answering all at once: 24 clients each ask
@@ -267,7 +307,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       beginDiskTask()
     }
     let (loop, end) = (loop, loop.milliseconds + Self.applyMilliseconds)
-    let hasMore = running.driver.applyCommitted { loop.milliseconds >= end }
+    let hasMore = applyObserved(running) { running.driver.applyCommitted { loop.milliseconds >= end } }
     guard let failure = running.driver.failure else { return hasMore }
     running.driver.disown()
     fail(failure)
@@ -315,80 +355,6 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       flush()
     }
   }
-
-  func fail(_ error: StoreError) {
-    if case .tooNew(let reason) = error {
-      report(.tooOld(reason: reason))
-    } else {
-      report(.storeFailed(reason: "\(error)"))
-    }
-    guard !isStopped else { return }
-    withCluster { $0.sayLastWords(isFailure: true, "\(error)") }
-    stop(isFailing: true) {}
-  }
-
-  // MARK: - Stopping
-
-  /// Stops accepting requests, transfers leadership if this node leads, waits a while for pending work, and
-  /// closes everything.
-  func stopGracefully(then done: @escaping @Sendable () -> Void) {
-    loop.preconditionOnLoop()
-    guard !isDraining, !isStopped else { return done() }
-    isDraining = true
-    cluster.isStopping = true
-    noticeReadiness()
-    _ = withDriver {
-      $0.prepareToStop()
-      return $0.handOver()
-    }
-    if cluster.isGone { _ = withDriver { $0.endAsNoMember() } }
-    drain(until: loop.milliseconds + options.handoverMilliseconds, then: done)
-  }
-
-  private func drain(until deadline: UInt64, then done: @escaping @Sendable () -> Void) {
-    flush()
-    let isBusy = running.map {
-      $0.driver.node.isTransferring || $0.driver.hasRequests || !$0.driver.isStorable
-    }
-    guard isBusy == true, loop.milliseconds < deadline else {
-      if !isStopped { withCluster { $0.sayLastWords(isFailure: false, "it was told to") } }
-      return stop(then: done)
-    }
-    timer?.cancel()
-    timerDeadline = 0
-    timer = loop.schedule(after: UInt64(options.tickMilliseconds)) { [weak self] in
-      self?.drain(until: deadline, then: done)
-    }
-  }
-
-  private func stop(isFailing: Bool = false, then done: @escaping @Sendable () -> Void) {
-    guard !isStopped else { return done() }
-    isStopped = true
-    noticeReadiness()
-    timer?.cancel()
-    clusterTimer?.cancel()
-    beatTimer?.cancel()
-    spaceTimer?.cancel()
-    heldTimer?.cancel()
-    // A state that failed, or whose disk did, isn't worth keeping because the log has everything. A state
-    // that contains half an entry must not be kept either, since that entry would be reapplied as a whole.
-    // The same goes for a state that is ahead of the log.
-    let isKept = !isFailing && running?.driver.isStorable == true
-    let state = isKept ? running?.driver.applier.state : nil
-    endDriver()
-    first = nil
-    // The store is closed before any caller learns that the node has stopped, because callers may then reopen
-    // it.
-    let left = whenLeft
-    whenLeft = nil
-    transport.stop { [report, disk] in
-      disk.close(writing: state) {
-        report(.stopped)
-        left?()
-        done()
-      }
-    }
-  }
 }
 
 extension ReplicaHost {
@@ -398,6 +364,7 @@ extension ReplicaHost {
     sendAll()
     let completions = running?.driver.takeCompletions() ?? []
     running = nil
+    (cancelled, observedIndex) = ([], nil)
     for completion in completions { finish(completion) }
     // These reads could have been answered if the state were sound.
     for reader in readers.removeAll() { reader(.notExecuted(.stopping)) }
@@ -412,7 +379,9 @@ extension ReplicaHost: TransportDelegate {
   }
 
   func linkUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
-    _ = withDriver { $0.linkUp(peer.node, trafficClass, reading: peer.identity.level) }
+    _ = withDriver {
+      $0.linkUp(peer.node, trafficClass, reading: peer.identity.level, running: peer.identity.machineVersion)
+    }
     if trafficClass == .consensus { withCluster { $0.connected(to: peer) } }
   }
 

@@ -19,6 +19,11 @@ package struct Applier<Machine: StateMachine>: Sendable {
   private(set) var level = FeatureLevel.lowest
   /// The highest level that this node supports.
   private let levelRead: UInt8
+  /// The version of the cluster's state machine as of the last applied entry, and the one that this node runs.
+  var version: UInt32 = 1
+  private var versionRun: UInt32 = 1
+  /// The commands applied since the shell last took them; nil while nobody observes them.
+  var record: [AppliedCommand<Machine.Command, Machine.Outcome>]?
   /// The store of the state; nil if the state is only in memory.
   private(set) var state: MachineState?
 
@@ -41,6 +46,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     self.init(
       machine, sessionsMax: options.sessionsMax, outcomesMax: options.sessionOutcomesMax,
       levelRead: options.featureLevel)
+    versionRun = options.machineVersion
   }
 
   init(
@@ -63,10 +69,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     switch entry.content {
     case .empty: last = underway
     case .configuration(let configuration):
-      guard configuration.level <= levelRead else {
-        throw MalformedBytes(Self.isTooOld(for: configuration.level, levelRead), offset: 0)
+      if let reason = configuration.obstacle(reading: levelRead, running: versionRun) {
+        throw MalformedBytes(reason, offset: 0)
       }
-      level = configuration.level
+      (level, version) = (configuration.level, configuration.machineVersion)
       last = underway
     case .payload(let bytes):
       let batch = try BatchReader(bytes)
@@ -127,7 +133,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
       revision = next
       var context = ApplyContext(revision: revision.number, time: time, level: level)
       context.isOfFirstFormat = batch?.source == nil
+      context.machineVersion = Int(version)
       let outcome = machine.apply(command, at: context)
+      record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
       if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
       return .outcome(outcome)
     }

@@ -30,6 +30,10 @@ public struct SnapshotWriter: Sendable {
 
   mutating func write(raw byte: UInt8) { writer.write(byte) }
 
+  /// Makes the snapshot fail, which stops the node. Counter-example to writing what there is: the snapshot
+  /// replaces the log, and the state is lost.
+  mutating func fail(_ reason: String) { outlet?.fail(.failed(reason)) }
+
   /// Passes the buffered data to the outlet.
   mutating func finish() {
     guard let outlet else { return }
@@ -47,6 +51,8 @@ final class SnapshotOutlet: @unchecked Sendable {
   private(set) var failure: StoreError?
 
   init(_ draft: SnapshotDraft) { self.draft = draft }
+
+  func fail(_ error: StoreError) { failure = failure ?? error }
 
   func add(_ bytes: Bytes) {
     guard failure == nil else { return }

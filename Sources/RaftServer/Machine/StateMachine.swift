@@ -22,8 +22,21 @@ public protocol StateMachine: Sendable {
   /// every replica.
   mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome
 
-  /// Returns the lowest ``FeatureLevel`` that supports the command. The command is rejected until the whole
-  /// cluster has reached it. By default, returns ``FeatureLevel/lowest``.
+  /// The version of this code, 1 or more. Raise it when you add a command or change what one does. The default is 1.
+  ///
+  /// A cluster has a version too, which rises once every member runs a higher one, and never falls. From then on,
+  /// a node with older code stops, or isn't allowed to join. To keep the way back open, set
+  /// ``ReplicaOptions/heldMachineVersion``.
+  static var version: Int { get }
+
+  /// Returns the first ``version`` that knows the command. Until the cluster has reached it, proposing the command
+  /// fails with ``ReplicaError/Reason/notSupportedYet``. By default, returns 1.
+  static func version(of command: Command) -> Int
+
+  /// Returns the lowest ``FeatureLevel`` that supports the command. By default, returns ``FeatureLevel/lowest``.
+  ///
+  /// Levels count the releases of this package, and a new cluster starts at the highest. For commands that your
+  /// own code adds, use ``version(of:)``.
   static func level(of command: Command) -> UInt8
 
   /// Answers a query from the current state.
@@ -59,6 +72,12 @@ public protocol StateMachine: Sendable {
 }
 
 extension StateMachine {
+  /// The first version.
+  public static var version: Int { 1 }
+
+  /// Returns the first version.
+  public static func version(of command: Command) -> Int { 1 }
+
   /// Returns the level that every version supports.
   public static func level(of command: Command) -> UInt8 { FeatureLevel.lowest }
 
@@ -91,6 +110,9 @@ public struct ApplyContext: Hashable, Sendable {
   public let time: UInt64
   /// The cluster's ``FeatureLevel`` at this point in the log.
   public let level: UInt8
+  /// The cluster's ``StateMachine/version`` at this point in the log. If a new version changes what an existing
+  /// command does, it must keep the old behavior below that version, because older code has applied those entries.
+  public var machineVersion = 1
   /// Whether version 0.2 wrote the entry, in batch format 1. The level can't tell, because later versions also
   /// write entries at level 1.
   package var isOfFirstFormat = false

@@ -41,9 +41,10 @@ public actor ClientSession<Machine: StateMachine> {
       do {
         return try await replica.propose(command, stamp: stamp, within: milliseconds)
       } catch {
-        if case .unknown = error { mayHaveRun = true }
+        mayHaveRun = mayHaveRun || error.mayHaveRun
         let isFinal =
           error.reason == .sessionExpired || error.reason == .stopping || error.reason == .tooLarge
+          || Task.isCancelled
         guard !isFinal, attempt < attempts else {
           throw mayHaveRun ? .unknown(error.reason) : error
         }

@@ -17,11 +17,9 @@ extension ReplicaHost {
 
 extension Replica {
   /// Whether the data is larger than ``ReplicaOptions/dataBytesMax``. Client protocols then reject commands
-  /// that may make it grow. The replica itself rejects none because it can't tell which ones do. Call this on
-  /// ``loop``.
-  public var isDataFull: Bool { host.isDataFull }
+  /// that may make it grow. The replica itself rejects none because it can't tell which ones do.
+  public var isDataFull: Bool { onLoop { host.isDataFull } }
 
-  /// The maximum number of client connections that the options and the system's open file limit allow. Call
-  /// this on ``loop``.
-  public var clientConnectionsMax: Int { host.transport.clientConnectionsMax }
+  /// The maximum number of client connections that the options and the system's open file limit allow.
+  public var clientConnectionsMax: Int { onLoop { host.transport.clientConnectionsMax } }
 }

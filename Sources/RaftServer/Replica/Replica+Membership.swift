@@ -41,13 +41,10 @@ extension Replica {
   public func changeMembers(
     _ changes: [ConfigurationChange], within milliseconds: UInt64? = nil
   ) async throws(MembershipError) {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<Void, MembershipError>, Never>) in
-      loop.async { [self] in
-        changeMembers(changes, within: milliseconds) { done.resume(returning: $0) }
-      }
+    try await call { [host] done in
+      let ticket = host.changeMembers(changes, within: milliseconds, then: done)
+      return { host.cancel(ticket) }
     }
-    try result.get()
   }
 
   /// Starts transferring leadership (thesis §3.10). Call this on the leader. To find out whether another node
@@ -56,11 +53,10 @@ extension Replica {
   /// - Parameter target: The next leader; nil selects the most suitable voter.
   /// - Throws: ``MembershipError``.
   public func transferLeadership(to target: NodeID? = nil) async throws(MembershipError) {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<Void, MembershipError>, Never>) in
-      loop.async { [self] in done.resume(returning: beginTransfer(to: target)) }
+    try await call { [host] done in
+      done(host.beginTransfer(to: target))
+      return nil
     }
-    try result.get()
   }
 
   /// Replaces a member with the node at an address, in a single change. Call this on the leader and repeat it
@@ -70,11 +66,10 @@ extension Replica {
   /// - Throws: ``MembershipError``; ``MembershipError/waiting(reason:)`` while no node at the address is able
   ///   to vote.
   public func replaceMember(_ member: NodeID, at address: String) async throws(MembershipError) {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<Void, MembershipError>, Never>) in
-      loop.async { [self] in replaceMember(member, at: address) { done.resume(returning: $0) } }
+    try await call { [host] done in
+      host.replaceMember(member, at: address, then: done)
+      return nil
     }
-    try result.get()
   }
 
   /// Permits a new node at an address to join within the next hour. Call this on the leader. It is needed
@@ -82,18 +77,25 @@ extension Replica {
   ///
   /// - Throws: ``MembershipError``.
   public func permitJoining(at address: String) async throws(MembershipError) {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<Void, MembershipError>, Never>) in
-      loop.async { [self] in done.resume(returning: host.permitJoining(at: address)) }
+    try await call { [host] done in
+      done(host.permitJoining(at: address))
+      return nil
     }
-    try result.get()
+  }
+
+  private func call(
+    _ begin: @escaping @Sendable (@escaping LoopCall<Void, MembershipError>.Done) -> (() -> Void)?
+  ) async throws(MembershipError) {
+    try await LoopCall.run(
+      on: loop, ifCancelled: MembershipError.failed(.notExecuted(.deadline)),
+      orElse: .failed(.unknown(.deadline)), begin)
   }
 
   // MARK: - For code on the replica's loop
 
-  /// Permits a new node to join, like ``permitJoining(at:)``. Call this on ``loop``.
+  /// Permits a new node to join, like ``permitJoining(at:)``.
   public func beginPermission(at address: String) -> Result<Void, MembershipError> {
-    host.permitJoining(at: address)
+    onLoop { host.permitJoining(at: address) }
   }
 
   /// Replaces a member, like ``replaceMember(_:at:)``. Call this on ``loop``, which also runs the handler.
@@ -104,8 +106,8 @@ extension Replica {
   }
 
   /// Returns the member to remove, demote, or replace, given its address or ID. If a new node runs at the
-  /// address of a member that is gone, returns the member, not the new node. Call this on ``loop``.
-  public func departingMember(named name: String) -> NodeID? { host.departingMember(named: name) }
+  /// address of a member that is gone, returns the member, not the new node.
+  public func departingMember(named name: String) -> NodeID? { onLoop { host.departingMember(named: name) } }
 
   /// Changes the cluster's members, like ``changeMembers(_:within:)``. Call this on ``loop``, which also runs
   /// the handler.
@@ -116,19 +118,24 @@ extension Replica {
     host.changeMembers(changes, within: milliseconds, then: handler)
   }
 
-  /// Starts transferring leadership, like ``transferLeadership(to:)``. Call this on ``loop``.
+  /// Starts transferring leadership, like ``transferLeadership(to:)``.
   public func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
-    host.beginTransfer(to: target)
+    onLoop { host.beginTransfer(to: target) }
   }
 }
 
 extension ReplicaHost {
+  /// Starts a change. Returns its ticket, or nil if it has ended already.
+  @discardableResult
   func changeMembers(
     _ changes: [ConfigurationChange], within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, MembershipError>) -> Void
-  ) {
+  ) -> UInt64? {
     loop.preconditionOnLoop()
-    if let obstacle = obstacleToLeading { return handler(.failure(obstacle)) }
+    if let obstacle = obstacleToLeading {
+      handler(.failure(obstacle))
+      return nil
+    }
     let begun = withDriver { driver in
       Result { () throws(ConfigurationChangeError) in
         try driver.changeConfiguration(changes, deadline: driver.deadline(in: milliseconds))
@@ -140,6 +147,7 @@ extension ReplicaHost {
     case .failure(let error): handler(.failure(.refused(error)))
     case nil: handler(.failure(.failed(.notExecuted(.notReady))))
     }
+    return try? begun?.get()
   }
 
   func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {

@@ -15,10 +15,17 @@ public enum ReadConsistency: Hashable, Sendable {
 /// It listens at a single address for peers and, optionally, clients. Any replica accepts any request.
 /// Followers forward writes to the leader, and for linearizable reads they ask it which index they must have
 /// applied.
+///
+/// Any task may use a replica. Only the methods that take a handler must be called on ``loop``, and each has an
+/// `async` counterpart. Properties such as ``isLeader`` wait for the loop's next turn when read from elsewhere.
+///
+/// If a task is cancelled, its call ends at once, as if its deadline had passed. The error's reason is
+/// ``ReplicaError/Reason/deadline``, and ``ReplicaError/mayHaveRun`` says whether a write may still take effect.
 public final class Replica<Machine: StateMachine>: Sendable {
   /// The address at which peers and clients reach the replica, as `host:port`.
   public let address: String
   /// The replica's events, in order. The stream supports one consumer and buffers the newest 1,024 events.
+  /// For more consumers, use ``events(buffering:)``.
   public let events: AsyncStream<ReplicaEvent>
   /// The event loop on which this replica runs.
   public let loop: EventLoop
@@ -59,7 +66,17 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
     let loop = EventLoop()
     let start = loop.milliseconds
-    let options = try options.validated()
+    guard let version = UInt32(exactly: Machine.version), version >= 1 else {
+      throw ReplicaOptionsError(faults: [
+        "the machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
+      ])
+    }
+    var options = try options.validated()
+    options.machineVersion = version
+    // Without clients, only frozen peers keep a stopping node waiting, and they need nothing from it.
+    if clients == nil, options.transport.stopMillisecondsMax == TransportOptions().stopMillisecondsMax {
+      options.transport.stopMillisecondsMax = 200
+    }
     var random = RandomSource(seed: options.seed ?? SystemRandomNumberGenerator().drawn())
     let blank = Applier(machine, options: options)
     var memberFile: MemberFile?
@@ -124,12 +141,12 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///
   /// - Throws: ``ReplicaError`` if that will never happen because the replica has stopped or was removed from
   ///   its cluster.
-  public func ready() async throws(ReplicaError) {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<Void, ReplicaError>, Never>) in
-      loop.async { [self] in host.whenReady { done.resume(returning: $0) } }
+  public func ready() async throws(ReplicaError) { try await ready(within: nil) }
+
+  func ready(within milliseconds: UInt64?) async throws(ReplicaError) {
+    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [host] done in
+      host.whenReady(within: milliseconds, done)
     }
-    try result.get()
   }
 
   /// Runs a command on all replicas.
@@ -158,13 +175,14 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<Machine.Answer, ReplicaError>, Never>) in
-      loop.async { [self] in
-        read(query, consistency, within: milliseconds) { done.resume(returning: $0) }
+    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [host] done in
+      guard consistency == .linearizable else {
+        done(host.readStale(query))
+        return nil
       }
+      let ticket = host.read(query, within: milliseconds, then: done)
+      return { host.cancel(ticket) }
     }
-    return try result.get()
   }
 
   /// Returns the replica's view of itself and its cluster.
@@ -175,19 +193,23 @@ public final class Replica<Machine: StateMachine>: Sendable {
   }
 
   /// Transfers leadership if this replica leads, completes all pending requests, and closes the sockets. The
-  /// replica can't be restarted.
-  public func stop() async {
-    await withCheckedContinuation { done in
-      loop.async { [self] in host.stopGracefully { done.resume() } }
-    }
-  }
+  /// replica can't be restarted. In a cancelled task, it waits only briefly for requests and the next leader.
+  public func stop() async { await end { [host] in host.stopGracefully(then: $0) } }
 
   /// Removes this replica from its cluster, then stops it like ``stop()`` and reports
   /// ``ReplicaEvent/left(_:)``. If no leader removes it within ``ReplicaOptions/leaveMilliseconds``, or if it
   /// is the only voter, it stops anyway, remains a member, and reports ``ReplicaEvent/leaveFailed(reason:)``.
-  public func leave() async {
+  public func leave() async { await end { [host] in host.leave(then: $0) } }
+
+  /// Begins to stop, and waits until the store is closed. That wait can't be cancelled, because the caller may
+  /// reopen the folder next.
+  func end(_ begin: @escaping @Sendable (@escaping @Sendable () -> Void) -> Void) async {
+    let (stopped, done) = AsyncStream.makeStream(of: Void.self)
+    loop.async { begin { done.finish() } }
+    for await _ in stopped {}
+    guard Task.isCancelled else { return }
     await withCheckedContinuation { done in
-      loop.async { [self] in host.leave { done.resume() } }
+      loop.async { [host] in host.stopGracefully(within: 50) { done.resume() } }
     }
   }
 
@@ -212,10 +234,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
   func propose(
     _ command: Machine.Command, stamp: SessionStamp, within milliseconds: UInt64?
   ) async throws(ReplicaError) -> Machine.Outcome {
-    let level = Machine.level(of: command)
+    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     guard
       case .outcome(let outcome) = try await write(
-        .command, stamp, command.encoded(), level: level, within: milliseconds)
+        .command, stamp, command.encoded(), level: level, version: version, within: milliseconds)
     else {
       throw .unknown(.sessionExpired)
     }
@@ -224,19 +246,16 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   private func write(
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes,
-    level: UInt8 = FeatureLevel.lowest, within milliseconds: UInt64?
+    level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?
   ) async throws(ReplicaError) -> WriteResult<Machine.Outcome> {
-    let result = await withCheckedContinuation {
-      (done: CheckedContinuation<Result<WriteResult<Machine.Outcome>, ReplicaError>, Never>) in
-      loop.async { [self] in
-        host.write(kind, session: stamp, level: level, within: milliseconds) {
-          $0.writeRaw(operation)
-        } then: {
-          done.resume(returning: $0)
-        }
-      }
+    try await LoopCall.run(
+      on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: .unknown(.deadline)
+    ) { [host] done in
+      let ticket = host.write(
+        kind, session: stamp, level: level, version: version, within: milliseconds,
+        command: { $0.writeRaw(operation) }, then: done)
+      return { host.cancel(ticket) }
     }
-    return try result.get()
   }
 
   // MARK: - For code on the replica's loop
@@ -257,7 +276,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ command: Machine.Command, once stamp: SessionStamp, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
   ) {
-    host.write(.command, session: stamp, level: Machine.level(of: command), within: milliseconds) {
+    host.write(
+      .command, session: stamp, level: Machine.level(of: command), version: Machine.version(of: command),
+      within: milliseconds
+    ) {
       command.encode(into: &$0)
     } then: { result in
       // Avoids `flatMap`, which is generic and would look up its type metadata for every response.
@@ -314,14 +336,20 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
   }
 
-  /// Whether nodes authenticate each other and connections are encrypted. Call this on ``loop``.
-  public var isProtected: Bool { host.transport.isProtected }
+  // MARK: - The current state
 
-  /// Whether the replica is the leader. Call this on ``loop``.
-  public var isLeader: Bool { host.running?.driver.node.isLeader ?? false }
+  /// Whether nodes authenticate each other and connections are encrypted.
+  public var isProtected: Bool { onLoop { host.transport.isProtected } }
 
-  /// The replica's view of itself and its cluster. Call this on ``loop``.
-  public var currentStatus: NodeStatus { host.status }
+  /// Whether the replica is the leader. To run work only on the leader, use ``whileLeader(_:)``.
+  public var isLeader: Bool { onLoop { host.running?.driver.node.isLeader ?? false } }
+
+  /// The replica's view of itself and its cluster.
+  public var currentStatus: NodeStatus { onLoop { host.status } }
+
+  /// Runs `body` on the loop, and waits for it. Servers call this for every request, from the loop itself.
+  @inline(__always)
+  func onLoop<Value>(_ body: () -> Value) -> Value { loop.isCurrent ? body() : loop.run(body) }
 }
 
 extension SystemRandomNumberGenerator {

@@ -21,7 +21,7 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
   public enum Reason: String, Hashable, Sendable {
     /// No leader was found before the deadline.
     case noLeader = "no_leader"
-    /// The deadline passed.
+    /// The deadline passed, or the calling task was cancelled.
     case deadline
     /// A queue is full. Try again later.
     case busy
@@ -54,6 +54,9 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
     case .notExecuted(let reason), .unknown(let reason): reason
     }
   }
+
+  /// Whether the command may have taken effect, or still may. If not, it is safe to send it again.
+  public var mayHaveRun: Bool { if case .unknown = self { true } else { false } }
 
   /// A description for logs.
   public var description: String {

@@ -88,6 +88,30 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
   /// The node has stopped.
   case stopped
 
+  /// The importance of an event, with the names of swift-log's levels.
+  public enum Severity: String, Hashable, Sendable {
+    case debug, info, notice, warning, error, critical
+  }
+
+  /// The importance of the event.
+  public var severity: Severity {
+    switch self {
+    case .waiting, .founded, .joining, .joined, .joinWaits, .configurationChanged, .resumed, .replaying,
+      .recovered, .memberReachable, .snapshotInstalled, .entriesRegained, .left, .stopped:
+      .info
+    case .gaveUp: .debug
+    case .roleChanged(let role, _): role == .candidate ? .debug : .info
+    case .leaderChanged(let address, _): address == nil ? .notice : .info
+    case .removingAbsent, .moved, .foundingFailed: .notice
+    case .clockDiffers, .diskAlmostFull, .entriesLost, .storeHangs, .storeGoesOn, .leaveFailed,
+      .absentKept, .memberUnreachable, .memberLeftBehind, .foundersDiffer, .joinRefused, .newcomerRefused,
+      .hintFailed, .refused, .violation:
+      .warning
+    case .removed: .error
+    case .tooOld, .storeFailed: .critical
+    }
+  }
+
   /// A description for logs.
   public var description: String {
     switch self {

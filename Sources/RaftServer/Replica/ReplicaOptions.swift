@@ -75,6 +75,17 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
   /// makes it behave like another version, which is meant for upgrade tests.
   public var featureLevel = FeatureLevel.highest
+  /// The ``FeatureLevel`` above which this node keeps its cluster from rising, 1 or more. While the level stays, the
+  /// nodes can go back to the release that had it as its highest. The default, nil, holds nothing.
+  ///
+  /// The node only announces less; it still reads its own highest level. Counter-example to a hold in the log: the
+  /// level rises moments after the last node was upgraded, before anyone could ask for the hold.
+  public var heldLevel: UInt8?
+  /// The ``StateMachine/version`` above which this node keeps its cluster from rising, 1 or more, like
+  /// ``heldLevel``. The default, nil, holds nothing.
+  public var heldMachineVersion: Int?
+  /// The ``StateMachine/version`` of the node's code. The shell sets it.
+  package var machineVersion: UInt32 = 1
   /// The program version to show in the status.
   public var version = ""
   /// Whether a cluster that this node bootstraps starts with lease reads. The leader then answers reads
@@ -87,6 +98,11 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var seed: UInt64?
 
   public init() {}
+
+  /// The level that the node tells its peers.
+  package var announcedLevel: UInt8 { min(featureLevel, heldLevel ?? .max) }
+  /// The version of the state machine that the node tells its peers.
+  package var announcedVersion: UInt32 { min(machineVersion, UInt32(clamping: heldMachineVersion ?? .max)) }
 
   /// The minimum time without a leader after which the node campaigns, in milliseconds. The maximum is twice
   /// as long. Setting this also adjusts the options that depend on it: heartbeats and connection timeouts.
@@ -127,7 +143,8 @@ public struct ReplicaOptions: Hashable, Sendable {
       ("snapshotEntries", snapshotEntries), ("snapshotBytes", snapshotBytes), ("stateBytes", stateBytes),
       ("handoverMilliseconds", Int(clamping: handoverMilliseconds)), ("sessionsMax", sessionsMax),
       ("leaveMilliseconds", Int(clamping: leaveMilliseconds)), ("votersMin", votersMin),
-      ("sessionOutcomesMax", sessionOutcomesMax),
+      ("sessionOutcomesMax", sessionOutcomesMax), ("heldLevel", Int(heldLevel ?? 1)),
+      ("heldMachineVersion", heldMachineVersion ?? 1),
     ] where value < 1 {
       faults.append("\(name) is \(value) and must be at least 1")
     }

@@ -48,8 +48,12 @@ public struct NodeStatus: Hashable, Sendable {
   /// The cluster's ``FeatureLevel``.
   public var level = FeatureLevel.lowest
   /// The addresses of the members that keep the cluster from a level that this node supports. They run an
-  /// older version or aren't connected.
+  /// older version, hold the level, or aren't connected.
   public var levelHeldBackBy: [String] = []
+  /// The level at which this node holds its cluster, as set by ``ReplicaOptions/heldLevel``.
+  public var heldLevel: UInt8?
+  /// The cluster's ``StateMachine/version``.
+  public var machineVersion = 1
   /// Whether the log may lack entries that the node has acknowledged. Until it has caught up, its vote
   /// doesn't count on its own.
   public var isRegaining = false
@@ -93,6 +97,8 @@ extension NodeStatus: JSONRecord {
     fields.pass("traffic", &traffic)
     fields.pass("level", &level)
     fields.pass("level_held_back_by", &levelHeldBackBy)
+    fields.pass("held_level", &heldLevel)
+    fields.pass("machine_version", &machineVersion)
     fields.pass("regaining", &isRegaining)
     fields.pass("join_obstacle", &joinObstacle)
     fields.pass("awaited", &awaited)

@@ -125,6 +125,6 @@ extension Replica {
     }
   }
 
-  /// Measurements since startup. Call this on ``loop``.
-  public var currentMetrics: ReplicaMetrics { host.metrics }
+  /// Measurements since startup.
+  public var currentMetrics: ReplicaMetrics { onLoop { host.metrics } }
 }

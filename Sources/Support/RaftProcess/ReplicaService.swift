@@ -1,4 +1,5 @@
 import Logging
+import RaftLogging
 import RaftServer
 import RaftSystem
 import RaftTransport

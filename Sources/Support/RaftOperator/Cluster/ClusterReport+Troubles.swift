@@ -354,6 +354,6 @@ extension ClusterReport {
     if let change = newest.changeIndex {
       notes.append("A change of members is in progress, in entry \(change).")
     }
-    return notes + notesOfLag + notesOfBackups
+    return notes + notesOfLag + notesOfBackups + notesOfLevel
   }
 }

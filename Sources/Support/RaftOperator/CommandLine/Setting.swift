@@ -115,6 +115,9 @@ package struct OptionRange: CustomStringConvertible, Sendable {
     Self(values: values, unit: unit, valueName: "count")
   }
 
+  /// The range of a feature level.
+  package static let level = Self(values: 1...255, unit: "(a feature level)", valueName: "level")
+
   private var isTime: Bool { unit == "seconds" }
 
   /// `0.1 to 3600 seconds`.

@@ -6,26 +6,29 @@ import RaftServer
 /// It is a value without a clock or a logger, so tests see what an operator would. Peers and strangers can
 /// cause any number of rejections and violations. The log repeats each one only occasionally, so that they
 /// can't fill a disk.
-struct EventLog: Sendable {
-  struct Line: Hashable, Sendable {
-    var level: Logger.Level
-    var message: String
+package struct EventLog: Sendable {
+  package struct Line: Hashable, Sendable {
+    package var level: Logger.Level
+    package var message: String
   }
 
   /// The time after which a repeated rejection is logged again.
-  static let repetitionMilliseconds: UInt64 = 60_000
+  package static let repetitionMilliseconds: UInt64 = 60_000
   /// The maximum number of violations and rejections that are logged per ``repetitionMilliseconds``.
-  static let noticesMax = 20
+  package static let noticesMax = 20
 
   private var periodStart: UInt64 = 0
   /// The notices logged in the current period, at most ``noticesMax``.
   private var logged: [String] = []
   private var suppressed = 0
 
+  package init() {}
+
   /// Returns the lines for an event. `now` is in milliseconds of any monotonic clock.
-  mutating func lines(for event: ReplicaEvent, at now: UInt64) -> [Line] {
+  package mutating func lines(for event: ReplicaEvent, at now: UInt64) -> [Line] {
     var lines = endPeriod(at: now)
-    let line = Line(level: Self.level(of: event), message: event.description)
+    let line = Line(
+      level: Logger.Level(rawValue: event.severity.rawValue) ?? .error, message: event.description)
     switch event {
     case .refused, .violation, .absentKept, .joinWaits, .joinRefused, .newcomerRefused, .foundersDiffer,
       .diskAlmostFull:
@@ -54,24 +57,5 @@ struct EventLog: Sendable {
     suppressed = 0
     guard left > 0 else { return [] }
     return [Line(level: .warning, message: "\(left) more rejections or invalid messages were not logged")]
-  }
-
-  static func level(of event: ReplicaEvent) -> Logger.Level {
-    switch event {
-    case .waiting, .founded, .joining, .joined, .joinWaits, .configurationChanged, .resumed, .replaying,
-      .recovered, .memberReachable, .snapshotInstalled, .entriesRegained, .left, .stopped:
-      .info
-    case .gaveUp: .debug
-    case .roleChanged(let role, _): role == .candidate ? .debug : .info
-    case .leaderChanged(let address, _): address == nil ? .notice : .info
-    case .removingAbsent, .moved, .foundingFailed: .notice
-    case .clockDiffers, .diskAlmostFull, .entriesLost, .storeHangs, .storeGoesOn, .leaveFailed,
-      .absentKept, .memberUnreachable, .memberLeftBehind, .foundersDiffer, .joinRefused, .newcomerRefused,
-      .hintFailed,
-      .refused, .violation:
-      .warning
-    case .removed: .error
-    case .tooOld, .storeFailed: .critical
-    }
   }
 }

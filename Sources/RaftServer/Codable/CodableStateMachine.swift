@@ -1,0 +1,39 @@
+/// A state machine that only needs ``apply(_:at:)``. Its commands and snapshots are encoded through `Codable`.
+///
+/// Like every ``StateMachine``, it must be deterministic: no clock, no randomness, and no result that depends on
+/// the order of a `Dictionary` or `Set`. It must be a value, because snapshots are taken from a copy.
+///
+/// Logs and snapshots store fields and cases by name, so these changes keep them readable:
+/// - A case is added or moved, or a field is moved or removed.
+/// - An optional field is added. It is nil in old data.
+/// - A field is added to the machine, or to a struct that the machine holds directly. It has the value of the
+///   machine that the replica was started with.
+/// - A field is added anywhere else, such as to a command or to the elements of a collection. In old data it is
+///   empty (zero, false, or without elements), *not* its declared default, which `Codable` doesn't reveal. If the
+///   type has no empty value, or you need another default, make the field optional.
+///
+/// If a field is missing and an unknown one is there instead, decoding fails, because it was probably renamed.
+public protocol CodableStateMachine: Codable, Sendable {
+  /// A command, which changes the state. It may be nested at most 100 levels deep.
+  associatedtype Command: Codable & Sendable
+  /// The result of a command: `Void`, or a `Codable` type.
+  associatedtype Outcome: Sendable
+
+  /// Applies a command to the state. Return expected errors as values of `Outcome`.
+  mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome
+
+  /// The version of this code; see ``StateMachine/version``. The default is 1.
+  static var version: Int { get }
+
+  /// Returns the first version that applies a command as this one does; see ``StateMachine/version(of:)``. A
+  /// command that sets a new field needs the new version too, because older code would ignore the field.
+  static func version(of command: Command) -> Int
+}
+
+extension CodableStateMachine {
+  /// The first version.
+  public static var version: Int { 1 }
+
+  /// Returns the first version.
+  public static func version(of command: Command) -> Int { 1 }
+}

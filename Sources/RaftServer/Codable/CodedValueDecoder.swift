@@ -1,0 +1,225 @@
+import RaftCore
+
+extension CodedValue {
+  /// Decodes a value whose fields must all be there.
+  ///
+  /// - Throws: `DecodingError`, or whatever the type's `init(from:)` throws.
+  package func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    try ValueReader(value: self, defaults: nil, fillsGaps: false, place: .root).decode(type)
+  }
+
+  /// Decodes a value that an earlier version of its type may have written. A missing field takes its value from
+  /// `defaults`, or else is empty: zero, false, nil, or without elements.
+  func decodeEarlier<Value: Decodable>(_ type: Value.Type, defaults: CodedValue? = nil) throws -> Value {
+    try ValueReader(value: self, defaults: defaults, fillsGaps: true, place: .root).decode(type)
+  }
+}
+
+extension DecodingError {
+  /// The place and the cause, in one sentence.
+  package var explanation: String {
+    switch self {
+    case .typeMismatch(_, let context), .valueNotFound(_, let context), .keyNotFound(_, let context),
+      .dataCorrupted(let context):
+      let path = context.codingPath.map(\.stringValue).joined(separator: ".")
+      return (path.isEmpty ? "" : "at '\(path)': ") + context.debugDescription
+    @unknown default: return "\(self)"
+    }
+  }
+}
+
+private struct ValueReader: Decoder, SingleValueDecodingContainer {
+  /// The value; nil for a missing field, which reads as empty.
+  let value: CodedValue?
+  let defaults: CodedValue?
+  let fillsGaps: Bool
+  let place: CodingPlace
+
+  var codingPath: [any CodingKey] { place.path }
+  var userInfo: [CodingUserInfoKey: Any] { .init() }
+
+  func child(_ value: CodedValue?, defaults: CodedValue? = nil, at key: any CodingKey) -> ValueReader {
+    ValueReader(value: value, defaults: defaults, fillsGaps: fillsGaps, place: .below(place, key))
+  }
+
+  func context(_ reason: String) -> DecodingError.Context {
+    .init(codingPath: codingPath, debugDescription: reason)
+  }
+
+  private func mismatch(_ type: Any.Type, _ name: String? = nil) -> DecodingError {
+    .typeMismatch(type, context("expected \(name ?? "\(type)"), but found \(value?.kind ?? "nothing")"))
+  }
+
+  func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
+    guard case .fields(let fields) = value ?? .fields([]) else { throw mismatch(type, "an object") }
+    return KeyedDecodingContainer(FieldReader(fields, in: self))
+  }
+
+  func unkeyedContainer() throws -> any UnkeyedDecodingContainer {
+    switch value ?? .list([]) {
+    case .list(let elements): ElementReader(parent: self, total: elements.count) { elements[$0] }
+    case .bytes(let bytes): ElementReader(parent: self, total: bytes.count) { .natural(UInt64(bytes[$0])) }
+    default: throw mismatch([Any].self, "a list")
+    }
+  }
+
+  func singleValueContainer() -> any SingleValueDecodingContainer { self }
+
+  func decodeNil() -> Bool { value ?? .null == .null }
+
+  func decode(_ type: Bool.Type) throws -> Bool {
+    guard case .bool(let flag) = value ?? .bool(false) else { throw mismatch(type) }
+    return flag
+  }
+
+  func decode(_ type: String.Type) throws -> String {
+    guard case .string(let text) = value ?? .string("") else { throw mismatch(type) }
+    return text
+  }
+
+  func decode(_ type: Double.Type) throws -> Double {
+    switch value ?? .double(0) {
+    case .double(let number): number
+    case .natural(let number): Double(number)
+    case .negative(let number): Double(number)
+    default: throw mismatch(type)
+    }
+  }
+
+  private func integer<Number: FixedWidthInteger>() throws -> Number {
+    let number: Number? =
+      switch value ?? .natural(0) {
+      case .natural(let number): Number(exactly: number)
+      case .negative(let number): Number(exactly: number)
+      // From 2^53, a floating-point number may have been rounded.
+      case .double(let number): number.magnitude < 0x1p53 ? Number(exactly: number) : nil
+      case .string(let digits) where Number.bitWidth > 64: Number(digits)
+      default: throw mismatch(Number.self)
+      }
+    guard let number else {
+      throw DecodingError.dataCorrupted(context("the number doesn't fit \(Number.self)"))
+    }
+    return number
+  }
+
+  func decode(_ type: Float.Type) throws -> Float { Float(try decode(Double.self)) }
+  func decode(_ type: Int.Type) throws -> Int { try integer() }
+  func decode(_ type: Int8.Type) throws -> Int8 { try integer() }
+  func decode(_ type: Int16.Type) throws -> Int16 { try integer() }
+  func decode(_ type: Int32.Type) throws -> Int32 { try integer() }
+  func decode(_ type: Int64.Type) throws -> Int64 { try integer() }
+  func decode(_ type: Int128.Type) throws -> Int128 { try integer() }
+  func decode(_ type: UInt.Type) throws -> UInt { try integer() }
+  func decode(_ type: UInt8.Type) throws -> UInt8 { try integer() }
+  func decode(_ type: UInt16.Type) throws -> UInt16 { try integer() }
+  func decode(_ type: UInt32.Type) throws -> UInt32 { try integer() }
+  func decode(_ type: UInt64.Type) throws -> UInt64 { try integer() }
+  func decode(_ type: UInt128.Type) throws -> UInt128 { try integer() }
+
+  func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    if type == Bytes.self, case .bytes(let bytes) = value, let whole = bytes as? Value { return whole }
+    return try Value(from: self)
+  }
+}
+
+private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
+  private let fields: [CodedValue.Field]
+  private let parent: ValueReader
+  /// Empty for few fields, which are faster to search. Only accessed by key, never iterated.
+  private var positions: [String: Int] = [:]
+
+  init(_ fields: [CodedValue.Field], in parent: ValueReader) {
+    (self.fields, self.parent) = (fields, parent)
+    guard fields.count > 16 else { return }
+    for (position, field) in fields.enumerated() { positions[field.name] = position }
+  }
+
+  var codingPath: [any CodingKey] { parent.codingPath }
+  var allKeys: [Key] { fields.compactMap { Key(stringValue: $0.name) } }
+
+  private func value(named name: String) -> CodedValue? {
+    positions.isEmpty ? fields.last { $0.name == name }?.value : positions[name].map { fields[$0].value }
+  }
+
+  private func reader(for key: any CodingKey) throws -> ValueReader {
+    let name = key.stringValue
+    var defaults: CodedValue?
+    if case .fields(let known) = parent.defaults { defaults = known.first { $0.name == name }?.value }
+    if let value = value(named: name) { return parent.child(value, defaults: defaults, at: key) }
+    guard parent.fillsGaps else {
+      throw DecodingError.keyNotFound(key, parent.context("'\(name)' is missing"))
+    }
+    // Counter-example to filling every gap: `jobs` is renamed to `tasks`. The node starts without any, and its next
+    // snapshot loses them for good.
+    if let unknown = fields.first(where: { Key(stringValue: $0.name) == nil }) {
+      throw DecodingError.keyNotFound(
+        key,
+        parent.context(
+          "'\(name)' is missing, and '\(unknown.name)' is unknown. If the field was renamed, keep its old name in "
+            + "CodingKeys; if it is new, make it optional"))
+    }
+    return parent.child(defaults, at: key)
+  }
+
+  func contains(_ key: Key) -> Bool { value(named: key.stringValue) != nil }
+  func decodeNil(forKey key: Key) throws -> Bool { try reader(for: key).decodeNil() }
+
+  func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
+    try reader(for: key).decode(type)
+  }
+
+  func nestedContainer<Nested: CodingKey>(
+    keyedBy type: Nested.Type, forKey key: Key
+  ) throws -> KeyedDecodingContainer<Nested> {
+    try reader(for: key).container(keyedBy: type)
+  }
+
+  func nestedUnkeyedContainer(forKey key: Key) throws -> any UnkeyedDecodingContainer {
+    try reader(for: key).unkeyedContainer()
+  }
+
+  func superDecoder() throws -> any Decoder { try reader(for: PlainKey.superclass) }
+  func superDecoder(forKey key: Key) throws -> any Decoder { try reader(for: key) }
+}
+
+private struct ElementReader: UnkeyedDecodingContainer {
+  let parent: ValueReader
+  let total: Int
+  var currentIndex = 0
+  let element: (Int) -> CodedValue
+
+  var codingPath: [any CodingKey] { parent.codingPath }
+  var count: Int? { total }
+  var isAtEnd: Bool { currentIndex >= total }
+
+  /// Reads the next element, and moves on only if that succeeds.
+  private mutating func next<Value>(_ read: (ValueReader) throws -> Value) throws -> Value {
+    guard !isAtEnd else {
+      throw DecodingError.valueNotFound(Value.self, parent.context("the list ends after \(total) elements"))
+    }
+    let value = try read(parent.child(element(currentIndex), at: PlainKey(intValue: currentIndex)))
+    currentIndex += 1
+    return value
+  }
+
+  mutating func decodeNil() throws -> Bool {
+    guard isAtEnd || element(currentIndex) == .null else { return false }
+    return try next { _ in true }
+  }
+
+  mutating func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    try next { try $0.decode(type) }
+  }
+
+  mutating func nestedContainer<Nested: CodingKey>(keyedBy type: Nested.Type) throws
+    -> KeyedDecodingContainer<Nested>
+  {
+    try next { try $0.container(keyedBy: type) }
+  }
+
+  mutating func nestedUnkeyedContainer() throws -> any UnkeyedDecodingContainer {
+    try next { try $0.unkeyedContainer() }
+  }
+
+  mutating func superDecoder() throws -> any Decoder { try next { $0 } }
+}

@@ -1,0 +1,221 @@
+import RaftCore
+
+extension CodedValue {
+  /// Encodes a value.
+  ///
+  /// - Throws: Whatever the value's `encode(to:)` throws.
+  package init(encoding value: some Encodable) throws { self = try ValueDraft.encode(value, at: .root) }
+}
+
+/// The place of a value in a tree. It is a linked list, because an array of keys would be copied for every value.
+indirect enum CodingPlace {
+  case root
+  case below(CodingPlace, any CodingKey)
+
+  var path: [any CodingKey] {
+    switch self {
+    case .root: []
+    case .below(let parent, let key): parent.path + [key]
+    }
+  }
+}
+
+/// The position in a list, or the name `super`, as a coding key.
+struct PlainKey: CodingKey {
+  let intValue: Int?
+  private let name: String?
+
+  static let superclass = PlainKey(stringValue: "super")
+
+  var stringValue: String { name ?? "\(intValue ?? 0)" }
+
+  init(stringValue: String) { (name, intValue) = (stringValue, nil) }
+  init(intValue: Int) { (name, self.intValue) = (nil, intValue) }
+}
+
+/// A collection whose order differs between processes, and which therefore is sorted after encoding.
+private protocol HashedCollection {
+  /// The number of list elements that one member takes.
+  static var memberWidth: Int { get }
+}
+
+extension Set: HashedCollection {
+  fileprivate static var memberWidth: Int { 1 }
+}
+
+// With keys other than `String` and `Int`, the standard library writes a list of keys and values in turns.
+extension Dictionary: HashedCollection {
+  fileprivate static var memberWidth: Int { 2 }
+}
+
+/// A value that is being encoded. Containers write into it, also after nested ones were handed out.
+private final class ValueDraft: Encoder {
+  enum Part {
+    case done(CodedValue)
+    case open(ValueDraft)
+
+    var value: CodedValue {
+      switch self {
+      case .done(let value): value
+      case .open(let draft): draft.value
+      }
+    }
+  }
+
+  let place: CodingPlace
+  var single: CodedValue?
+  var fields: [(name: String, part: Part)] = []
+  /// The elements of a list; nil for other values. They stay in `bytes` for as long as all are `UInt8`.
+  var elements: [Part]?
+  var bytes: Bytes = []
+
+  init(at place: CodingPlace) { self.place = place }
+
+  var codingPath: [any CodingKey] { place.path }
+  var userInfo: [CodingUserInfoKey: Any] { .init() }
+
+  var value: CodedValue {
+    if let single { return single }
+    if !bytes.isEmpty { return .bytes(bytes) }
+    if let elements { return .list(elements.map(\.value)) }
+    var sorted: [CodedValue.Field] = []
+    // By bytes, because the order of strings follows the Unicode version of the toolchain. The sort is stable, so of
+    // two fields with one name, the later one stays.
+    for field in fields.sorted(by: { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }) {
+      if sorted.last?.name == field.name { sorted.removeLast() }
+      sorted.append(.init(field.name, field.part.value))
+    }
+    return .fields(sorted)
+  }
+
+  static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> CodingPlace) throws
+    -> CodedValue
+  {
+    if Value.self == String.self, let text = value as? String { return .string(text) }
+    if Value.self == Int.self, let number = value as? Int { return integer(number) }
+    if Value.self == Bytes.self, let bytes = value as? Bytes { return .bytes(bytes) }
+    let draft = ValueDraft(at: place())
+    try value.encode(to: draft)
+    guard draft.elements != nil, let hashed = Value.self as? any HashedCollection.Type,
+      let elements = draft.value.elements
+    else { return draft.value }
+    let members = stride(from: 0, to: elements.count, by: hashed.memberWidth).map { start in
+      var key = ByteWriter()
+      elements[start].write(into: &key)
+      return (key: key.bytes, parts: elements[start...].prefix(hashed.memberWidth))
+    }
+    return .list(members.sorted { $0.key.lexicographicallyPrecedes($1.key) }.flatMap(\.parts))
+  }
+
+  static func integer(_ number: some BinaryInteger) -> CodedValue {
+    number < 0 ? .negative(Int64(number)) : .natural(UInt64(number))
+  }
+
+  func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
+    KeyedEncodingContainer(FieldWriter(draft: self))
+  }
+
+  func unkeyedContainer() -> any UnkeyedEncodingContainer {
+    if elements == nil { elements = [] }
+    return ElementWriter(draft: self)
+  }
+
+  func singleValueContainer() -> any SingleValueEncodingContainer { self }
+}
+
+extension ValueDraft: SingleValueEncodingContainer {
+  func encodeNil() { single = .null }
+  func encode(_ value: Bool) { single = .bool(value) }
+  func encode(_ value: String) { single = .string(value) }
+  func encode(_ value: Double) { single = .double(value) }
+  func encode(_ value: Float) { single = .double(Double(value)) }
+  func encode(_ value: Int) { single = Self.integer(value) }
+  func encode(_ value: Int8) { single = Self.integer(value) }
+  func encode(_ value: Int16) { single = Self.integer(value) }
+  func encode(_ value: Int32) { single = Self.integer(value) }
+  func encode(_ value: Int64) { single = Self.integer(value) }
+  func encode(_ value: UInt) { single = Self.integer(value) }
+  func encode(_ value: UInt8) { single = Self.integer(value) }
+  func encode(_ value: UInt16) { single = Self.integer(value) }
+  func encode(_ value: UInt32) { single = Self.integer(value) }
+  func encode(_ value: UInt64) { single = Self.integer(value) }
+  func encode(_ value: Int128) { single = .string("\(value)") }
+  func encode(_ value: UInt128) { single = .string("\(value)") }
+  func encode<Value: Encodable>(_ value: Value) throws { single = try Self.encode(value, at: place) }
+}
+
+private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
+  let draft: ValueDraft
+
+  var codingPath: [any CodingKey] { draft.codingPath }
+
+  func encodeNil(forKey key: Key) { draft.fields.append((key.stringValue, .done(.null))) }
+
+  func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
+    let encoded = try ValueDraft.encode(value, at: .below(draft.place, key))
+    draft.fields.append((key.stringValue, .done(encoded)))
+  }
+
+  private func open(_ key: any CodingKey) -> ValueDraft {
+    let name = key.stringValue
+    if case .open(let opened)? = draft.fields.last(where: { $0.name == name })?.part { return opened }
+    let nested = ValueDraft(at: .below(draft.place, key))
+    draft.fields.append((name, .open(nested)))
+    return nested
+  }
+
+  func nestedContainer<Nested: CodingKey>(keyedBy type: Nested.Type, forKey key: Key)
+    -> KeyedEncodingContainer<Nested>
+  {
+    open(key).container(keyedBy: type)
+  }
+
+  func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
+    open(key).unkeyedContainer()
+  }
+  func superEncoder() -> any Encoder { open(PlainKey.superclass) }
+  func superEncoder(forKey key: Key) -> any Encoder { open(key) }
+}
+
+private struct ElementWriter: UnkeyedEncodingContainer {
+  let draft: ValueDraft
+
+  var codingPath: [any CodingKey] { draft.codingPath }
+  var count: Int { draft.bytes.count + (draft.elements?.count ?? 0) }
+  private var nextPlace: CodingPlace { .below(draft.place, PlainKey(intValue: count)) }
+
+  private func append(_ part: ValueDraft.Part) {
+    if !draft.bytes.isEmpty {
+      draft.elements = draft.bytes.map { .done(.natural(UInt64($0))) }
+      draft.bytes = []
+    }
+    draft.elements?.append(part)
+  }
+
+  func encodeNil() { append(.done(.null)) }
+
+  func encode(_ value: UInt8) {
+    if draft.elements?.isEmpty == true {
+      draft.bytes.append(value)
+    } else {
+      append(.done(.natural(UInt64(value))))
+    }
+  }
+
+  func encode<Value: Encodable>(_ value: Value) throws {
+    append(.done(try ValueDraft.encode(value, at: nextPlace)))
+  }
+
+  private func open() -> ValueDraft {
+    let nested = ValueDraft(at: nextPlace)
+    append(.open(nested))
+    return nested
+  }
+
+  func nestedContainer<Nested: CodingKey>(keyedBy type: Nested.Type) -> KeyedEncodingContainer<Nested> {
+    open().container(keyedBy: type)
+  }
+
+  func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { open().unkeyedContainer() }
+  func superEncoder() -> any Encoder { open() }
+}

@@ -1,0 +1,88 @@
+import RaftTransport
+
+/// A replica of a ``CodableStateMachine``.
+public typealias CodableReplica<State: CodableStateMachine> = Replica<CodableMachine<State>>
+
+extension Replica {
+  /// Starts a replica of a ``CodableStateMachine``. For the parameters and errors, see
+  /// ``start(_:at:listeningAt:peers:store:options:security:clients:)``.
+  public static func start<State>(
+    _ state: State, at address: String, listeningAt place: String? = nil, peers: [String] = [],
+    store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
+    security: TransportSecurity? = nil
+  ) async throws -> Replica where Machine == CodableMachine<State> {
+    guard State.Outcome.self == Void.self || State.Outcome.self is any Codable.Type else {
+      throw ReplicaOptionsError(
+        faults: ["\(State.self).apply returns \(State.Outcome.self), which must be Codable or Void"])
+    }
+    return try await start(
+      CodableMachine(state), at: address, listeningAt: place, peers: peers, store: store, options: options,
+      security: security, clients: nil)
+  }
+
+  /// Runs a command on all replicas, and returns its outcome. For the errors, see ``propose(_:within:)``.
+  @discardableResult
+  public func propose<State>(
+    _ command: State.Command, timeout: Duration? = nil
+  ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
+    try await propose(Machine.Command(command), within: timeout?.wholeMilliseconds).value
+  }
+
+  /// Returns what `query` finds in the state. It runs on the replica's thread, so keep it short.
+  ///
+  /// - Throws: ``ReplicaError``, always `.notExecuted`, so a read can be retried.
+  public func read<State, Answer: Sendable>(
+    _ consistency: ReadConsistency = .linearizable, timeout: Duration? = nil,
+    _ query: @escaping @Sendable (State) -> Answer
+  ) async throws(ReplicaError) -> Answer where Machine == CodableMachine<State> {
+    let erased: Machine.Query = { Found(answer: query($0)) }
+    return try Found.answer(in: try await read(erased, consistency, within: timeout?.wholeMilliseconds))
+  }
+
+  /// Returns the commands that this replica applies from now on, with their outcomes. See ``AppliedCommand``
+  /// for what happens to an observer that falls behind.
+  public func changes<State>(
+    buffering limit: Int = 4_096
+  ) -> AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
+  where Machine == CodableMachine<State> {
+    host.observers.changes.stream(buffering: limit) { $0.unwrapped() }
+  }
+
+  /// Returns what `query` finds in the state, and exactly the commands that come after that state.
+  public func follow<State, Answer: Sendable>(
+    timeout: Duration? = nil, buffering limit: Int = 4_096, _ query: @escaping @Sendable (State) -> Answer
+  ) async throws(ReplicaError) -> (
+    answer: Answer, changes: AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
+  ) where Machine == CodableMachine<State> {
+    let erased: Machine.Query = { Found(answer: query($0)) }
+    let (found, changes) = try await follow(erased, timeout: timeout, buffering: limit) { $0.unwrapped() }
+    return (try Found.answer(in: found), changes)
+  }
+}
+
+extension ClientSession {
+  /// Runs a command exactly once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
+  @discardableResult
+  public func propose<State>(
+    _ command: State.Command, attempts: Int = 5, timeout: Duration? = nil
+  ) async throws(ReplicaError) -> State.Outcome where Machine == CodableMachine<State> {
+    try await propose(Machine.Command(command), attempts: attempts, within: timeout?.wholeMilliseconds).value
+  }
+}
+
+/// The answer of a query on its way through a machine that doesn't know its type.
+private struct Found<Answer: Sendable>: Sendable {
+  let answer: Answer
+
+  static func answer(in found: any Sendable) throws(ReplicaError) -> Answer {
+    guard let found = found as? Self else { throw .notExecuted(.unreadable) }
+    return found.answer
+  }
+}
+
+extension AppliedCommand {
+  fileprivate func unwrapped<State>() -> AppliedCommand<State.Command, State.Outcome>
+  where Command == CodableMachine<State>.Command, Outcome == CodableMachine<State>.Outcome {
+    .init(command: command.value, outcome: outcome.value, context: context)
+  }
+}

@@ -1,0 +1,80 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+// The end of a replica.
+
+extension ReplicaHost {
+  func fail(_ error: StoreError) {
+    if case .tooNew(let reason) = error {
+      report(.tooOld(reason: reason))
+    } else {
+      report(.storeFailed(reason: "\(error)"))
+    }
+    guard !isStopped else { return }
+    withCluster { $0.sayLastWords(isFailure: true, "\(error)") }
+    stop(isFailing: true)
+  }
+
+  /// Stops accepting requests, transfers leadership if this node leads, waits a while for pending work, and
+  /// closes everything. A further call can shorten the wait.
+  func stopGracefully(within milliseconds: UInt64? = nil, then done: @escaping @Sendable () -> Void) {
+    loop.preconditionOnLoop()
+    guard awaitingStop?.append(done) != nil else { return done() }
+    drainDeadline = min(
+      drainDeadline, loop.milliseconds + min(milliseconds ?? options.handoverMilliseconds, 1 << 40))
+    guard !isDraining, !isStopped else { return }
+    isDraining = true
+    cluster.isStopping = true
+    noticeReadiness()
+    _ = withDriver {
+      $0.prepareToStop()
+      return $0.handOver()
+    }
+    if cluster.isGone { _ = withDriver { $0.endAsNoMember() } }
+    drain()
+  }
+
+  private func drain() {
+    flush()
+    guard !isStopped else { return }
+    let isBusy = running.map {
+      $0.driver.node.isTransferring || $0.driver.hasRequests || !$0.driver.isStorable
+    }
+    guard isBusy == true, loop.milliseconds < drainDeadline else {
+      withCluster { $0.sayLastWords(isFailure: false, "it was told to") }
+      return stop(isFailing: false)
+    }
+    timer?.cancel()
+    timerDeadline = 0
+    timer = loop.schedule(after: UInt64(options.tickMilliseconds)) { [weak self] in self?.drain() }
+  }
+
+  private func stop(isFailing: Bool) {
+    guard !isStopped else { return }
+    isStopped = true
+    noticeReadiness()
+    noticeLeadership()
+    timer?.cancel()
+    clusterTimer?.cancel()
+    beatTimer?.cancel()
+    spaceTimer?.cancel()
+    heldTimer?.cancel()
+    // A state that failed, or whose disk did, isn't worth keeping because the log has everything. A state
+    // that contains half an entry must not be kept either, since that entry would be reapplied as a whole.
+    // The same goes for a state that is ahead of the log.
+    let isKept = !isFailing && running?.driver.isStorable == true
+    let state = isKept ? running?.driver.applier.state : nil
+    endDriver()
+    first = nil
+    if let left = whenLeft.take() { awaitingStop?.append(left) }
+    // The store is closed before any caller learns that the node has stopped, because callers may then reopen
+    // it.
+    transport.stop { [self] in
+      disk.close(writing: state) { [self] in
+        report(.stopped)
+        for done in awaitingStop.take() ?? [] { done() }
+      }
+    }
+  }
+}

@@ -1,0 +1,102 @@
+import RaftCore
+
+// The calls and options of a replica, with times as `Duration`.
+
+extension Duration {
+  /// The duration in milliseconds, rounded up; 0 if it is negative, and at most 2^40.
+  package var wholeMilliseconds: UInt64 {
+    let (seconds, attoseconds) = min(max(self, .zero), .milliseconds(1 << 40)).components
+    return UInt64(seconds * 1_000 + (attoseconds + 999_999_999_999_999) / 1_000_000_000_000_000)
+  }
+}
+
+extension Replica {
+  /// Runs a command on all replicas, like ``propose(_:within:)``.
+  public func propose(_ command: Machine.Command, timeout: Duration) async throws(ReplicaError)
+    -> Machine.Outcome
+  {
+    try await propose(command, within: timeout.wholeMilliseconds)
+  }
+
+  /// Queries the state machine, like ``read(_:_:within:)``.
+  public func read(
+    _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, timeout: Duration
+  ) async throws(ReplicaError) -> Machine.Answer {
+    try await read(query, consistency, within: timeout.wholeMilliseconds)
+  }
+
+  /// Waits until the replica can serve requests, like ``ready()``.
+  ///
+  /// - Throws: `.notExecuted(.deadline)` after the timeout.
+  public func ready(timeout: Duration) async throws(ReplicaError) {
+    try await ready(within: timeout.wholeMilliseconds)
+  }
+
+  /// Opens a client session, like ``openSession(within:)``.
+  public func openSession(timeout: Duration) async throws(ReplicaError) -> ClientSession<Machine> {
+    try await openSession(within: timeout.wholeMilliseconds)
+  }
+
+  /// Changes the cluster's members, like ``changeMembers(_:within:)``.
+  public func changeMembers(_ changes: [ConfigurationChange], timeout: Duration) async throws(MembershipError)
+  {
+    try await changeMembers(changes, within: timeout.wholeMilliseconds)
+  }
+
+  /// Stops the replica like ``stop()``, but waits at most `timeout` for pending requests and the next leader.
+  public func stop(timeout: Duration) async {
+    await end { [host] in host.stopGracefully(within: timeout.wholeMilliseconds, then: $0) }
+  }
+}
+
+extension ClientSession {
+  /// Runs a command exactly once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
+  public func propose(
+    _ command: Machine.Command, attempts: Int = 5, timeout: Duration
+  ) async throws(ReplicaError) -> Machine.Outcome {
+    try await propose(command, attempts: attempts, within: timeout.wholeMilliseconds)
+  }
+
+  /// Ends the session, like ``close(within:)``.
+  public func close(timeout: Duration) async throws(ReplicaError) {
+    try await close(within: timeout.wholeMilliseconds)
+  }
+}
+
+extension ReplicaOptions {
+  /// The value of ``requestMilliseconds``.
+  public var requestTimeout: Duration {
+    get { .milliseconds(requestMilliseconds) }
+    set { requestMilliseconds = newValue.wholeMilliseconds }
+  }
+
+  /// The value of ``electionMilliseconds``.
+  public var electionTimeout: Duration {
+    get { .milliseconds(electionMilliseconds) }
+    set { electionMilliseconds = Int(newValue.wholeMilliseconds) }
+  }
+
+  /// The value of ``unreachableMilliseconds``.
+  public var unreachableTimeout: Duration {
+    get { .milliseconds(unreachableMilliseconds) }
+    set { unreachableMilliseconds = newValue.wholeMilliseconds }
+  }
+
+  /// The value of ``handoverMilliseconds``.
+  public var transferTimeout: Duration {
+    get { .milliseconds(handoverMilliseconds) }
+    set { handoverMilliseconds = newValue.wholeMilliseconds }
+  }
+
+  /// The value of ``leaveMilliseconds``.
+  public var leaveTimeout: Duration {
+    get { .milliseconds(leaveMilliseconds) }
+    set { leaveMilliseconds = newValue.wholeMilliseconds }
+  }
+
+  /// The value of ``removeAbsentMilliseconds``.
+  public var removeAbsentTimeout: Duration? {
+    get { removeAbsentMilliseconds.map { .milliseconds($0) } }
+    set { removeAbsentMilliseconds = newValue?.wholeMilliseconds }
+  }
+}

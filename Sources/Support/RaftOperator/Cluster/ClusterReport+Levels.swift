@@ -1,0 +1,25 @@
+import RaftServer
+
+extension ClusterReport {
+  /// The oldest release that reads each level, for the levels that a release had as its highest.
+  private static let releases: [(level: UInt8, version: String)] = [(5, "0.3"), (6, "0.4")]
+
+  /// Whether the nodes can still go back to the previous release.
+  var notesOfLevel: [String] {
+    let level = views.map(\.level).max() ?? newest.level
+    guard let oldest = Self.releases.first(where: { $0.level >= level })?.version else { return [] }
+    let holding = views.filter { $0.heldLevel == level }.map(\.address)
+    if !holding.isEmpty {
+      return [
+        "Feature level \(level) is held by \(Words.list(holding)), so the nodes can go back to version \(oldest). "
+          + "To finish the upgrade, restart without --hold-level."
+      ]
+    }
+    guard oldest != Self.releases.first?.version else { return [] }
+    let late = views.filter { $0.heldLevel ?? level < level }.map(\.address)
+    return [
+      "The feature level is \(level), so no node can go back to a version before \(oldest)."
+        + (late.isEmpty ? "" : " The --hold-level of \(Words.list(late)) came too late.")
+    ]
+  }
+}
