@@ -20,7 +20,7 @@ extension Consensus {
     guard case .follower(leader: leader) = role, configuration.isVoter(id) else {
       return outputs.trace(.ignored(from: leader, reason: .stale))
     }
-    guard !isWriteOverdue, !isApplyingOverdue else {
+    guard !isWriteOverdue, !isApplyingOverdue, !isReluctant else {
       return outputs.trace(.campaignHeldBack(term: hardState.term))
     }
     requestVotes(isTransfer: true, into: &outputs)

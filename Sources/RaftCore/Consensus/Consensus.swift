@@ -47,6 +47,8 @@ struct Consensus: Sendable {
   /// The number of further campaigns that start after a short stagger instead of a whole timeout, because the
   /// connection to the leader broke. Any contact from a leader resets it to 0.
   var hastyCampaignsLeft = 0
+  /// Whether the node lets all others campaign first. See `RaftNode.isReluctant`.
+  var isReluctant = false
 
   // Volatile state of candidates and leaders.
   var votes = VoteTally()
@@ -293,7 +295,7 @@ struct Consensus: Sendable {
   /// configuration is committed. A learner that is merely cut off isn't disruptive either, because voters
   /// that hear from their leader ignore its pre-votes.
   private var campaignDeadline: Ticks? {
-    let deadline = electionDeadline + leaseDelay
+    let deadline = electionDeadline + leaseDelay + (isReluctant ? 2 * options.electionTimeoutTicksMax : 0)
     if configurations.isVoter(id, since: commitIndex) { return deadline }
     return configuration.member(id).map { _ in deadline + options.electionTimeoutTicksMax }
   }

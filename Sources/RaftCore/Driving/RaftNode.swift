@@ -18,8 +18,8 @@
 /// The recovered state must be durable before the first input, because no write contains it. The node itself
 /// enforces "persist before you answer": it holds back each message until the writes it needs are durable.
 public struct RaftNode<Payload: Sendable>: Sendable {
-  private(set) var engine: Consensus
-  private var tail: LogTail<Payload>
+  var engine: Consensus
+  var tail: LogTail<Payload>
 
   /// Creates a node from recovered state.
   ///

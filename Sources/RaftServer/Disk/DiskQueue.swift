@@ -24,14 +24,17 @@ final class DiskQueue<Machine: StateMachine>: @unchecked Sendable {
   /// The queue for writing state changes. It is separate so that no longer task delays them, because they
   /// stay in memory until they are written.
   private let stateQueue = DispatchQueue(label: "raftnode.state", qos: .utility)
+  /// The thread that reads states for checks; nil if they are off.
+  let reader: StateReader?
   /// Whether long-running tasks should be aborted.
   private let isClosing = Atomic(false)
   /// The time that it took to make entries durable.
   let syncDurations = Mutex(DurationHistogram())
 
   /// Takes ownership of a store.
-  init(_ store: Store, isDetached: Bool, loop: EventLoop) {
+  init(_ store: Store, isDetached: Bool, loop: EventLoop, checks: StateCheckOptions?) {
     self.store = store
+    reader = checks.map { StateReader(bytesPerSecond: $0.bytesPerSecond) }
     self.isDetached = isDetached
     isLogSynced = store.isSynced
     self.loop = loop
@@ -126,7 +129,22 @@ final class DiskQueue<Machine: StateMachine>: @unchecked Sendable {
     case .persist(let write, _, _):
       write.abandon()
       preconditionFailure("a write is not done beside everything else")
-    case .work: preconditionFailure("work that takes no time is not done beside everything else")
+    case .work(let work): beginCheck(work, then: handler)
+    }
+  }
+
+  private func beginCheck(
+    _ work: DiskWorkItem,
+    then handler: @escaping @Sendable (consuming Result<DiskResult<Machine>, StoreError>) -> Void
+  ) {
+    switch work {
+    case .check(.digest(let state)):
+      reader?.digest(state) { [loop, last = state.last] result in
+        loop.async { handler(result.map { .checked(.digest(last, $0)) }) }
+      }
+    case .check(.copy(let state)):
+      hold(state.write) { held in handler(held.map { .checked(.copied($0)) }) }
+    default: preconditionFailure("work that takes no time is not done beside everything else")
     }
   }
 
@@ -187,7 +205,8 @@ final class DiskQueue<Machine: StateMachine>: @unchecked Sendable {
         let state = parcel.open() ?? nil
         if let state, let rest, case .success = syncLog() { try? state.flush(rest) }
       }
-      closeStore(then: handler)
+      guard let reader else { return closeStore(then: handler) }
+      reader.finish { [self] in closeStore(then: handler) }
     }
   }
 
@@ -211,7 +230,7 @@ final class DiskQueue<Machine: StateMachine>: @unchecked Sendable {
 /// A container that carries a noncopyable value into a closure that is called once.
 ///
 /// It is `@unchecked Sendable` because it moves from one thread to the next and is never shared.
-private final class Parcel<Content: ~Copyable>: @unchecked Sendable {
+final class Parcel<Content: ~Copyable>: @unchecked Sendable {
   private var content: Content?
 
   init(_ content: consuming Content) { self.content = consume content }

@@ -23,6 +23,12 @@ package enum DiskWorkItem: Sendable {
   case withdraw(fingerprint: UInt64)
   /// Records that the log has regained the entries that it may have lost.
   case didRegain
+  /// Copies the state for another node's repair, as it is when the work begins.
+  case lend
+  /// Performs work for a check or a repair.
+  case check(CheckTask)
+
+  fileprivate var isBulk: Bool { if case .check(let task) = self { task.isBulk } else { false } }
 }
 
 /// A task for the store. Tasks run one after the other, in the order in which the driver created them, on any
@@ -45,6 +51,8 @@ package enum DiskTask<Machine: StateMachine>: ~Copyable, Sendable {
     package let snapshot: Snapshot
     /// An applier in its initial state.
     let blank: Applier<Machine>
+    /// The current state, if it is in doubt and must be kept, and the place for it.
+    let aside: (state: FrozenState, shelf: any CheckShelf)?
   }
 
   /// The name of the task, for traces.
@@ -64,6 +72,8 @@ package enum DiskTask<Machine: StateMachine>: ~Copyable, Sendable {
     case .work(.read): "read"
     case .work(.compact): "compact"
     case .work(.retain): "retain"
+    case .work(.lend): "lend"
+    case .work(.check): "check"
     }
   }
 
@@ -85,7 +95,7 @@ package enum DiskTask<Machine: StateMachine>: ~Copyable, Sendable {
     case .copy: true
     case .flush: true
     case .persist: false
-    case .work: false
+    case .work(let work): work.isBulk
     }
   }
 
@@ -99,14 +109,16 @@ package enum DiskTask<Machine: StateMachine>: ~Copyable, Sendable {
     case .persist(let write, let entries, let install):
       guard let install else { return .persisted(try store.persist(write, entries: entries), nil) }
       let applier: Applier<Machine>
+      var place: String?
       do {
+        if let aside = install.aside { place = try aside.shelf.setAside(aside.state) }
         applier = try Self.load(install, from: &store)
       } catch {
         write.abandon()
         throw error
       }
       let proof = try store.persist(write, entries: entries, installing: install.snapshot)
-      return .persisted(proof, .init(snapshot: install.snapshot, applier: applier))
+      return .persisted(proof, .init(snapshot: install.snapshot, applier: applier, aside: place))
     case .save(let applier, let view, let configuration):
       let draft = store.beginSnapshot()
       let snapshot = try applier.write(to: draft, configuration, reading: view)
@@ -135,7 +147,8 @@ package enum DiskTask<Machine: StateMachine>: ~Copyable, Sendable {
     _ work: DiskWorkItem, on store: inout some LogStore & SnapshotStore
   ) throws(StoreError) -> DiskResult<Machine> {
     switch work {
-    case .save, .flush: break
+    case .save, .flush, .lend: break
+    case .check(let task): return .checked(try task.perform(on: &store))
     case .keep(let snapshot, let files):
       try store.keep(snapshot, files)
       return .saved(snapshot)
@@ -208,6 +221,8 @@ package enum DiskResult<Machine: StateMachine>: ~Copyable, Sendable {
   case received(InstallSnapshot, isSound: Bool)
   /// The bytes for a message; nil if the snapshot no longer exists.
   case read(Message, Bytes?)
+  /// The result of work for a check or a repair.
+  case checked(CheckTask.Outcome)
   /// The task is complete and has no further result.
   case done
 
@@ -215,6 +230,8 @@ package enum DiskResult<Machine: StateMachine>: ~Copyable, Sendable {
   package struct Installed: Sendable {
     let snapshot: Snapshot
     let applier: Applier<Machine>
+    /// The place of the former state, if it was set aside.
+    let aside: String?
 
     /// Whether the state machine keeps its state in the node's store.
     package var keepsState: Bool { applier.state != nil }

@@ -303,7 +303,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
       try applier.begin(entry)
       core.didBegin(entry)
     }
-    guard case .payload = entry.content else {
+    guard case .payload(let payload) = entry.content else {
       settleChanges(through: entry)
       return true
     }
@@ -312,6 +312,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
       if isOverdue() { return false }
     }
     core.didEndBatch()
+    if payload.count == BatchLayout.headerBytes { checkState(after: payload) }
     settleChanges(through: entry)
     return true
   }
@@ -355,6 +356,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   /// Queries the current state.
   mutating func ask(_ query: Machine.Query) -> Result<Machine.Answer, ReplicaError> {
+    guard !core.isWithdrawn else { return .failure(.notExecuted(.notReady)) }
     let answer = applier.read(query)
     return failure == nil ? .success(answer) : .failure(.notExecuted(.stopping))
   }
@@ -419,7 +421,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
     let entries = core.node.entries(after: write.after, through: write.through) ?? []
     var install: DiskTask<Machine>.Installation?
     if write.installs != nil, let snapshot = core.node.installingSnapshot {
-      install = .init(snapshot: snapshot, blank: blank)
+      install = .init(snapshot: snapshot, blank: blank, aside: stateToSetAside(before: snapshot))
     }
     return .persist(write, entries: isDetached ? Array(entries)[...] : entries, install: install)
   }
@@ -431,6 +433,10 @@ package struct Driver<Machine: StateMachine>: Sendable {
       if case .flush = work, let state = applier.state {
         core.disk.recentBytes = 0
         return .flush(state, state.seal(), through: applier.last.index)
+      }
+      if case .lend = work {
+        guard let task = copyForLoan() else { continue }
+        return task
       }
       guard case .save = work else { return .work(work) }
       // The files contain only flushed state.
@@ -459,6 +465,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
         applier = installed.applier
         resumeVersion(from: installed.snapshot.configuration)
         core.didInstall(installed.snapshot, time: applier.time)
+        core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)
       }
     case .saved(let snapshot): core.didSave(snapshot)
     case .copied(let files, let last): core.didCopy(files, last)
@@ -467,6 +474,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
       core.didFlush(through: index)
     case .received(let piece, let isSound): core.didReceive(piece, isSound: isSound)
     case .read(let message, let bytes): core.send(message, with: bytes)
+    case .checked(let outcome): core.didComplete(outcome)
     case .done: break
     }
     core.drainOutputs()

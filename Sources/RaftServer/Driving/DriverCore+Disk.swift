@@ -74,7 +74,7 @@ extension DriverCore {
   /// Whether the next work item concerns the state, which must then be between two entries.
   var isStateNext: Bool {
     switch disk.waiting.first {
-    case .flush, .save: true
+    case .flush, .save, .lend: true
     default: false
     }
   }
@@ -132,7 +132,7 @@ extension DriverCore {
     disk.isReceiving = false
     let isOver = disk.isReceptionOver
     disk.isReceptionOver = false
-    if isOver { return }
+    if isOver || didStoreForRepair(piece, isSound: isSound) { return }
     if isSound {
       node.didStoreChunk(fingerprint: piece.fingerprint, through: piece.end, into: &outputs)
     } else {
@@ -172,7 +172,7 @@ extension DriverCore {
   /// Sends a chunk of a snapshot to a peer.
   mutating func send(_ message: Message, with bytes: Bytes?) {
     // The transfer may be over and the snapshot gone.
-    guard let bytes, let configuration = node.configuration(for: message) else { return }
+    guard !isWithdrawn, let bytes, let configuration = node.configuration(for: message) else { return }
     let boot = boot
     effects.write(to: message.to, .bulk) {
       MessageCodec.writeFrame(
@@ -183,6 +183,7 @@ extension DriverCore {
   /// Collects new chunks of incoming snapshots, and snapshots that are no longer needed. Call this after
   /// every input that can produce some, because only then is it known which bytes belong to a chunk.
   mutating func collectPieces(_ bytes: Bytes = []) {
+    if outputs.chunks.count > piecesSeen { failRepair(Self.overtakenRepair) }
     for snapshot in outputs.discardedSnapshots[discardsSeen...] { discard(snapshot) }
     for piece in outputs.chunks[piecesSeen...] { disk.waiting.append(.receive(piece, bytes)) }
     discardsSeen = outputs.discardedSnapshots.count
@@ -191,7 +192,7 @@ extension DriverCore {
 
   /// Drops the pending chunks of a snapshot, and ignores the result of the one being stored. The same
   /// snapshot may start over before that result arrives.
-  private mutating func discard(_ snapshot: Snapshot) {
+  mutating func discard(_ snapshot: Snapshot) {
     disk.waiting.removeAll { work in
       if case .receive(let piece, _) = work { piece.fingerprint == snapshot.fingerprint } else { false }
     }
@@ -228,7 +229,7 @@ extension DriverCore {
   private var isSnapshotDue: Bool {
     let last = disk.newest?.last.index ?? .zero
     guard node.appliedIndex > last, lastApplied.index == node.appliedIndex else { return false }
-    if node.wantsSnapshot { return true }
+    if node.wantsSnapshot, !isWithdrawn { return true }
     guard disk.keepsLogBehindSnapshot, disk.flushed == nil else { return false }
     return last.distance(to: node.appliedIndex) >= options.snapshotEntries
       || disk.bytesSinceSnapshot >= options.snapshotBytes

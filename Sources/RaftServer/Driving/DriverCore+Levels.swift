@@ -33,7 +33,9 @@ extension DriverCore {
       member.id == id ? lowest : min(lowest, links.level(of: member.id) ?? 0)
     }
     // If the change can't start now, the leader tries again later.
-    if common > level { _ = try? node.changeConfiguration([.raiseLevel(common)], into: &outputs) }
+    if common > level, isCheckedForRaise() {
+      _ = try? node.changeConfiguration([.raiseLevel(common)], into: &outputs)
+    }
   }
 
   /// Raises the version of the cluster's state machine if all members run a higher one, like the level.

@@ -129,6 +129,7 @@ extension DriverCore {
     if trafficClass == .consensus {
       links.setLevel(level, version: version, of: peer)
       node.connected(to: peer)
+      checksLinkChanged(to: peer, isUp: true)
     }
     if trafficClass == .bulk { didLoseFrames(isFull: false) } else { tellTime(to: peer) }
     if isNews, node.configuration.member(peer) != nil {
@@ -141,6 +142,7 @@ extension DriverCore {
     _ = links.set(false, peer, trafficClass, now: now.ticks)
     // The peer may return with another version.
     if trafficClass == .consensus { links.setLevel(nil, of: peer) }
+    if trafficClass == .consensus { checksLinkChanged(to: peer, isUp: false) }
     node.connectionLost(to: peer, into: &outputs)
   }
 
@@ -218,7 +220,8 @@ extension DriverCore {
   ///
   /// - Returns: Whether there is another node that can take over.
   mutating func handOver() -> Bool {
-    guard let target = node.bestTransferTarget else { return false }
+    guard let best = node.bestTransferTarget, let target = isKnownAsWithdrawn(best) ? servingSuccessor : best
+    else { return false }
     do {
       try node.transferLeadership(to: target, into: &outputs)
       return true
@@ -249,6 +252,7 @@ extension DriverCore {
     status.isRegaining = node.isRegaining
     status.members = known.configuration.members.map { self.status(of: $0, known) }
     addLevel(to: &status)
+    status.checks = checkStatus
     return status
   }
 
@@ -259,6 +263,7 @@ extension DriverCore {
     status.isVoter = known.configuration.isVoter(member.id)
     status.isReachable = member.id == id || links.isReachable(member.id, now: now.ticks)
     status.store = member.store
+    if options.checks != nil { status.isWithdrawn = note(of: member.id).map(\.isWithdrawn) }
     status.clockMilliseconds = clocks.difference(of: member.id)
     guard let peer = known.peers.first(where: { $0.id == member.id }) else { return status }
     status.matchIndex = peer.matchIndex

@@ -13,7 +13,9 @@ extension DriverCore {
     command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     let ticket = takeTicket()
-    if level > FeatureLevel.lowest && level > committedLevel || version > 1 && version > committedVersion {
+    if isWithdrawn {
+      endings.append(.write(ticket: ticket, .notExecuted(.notReady)))
+    } else if level > FeatureLevel.lowest && level > committedLevel || version > 1 && version > committedVersion {
       endings.append(.write(ticket: ticket, .notExecuted(.notSupportedYet)))
     } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
       endings.append(.write(ticket: ticket, .notExecuted(.busy)))
@@ -128,7 +130,7 @@ extension DriverCore {
   /// Appends a batch to this leader's log.
   ///
   /// - Returns: The index of the entry; nil if there is no room, or if a leadership transfer is in progress.
-  private mutating func append(_ batch: Bytes, at time: UInt64) -> LogIndex? {
+  mutating func append(_ batch: Bytes, at time: UInt64) -> LogIndex? {
     do {
       let entry = try node.append(batch, bytes: UInt32(clamping: batch.count))
       lastLeaderTime = time
@@ -308,10 +310,15 @@ extension DriverCore {
     for ticket in reads.takeAll() { endings.append(.read(ticket: ticket, .notExecuted(.stopping))) }
   }
 
+  /// Completes all writes and reads.
+  mutating func endClientRequests(with reason: ReplicaError.Reason) {
+    end(writes.endAll(), with: reason)
+    for ticket in reads.takeAll() { endings.append(.read(ticket: ticket, .notExecuted(reason))) }
+  }
+
   /// Completes all requests, because the replica is stopping.
   mutating func endAll() {
-    end(writes.endAll(), with: .stopping)
-    for ticket in reads.takeAll() { endings.append(.read(ticket: ticket, .notExecuted(.stopping))) }
+    endClientRequests(with: .stopping)
     for change in memberChanges.takeAll(through: LogIndex(.max)) {
       endings.append(.write(ticket: change.ticket, .unknown(.stopping)))
     }

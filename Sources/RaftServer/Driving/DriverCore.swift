@@ -81,6 +81,16 @@ struct DriverCore: Sendable {
   /// Returns whether a command can be read.
   let isReadable: @Sendable (ByteReader) -> Bool
 
+  // Checks of the state, and repairs; see the folder Checks.
+  var checks = StateChecks()
+  /// Whether the node serves no clients and no snapshots, because it is outvoted or being repaired.
+  var isWithdrawn = false
+  var repair: Repair?
+  var lastRepair: StateCheckStatus.Repair?
+  var loan: Loan?
+  /// The space on the node's disk; nil if it is unknown.
+  var space: VolumeSpace?
+
   // The peers, and what was last reported about them.
   var links: LinkTable
   var reportedRole = ReplicaRole.learner
@@ -133,6 +143,7 @@ struct DriverCore: Sendable {
       reportLeftBehind()
       reportStore()
       raiseLevel()
+      advanceChecks()
     }
     tellTime()
     sendPacedPieces()
@@ -166,6 +177,10 @@ struct DriverCore: Sendable {
         try receive(try HandedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
       case .clock: receive(try decode(ClockReading.self, from: frame), from: peer)
+      case .check:
+        var reader = frame.bodyReader()
+        receive(try CheckNote(from: &reader), from: peer)
+      case .repair: receive(try decode(RepairMessage.self, from: frame), from: peer)
       default:
         break
       }
@@ -216,6 +231,7 @@ struct DriverCore: Sendable {
   /// During a flush, returns nil once as much new state is waiting in memory as is being written to disk.
   mutating func takeCommitted() -> (after: LogIndex, through: LogIndex)? {
     if let applyingThrough { return (lastApplied.index, applyingThrough) }
+    guard repair == nil else { return nil }
     guard !disk.isFlushing || disk.recentBytes < 2 * options.stateBytes else {
       // The state machine isn't stuck, and another node's disk is hardly faster. If the disk hangs, the time
       // limit reveals it.
@@ -251,7 +267,7 @@ struct DriverCore: Sendable {
   /// The latest time at which the shell must call ``advance(to:)`` again.
   var nextDeadline: Ticks {
     var deadline = now.ticks + Int(clamping: node.ticksUntilNextDeadline)
-    if requestCount > 0 || links.hasUnreportedSilence {
+    if requestCount > 0 || links.hasUnreportedSilence || repair != nil {
       deadline = min(deadline, nextDeadlineCheck)
     }
     let isGathering = hasAppended || writes.hasSent && writes.hasWaiting

@@ -24,6 +24,7 @@ package struct DriverEffects: Sendable {
 
   private(set) var outboxes: [Outbox] = []
   private(set) var events: [ReplicaEvent] = []
+  private var notices: [CheckNotice] = []
   /// The core's decisions; empty unless tracing is on.
   private(set) var traces: [TraceEvent] = []
 
@@ -37,6 +38,15 @@ package struct DriverEffects: Sendable {
   }
 
   mutating func report(_ event: ReplicaEvent) { events.append(event) }
+
+  mutating func notify(_ kind: CheckNotice.Kind, _ text: String) {
+    notices.append(CheckNotice(kind: kind, description: text))
+  }
+
+  package mutating func takeNotices() -> [CheckNotice] {
+    defer { notices = [] }
+    return notices
+  }
 
   /// Appends a frame to those for `peer`.
   mutating func write(

@@ -19,6 +19,10 @@ package enum PeerFrames {
     case .join, .leave: try read(JoinRequest.self, frame)
     case .joinReply: try read(JoinReply.self, frame)
     case .removed: try read(RemovedNotice.self, frame)
+    case .check:
+      var reader = frame.bodyReader()
+      _ = try CheckNote(from: &reader)
+    case .repair: try read(RepairMessage.self, frame)
     default: break
     }
   }

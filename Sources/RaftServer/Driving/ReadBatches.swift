@@ -141,14 +141,14 @@ extension DriverCore {
   ///
   /// - Returns: The read's ticket, and whether it was accepted. If not, the read has already ended.
   mutating func submitRead(deadline: Ticks) -> (ticket: UInt64, isTaken: Bool) {
-    let isFull = requestCount >= options.requestsMax
+    let isRefused = isWithdrawn || requestCount >= options.requestsMax
     let ticket = takeTicket()
-    if isFull {
-      endings.append(.read(ticket: ticket, .notExecuted(.busy)))
+    if isRefused {
+      endings.append(.read(ticket: ticket, .notExecuted(isWithdrawn ? .notReady : .busy)))
     } else {
       reads.add(ticket, deadline: deadline)
     }
-    return (ticket, !isFull)
+    return (ticket, !isRefused)
   }
 
   /// Whether there is a reachable leader that can provide a read index.

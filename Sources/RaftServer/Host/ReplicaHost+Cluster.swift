@@ -96,6 +96,7 @@ extension ReplicaHost {
       return fail(.corrupt("\(error)"))
     }
     first = nil
+    resumeChecks()
     withCluster { $0.entered() }
     scheduleFlush()
   }

@@ -51,30 +51,25 @@ struct HeldSnapshots {
 
 extension Driver {
   /// Returns the current state for use on another thread, or nil while it is being replaced or can't be read.
-  mutating func copy() -> (Applier<Machine>, MachineStateView?, IndexedConfiguration)? {
+  mutating func copy() -> FrozenState? {
     while !applier.isBetweenEntries, core.applyingThrough != nil, core.obstacle == nil {
       _ = flush { true }
     }
-    guard applier.isBetweenEntries, let configuration = core.node.configuration(at: applier.last.index),
-      let (frozen, view) = applier.frozen()
-    else { return nil }
-    return (frozen, view, configuration)
+    return applier.isBetweenEntries ? frozenState() : nil
   }
 }
 
 extension DiskQueue {
   /// Writes a copy of the state in the background and makes the store hold it. Calls the handler on the loop.
   func hold(
-    _ applier: Applier<Machine>, _ view: MachineStateView?, _ configuration: IndexedConfiguration,
+    _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
     then handler: @escaping @Sendable (Result<Snapshot, StoreError>) -> Void
   ) {
     use { store in
       store.beginSnapshot()
     } then: { [self] draft in
       guard case .success(let draft) = draft else { return handler(.failure(.failed("the store is closed"))) }
-      inBulk(draft) { draft throws(StoreError) in
-        try applier.write(to: draft, configuration, reading: view)
-      } then: { [self] written in
+      inBulk(draft, write) { [self] written in
         use { store throws(StoreError) in
           let snapshot = try written.get()
           try store.hold(snapshot, draft)
@@ -91,21 +86,19 @@ extension ReplicaHost {
   /// Takes a copy of the state and holds it.
   func holdSnapshot(then handler: @escaping HeldSnapshots.TakenHandler) {
     loop.preconditionOnLoop()
-    guard !isDraining, running != nil, let cluster = identity.cluster else {
+    guard !isDraining, running?.driver.isWithdrawn == false, let cluster = identity.cluster else {
       return handler(.failure(.notExecuted(isStopped || isDraining ? .stopping : .notReady)))
     }
-    // A copy that doesn't fit would stop the node. It may be larger than the data because it also stores
-    // metadata for each value.
-    let bytes = withDriver { $0.dataBytes } ?? 0
-    guard space?.hasRoom(for: bytes + bytes / 4) ?? true else {
+    // A copy that doesn't fit would stop the node.
+    guard withDriver({ $0.hasRoom(forCopies: 1) }) ?? true else {
       return handler(.failure(.notExecuted(.diskFull)))
     }
-    guard !held.isFull, let (applier, view, configuration) = withDriver({ $0.copy() }) ?? nil else {
+    guard !held.isFull, let state = withDriver({ $0.copy() }) ?? nil else {
       return handler(.failure(.notExecuted(.busy)))
     }
     let number = held.nextNumber()
     held.takers[number] = handler
-    disk.hold(applier, view, configuration) { [weak self] in self?.didHold($0, of: cluster, number) }
+    disk.hold(state.write) { [weak self] in self?.didHold($0, of: cluster, number) }
   }
 
   private func didHold(_ result: Result<Snapshot, StoreError>, of cluster: ClusterID, _ number: UInt64) {
@@ -133,6 +126,7 @@ extension ReplicaHost {
   func readHeld(_ id: UInt64, from offset: UInt64, then handler: @escaping HeldSnapshots.PieceHandler) {
     loop.preconditionOnLoop()
     guard !isDraining else { return handler(.failure(.notExecuted(.stopping))) }
+    guard running?.driver.isWithdrawn != true else { return handler(.failure(.notExecuted(.notReady))) }
     guard let place = held.list.firstIndex(where: { $0.snapshot.id == id }) else {
       return handler(.success(nil))
     }

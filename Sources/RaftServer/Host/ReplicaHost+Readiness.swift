@@ -55,6 +55,7 @@ extension ReplicaHost {
     if cluster.around.isGone { return "the node was removed from its cluster" }
     guard let running else { return "the node is in no cluster yet" }
     if cluster.around.isJoining { return "the node is joining its cluster" }
+    if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if replay != nil { return "the node applies its log again after a start" }
     guard running.driver.hasLeader else { return "the node knows no leader" }
     let status = running.driver.status
@@ -75,7 +76,7 @@ extension ReplicaHost {
   private var readiness: Result<Void, ReplicaError>? {
     if isStopped || isDraining || cluster.around.isGone { return .failure(.notExecuted(.stopping)) }
     guard let running, running.driver.hasLeader, replay == nil, !cluster.around.isJoining else { return nil }
-    return .success(())
+    return running.driver.isWithdrawn ? nil : .success(())
   }
 }
 

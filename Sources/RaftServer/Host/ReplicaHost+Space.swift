@@ -73,6 +73,7 @@ extension ReplicaHost {
           report(.diskAlmostFull(freeBytes: space.freeBytes))
         }
         self.space = space
+        running?.driver.core.space = space
         measurements.metrics.databaseBytes = used
         spaceTimer = loop.schedule(after: 2_000) { [weak self] in self?.watchSpace(of: path) }
       }

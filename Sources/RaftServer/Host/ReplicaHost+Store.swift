@@ -83,6 +83,7 @@ extension ReplicaHost {
       return fail(.corrupt("\(error)"))
     }
     first = nil
+    resumeChecks()
     let applied = opened.applier.last.index
     let through = max(recovered.commitIndex, applied)
     replay = Replay(

@@ -27,6 +27,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var cluster: Cluster
   let disk: DiskQueue<Machine>
   let measurements = Measurements()
+  let checkNotices = AsyncStream.makeStream(of: CheckNotice.self, bufferingPolicy: .bufferingNewest(64))
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -96,7 +97,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     self.random = random
     self.blank = blank
     first = opened.applier
-    disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop)
+    disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     cluster = Cluster(
       opened.identity, boot: self.random.next(), store: opened.kind, isMember: opened.recovered != nil,
       peers: peers, file: memberFile.map { Cluster.Record(note: $0.note, isDamaged: $0.isDamaged) },
@@ -278,6 +279,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       measurements.note(event)
       report(event)
     }
+    for notice in running.driver.effects.takeNotices() { checkNotices.continuation.yield(notice) }
     answerReads(running)
     for completion in running.driver.takeCompletions() { finish(completion) }
     noticeApplied()

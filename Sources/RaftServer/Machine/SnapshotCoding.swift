@@ -16,6 +16,9 @@ public struct SnapshotWriter: Sendable {
   /// The number of bytes written so far.
   public var count: Int { bytesGone + writer.count }
 
+  /// Whether nothing that is written from now on will be used, so that a long snapshot may end early.
+  package var isAbandoned: Bool { outlet?.failure != nil }
+
   /// Writes a value.
   public mutating func write<Value: ByteCodable>(_ value: Value) {
     value.encode(into: &writer)

@@ -71,7 +71,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
         "the machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
       ])
     }
-    var options = try options.validated()
+    var options = try options.validated().placingChecks(in: store)
     options.machineVersion = version
     // Without clients, only frozen peers keep a stopping node waiting, and they need nothing from it.
     if clients == nil, options.transport.stopMillisecondsMax == TransportOptions().stopMillisecondsMax {

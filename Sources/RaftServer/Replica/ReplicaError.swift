@@ -40,7 +40,8 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
     case stopping
     /// The client session doesn't exist or has expired. It is unknown whether the command ran earlier.
     case sessionExpired = "session_expired"
-    /// This node isn't in a cluster yet and is still waiting for its peers.
+    /// This node isn't in a cluster yet and is still waiting for its peers, or a check has found that its state
+    /// differs from the others'.
     case notReady = "not_ready"
     /// The data has reached its limit, and the request may make it grow.
     case dataFull = "data_full"
@@ -82,7 +83,7 @@ extension ReplicaError.Reason {
     case .notSupportedYet: "some members run a version that does not know this yet: upgrade them first"
     case .stopping: "the node is stopping"
     case .sessionExpired: "the client session is unknown or has expired"
-    case .notReady: "the node is in no cluster yet and still waits for its peers"
+    case .notReady: "the node is in no cluster yet and still waits for its peers, or its data needs repair"
     case .dataFull: "the data has reached the limit of this node; delete something, or raise --data-bytes-max"
     case .diskFull: "the disk of this node has no room for a copy of its data"
     }

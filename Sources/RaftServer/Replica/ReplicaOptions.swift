@@ -86,6 +86,9 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var heldMachineVersion: Int?
   /// The ``StateMachine/version`` of the node's code. The shell sets it.
   package var machineVersion: UInt32 = 1
+  /// The options of the checks by which replicas prove that their states are equal. The default, nil, turns
+  /// them off. Set them on all replicas or on none.
+  public var checks: StateCheckOptions?
   /// The program version to show in the status.
   public var version = ""
   /// Whether a cluster that this node bootstraps starts with lease reads. The leader then answers reads
@@ -169,6 +172,7 @@ public struct ReplicaOptions: Hashable, Sendable {
         "transport.frameBytesMax is \(transport.frameBytesMax) and must hold the largest message: commandBytesMax or "
           + "raft.messageBytesMax, and 5 bytes for each of raft.messageEntriesMax")
     }
+    faults += checks?.faults ?? []
     do { _ = try raft.validated() } catch { faults += error.faults }
     do { _ = try transport.validated() } catch { faults += error.faults }
     guard faults.isEmpty else { throw ReplicaOptionsError(faults: faults) }

@@ -57,6 +57,8 @@ public struct NodeStatus: Hashable, Sendable {
   /// Whether the log may lack entries that the node has acknowledged. Until it has caught up, its vote
   /// doesn't count on its own.
   public var isRegaining = false
+  /// The checks that compare the members' states; nil if they are off, or the node's version has none.
+  public var checks: StateCheckStatus?
   /// The reason why a cluster didn't let the node join or vote when it last asked; nil if it isn't asking.
   public var joinObstacle: String?
   /// The addresses of the nodes that must appear before the cluster can be bootstrapped.
@@ -100,6 +102,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("held_level", &heldLevel)
     fields.pass("machine_version", &machineVersion)
     fields.pass("regaining", &isRegaining)
+    fields.pass("checks", ifAny: &checks)
     fields.pass("join_obstacle", &joinObstacle)
     fields.pass("awaited", &awaited)
     fields.pass("founders", &founders)
@@ -157,6 +160,9 @@ extension NodeStatus {
     /// The offset of the member's clock from this node's, in milliseconds, positive if it is ahead; nil if
     /// unknown, and for the node itself.
     public var clockMilliseconds: Int64?
+    /// Whether the member serves no clients, because it is outvoted or being repaired; nil if it is silent or
+    /// takes no part in checks.
+    public var isWithdrawn: Bool?
     /// The member's last message before it stopped, unless it has been heard from since.
     public var lastWords: LastWords?
 
@@ -206,6 +212,7 @@ extension NodeStatus.MemberStatus: JSONRecord {
     fields.pass("traffic", ifAny: &traffic)
     fields.pass("disk", ifAny: &space)
     fields.pass("clock_ms", ifAny: &clockMilliseconds)
+    fields.pass("withdrawn", ifAny: &isWithdrawn)
     fields.pass("stopped", ifAny: &lastWords)
     isVoter = role == "voter"
   }

@@ -1,0 +1,90 @@
+import RaftCore
+import RaftStore
+import RaftSystem
+
+/// The files of the checks in a node's directory. Version 0.3 ignores them.
+///
+/// - `CHECKS` has one line: the node, its cluster, the checksum of the record, and the record in hexadecimal.
+/// - `aside-INDEX-TIME.snapshot` is a state that was replaced, in the format of a backup.
+struct CheckFolder: CheckShelf {
+  let path: String
+  let node: NodeID
+  let cluster: ClusterID
+  /// Whether the node's state outlives the process. Otherwise, there is nothing to remember about it.
+  let isDurable: Bool
+
+  private var recordPath: String { "\(path)/CHECKS" }
+  /// The path for an operator, who doesn't know the node's working directory.
+  private var absolutePath: String {
+    guard let resolved = realpath(path, nil) else { return path }
+    defer { free(resolved) }
+    return String(cString: resolved)
+  }
+  /// The maximum size of the file, with room for three checks among 64 members.
+  private static let bytesMax = 1 << 18
+
+  /// Returns the record; nil if there is none, or it is about another node or cluster. A record that can't be
+  /// read is empty.
+  func record() -> Bytes? {
+    guard isDurable else { return nil }
+    let descriptor = open(recordPath, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { return errno == ENOENT ? nil : [] }
+    defer { close(descriptor) }
+    var buffer = Bytes(repeating: 0, count: Self.bytesMax)
+    let count = read(descriptor, &buffer, buffer.count)
+    let words = String(decoding: buffer.prefix(max(count, 0)), as: UTF8.self).split { $0.isWhitespace }
+    guard words.count == 4, let record = Bytes(hexadecimal: words[3]),
+      UInt32(words[2]) == Self.checksum(of: record, owner: "\(words[0]) \(words[1])")
+    else { return [] }
+    return words[0] == node.description && words[1] == cluster.description ? record : nil
+  }
+
+  private static func checksum(of record: Bytes, owner: String) -> UInt32 {
+    FastChecksum.crc32c(Bytes(owner.utf8) + record)
+  }
+
+  func keep(_ record: Bytes) throws(StoreError) {
+    guard isDurable else { return }
+    let owner = "\(node) \(cluster)"
+    try VolumeFolder.makeFolder(path)
+    try PrivateFile.replace(
+      recordPath, with: "\(owner) \(Self.checksum(of: record, owner: owner)) \(record.hexadecimalText)\n")
+  }
+
+  func setAside(_ state: FrozenState) throws(StoreError) -> String {
+    try VolumeFolder.makeFolder(path)
+    // The file begins with the size and the fingerprint, so the state is read twice.
+    let snapshot = try state.write(SnapshotDraft { _, _ in })
+    let time = UInt64(SystemClock.microseconds(CLOCK_REALTIME) / 1_000)
+    let name = "\(absolutePath)/aside-\(state.last.index)-\(time).snapshot"
+    let head = SnapshotFile.Head(
+      last: state.last, cluster: cluster, bytes: snapshot.bytes, fingerprint: snapshot.fingerprint,
+      takenAt: time)
+    do {
+      let file = try SnapshotFileWriter(name, head)
+      _ = try state.write(
+        SnapshotDraft { _, bytes throws(StoreError) in
+          do throws(VolumeRefusal) { try file.add(bytes) } catch { throw .failed("\(error)") }
+        })
+      try file.finish()
+    } catch {
+      throw .failed("the state cannot be set aside, and was not replaced: \(error)")
+    }
+    return name
+  }
+}
+
+extension Bytes {
+  /// The bytes as pairs of lowercase hexadecimal digits.
+  package var hexadecimalText: String {
+    let digits = Bytes("0123456789abcdef".utf8)
+    return String(decoding: flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
+  }
+
+  /// Reads pairs of hexadecimal digits. Returns nil if the text has anything else.
+  fileprivate init?(hexadecimal text: Substring) {
+    let digits = text.utf8.compactMap { $0 < 128 ? Character(Unicode.Scalar($0)).hexDigitValue : nil }
+    guard digits.count == text.utf8.count, digits.count % 2 == 0 else { return nil }
+    self = stride(from: 0, to: digits.count, by: 2).map { UInt8(16 * digits[$0] + digits[$0 + 1]) }
+  }
+}

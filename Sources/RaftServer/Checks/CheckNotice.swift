@@ -1,0 +1,34 @@
+/// A report about checks and repairs, for a log. ``NodeStatus/checks`` has the details.
+public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
+  /// The subject of a notice. Later versions may add kinds.
+  public struct Kind: RawRepresentable, Hashable, Sendable {
+    /// The name of the kind.
+    public let rawValue: String
+
+    /// Creates a kind from its name.
+    public init(rawValue: String) { self.rawValue = rawValue }
+
+    /// All members have the same state.
+    public static let passed = Kind(rawValue: "passed")
+    /// The states of some members differ.
+    public static let difference = Kind(rawValue: "difference")
+    /// This replica's state differs from that of the majority, so it has stopped serving.
+    public static let outvoted = Kind(rawValue: "outvoted")
+    /// This replica agrees with the majority again.
+    public static let reinstated = Kind(rawValue: "reinstated")
+    /// A repair of this replica has begun.
+    public static let repairBegan = Kind(rawValue: "repair_began")
+    /// A repair has ended without changing the state.
+    public static let repairFailed = Kind(rawValue: "repair_failed")
+    /// A repair or a leader's snapshot has replaced a state that was in doubt.
+    public static let replaced = Kind(rawValue: "replaced")
+  }
+
+  /// The subject of the notice.
+  public let kind: Kind
+  /// The notice in words.
+  public let description: String
+
+  /// Whether an operator has to act.
+  public var isError: Bool { [.difference, .outvoted, .repairFailed].contains(kind) }
+}

@@ -1,0 +1,55 @@
+import RaftCore
+import RaftStore
+import RaftSystem
+import RaftTransport
+import Synchronization
+
+/// The thread on which a node reads frozen states for checks, one at a time. It yields to all other threads.
+final class StateReader: Sendable {
+  private let thread = EventLoop.inBackground(label: "raftnode.check")
+  private let bytesPerSecond: UInt64
+  /// The number of the only digest that is still wanted.
+  private let wanted = Atomic<UInt64>(0)
+
+  init(bytesPerSecond: UInt64) { self.bytesPerSecond = bytesPerSecond }
+
+  /// Computes a digest at the limited rate, and abandons any earlier one. Calls the handler on this thread,
+  /// unless this digest is abandoned too.
+  func digest(_ state: FrozenState, then handler: @escaping @Sendable (Result<Bytes, StoreError>) -> Void) {
+    let number = wanted.add(1, ordering: .relaxed).newValue
+    read(state) { [self] state in
+      guard wanted.load(ordering: .relaxed) == number else { return }
+      let start = thread.milliseconds
+      let result = Result { () throws(StoreError) in
+        try state.digest { [self] bytes throws(StoreError) in
+          try wait(until: start + bytes * 1_000 / bytesPerSecond, number)
+        }
+      }
+      if wanted.load(ordering: .relaxed) == number { handler(result) }
+    }
+  }
+
+  private func wait(until instant: UInt64, _ number: UInt64) throws(StoreError) {
+    while wanted.load(ordering: .relaxed) == number {
+      let now = thread.milliseconds
+      guard now < instant else { return }
+      usleep(UInt32(min(instant - now, 50)) * 1_000)
+    }
+    throw .failed("the check is abandoned")
+  }
+
+  /// Runs `body` on this thread, and releases the state right after it.
+  func read(_ state: FrozenState, _ body: @escaping @Sendable (FrozenState) -> Void) {
+    let parcel = Parcel(state)
+    thread.async {
+      if let state = parcel.open() { body(state) }
+    }
+  }
+
+  /// Abandons the digest. Calls the handler on this thread once no state is in use, because a state keeps its
+  /// database open.
+  func finish(then handler: @escaping @Sendable () -> Void) {
+    wanted.add(1, ordering: .relaxed)
+    thread.async(handler)
+  }
+}
