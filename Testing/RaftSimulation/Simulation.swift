@@ -48,6 +48,8 @@ public struct SimulationReport: Hashable, Sendable {
   public var violations: [String] = []
   /// The checker that reported the first violation. Empty if the run passed.
   public var checker = ""
+  /// The details of the first violation if it's a broken invariant, and nil otherwise.
+  public var brokenInvariant: BrokenInvariant?
   /// A hash of everything that happened.
   public var traceHash: UInt64 = 0
   /// The number of ticks simulated.
@@ -58,6 +60,10 @@ public struct SimulationReport: Hashable, Sendable {
   public var acknowledged = 0
   /// The number of client operations whose outcome the client never learned.
   public var unknown = 0
+  /// The number of times that an upgraded node refused a command, because the cluster's version was too low.
+  public var heldBack = 0
+  /// The number of acknowledged commands that the machine before an upgrade doesn't know.
+  public var newCommands = 0
   /// The number of histories for which the linearizability checker gave up.
   public var undecided = 0
   /// The number of times each kind of event occurred.
@@ -85,9 +91,9 @@ public enum SimulatedOperation<Machine: StateMachine>: Sendable {
 ///     }.run()
 ///     #expect(report.violations == [])
 public struct Simulation<Machine: StateMachine> where Machine.Answer: Equatable {
-  private let machine: Machine
-  private let plan: SimulationPlan
-  private let next: (Int, inout RandomSource) -> SimulatedOperation<Machine>
+  var invariants: [Invariant<Machine>] = []
+  /// Runs the simulation with the given invariants, and keeps the given number of events.
+  let perform: ([Invariant<Machine>], Int) -> (SimulationReport, RunRecording)
 
   /// Creates a simulation.
   ///
@@ -100,9 +106,44 @@ public struct Simulation<Machine: StateMachine> where Machine.Answer: Equatable 
     of machine: Machine, plan: SimulationPlan,
     operations next: @escaping (_ client: Int, _ random: inout RandomSource) -> SimulatedOperation<Machine>
   ) {
-    self.machine = machine
-    self.plan = plan
-    self.next = next
+    perform = { invariants, events in
+      let program = SimulatedProgram(machine: machine, invariants: invariants, next: next)
+      return SimulatedWorld(program, plan: plan, eventsKept: events).recordedRun()
+    }
+  }
+
+  /// Creates a simulation in which the hosts start with `former`, and are upgraded to `machine` one by one.
+  ///
+  /// Besides the usual rules, it checks that a new command is held back until every member runs the new code.
+  /// Until the first new command has run, both machines must read each other's commands, outcomes and
+  /// snapshots, and each command must have the same effect in both.
+  ///
+  /// - Parameters:
+  ///   - machine: The new machine in its initial state.
+  ///   - former: The old machine in its initial state.
+  ///   - plan: The run. The upgrades take place whatever its profile is.
+  ///   - next: Draws the next operation, old or new, of the client with the given number. It must depend only
+  ///     on its arguments.
+  public init<Former: StateMachine>(
+    of machine: Machine, upgradingFrom former: Former, plan: SimulationPlan,
+    operations next: @escaping (_ client: Int, _ random: inout RandomSource) -> SimulatedOperation<Machine>
+  ) {
+    let rules = UpgradeRules(old: former, new: machine)
+    perform = { invariants, events in
+      let program = SimulatedProgram<UpgradedMachine<Former, Machine>>(
+        machine: UpgradedMachine(old: nil, new: machine),
+        former: (UpgradedMachine(old: former, new: machine), Former.version),
+        invariants: rules.invariants(with: invariants),
+        next: { client, random in
+          switch next(client, &random) {
+          case .write(let command): .write(command)
+          case .read(let query): .read(query)
+          }
+        })
+      let world = SimulatedWorld(program, plan: plan, eventsKept: events)
+      if let broken = rules.checkInitialStates(seed: plan.seed) { world.report(broken) }
+      return world.recordedRun()
+    }
   }
 
   /// Runs the simulation.
@@ -112,8 +153,6 @@ public struct Simulation<Machine: StateMachine> where Machine.Answer: Equatable 
   ///
   /// - Parameter events: The maximum number of events to keep.
   public func recorded(keeping events: Int) -> (report: SimulationReport, recording: RunRecording) {
-    let world = SimulatedWorld(machine: machine, plan: plan, next: next, eventsKept: events)
-    let report = world.run()
-    return (report, world.recorder.recording(of: plan, violations: report.violations))
+    perform(invariants, events)
   }
 }

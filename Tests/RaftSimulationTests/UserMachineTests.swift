@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSimulation
+import Synchronization
 import Testing
 
 /// A counter that can have one of several bugs.
@@ -83,6 +84,26 @@ struct UserMachineTests {
   @Test("a nondeterministic state machine is detected")
   func notDeterministic() {
     #expect(failure(of: Tally(.notDeterministic)) != nil)
+  }
+
+  @Test("a report about a wrong answer has the expected and the actual value", arguments: [true, false])
+  func wrongAnswer(isRead: Bool) throws {
+    /// A machine that answers with the number of calls in the whole process, so no two copies agree.
+    struct Shared: StateMachine {
+      final class Count: Sendable { let calls = Atomic<Int>(0) }
+      let count = Count()
+      var next: Int { count.calls.add(1, ordering: .relaxed).newValue }
+      mutating func apply(_ command: Int, at context: ApplyContext) -> Int { next }
+      func read(_ query: String) -> Int { next }
+      func snapshot(into writer: inout SnapshotWriter) {}
+      mutating func restore(from reader: inout SnapshotReader) {}
+    }
+    var plan = SimulationPlan(seed: 1, profile: .calm, nodes: 1, ticks: 500)
+    plan.clients = 1
+    let report = Simulation(of: Shared(), plan: plan) { _, _ in isRead ? .read("calls") : .write(7) }.run()
+    let text = try #require(report.violations.first)
+    #expect(text.contains(isRead ? "the query calls" : "the command 7"))
+    #expect(text.hasSuffix("got a wrong answer: expected 1, actual 2"))
   }
 
   @Test("a failing run is reduced, and its plan survives encoding")

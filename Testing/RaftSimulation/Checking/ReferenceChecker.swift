@@ -4,6 +4,8 @@ import RaftServer
 /// Compares clients' answers with those of a reference machine that applies only the committed entries, one
 /// after another. Everything must appear to happen exactly once, in log order.
 struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
+  private typealias Effect = Applier<ObservedMachine<Machine>>.Effect
+
   /// The permanent identity of a command, made of its session and its number in that session.
   struct CommandID: Hashable {
     var session: UInt64
@@ -17,18 +19,25 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     var answers: [(since: LogIndex, answer: Machine.Answer)]
   }
 
-  private(set) var applier: Applier<Machine>
-  private var executed: [CommandID: (index: LogIndex, outcome: Bytes)] = [:]
+  private(set) var applier: Applier<ObservedMachine<Machine>>
+  private var executed: [CommandID: (index: LogIndex, outcome: Machine.Outcome)] = [:]
   /// The number of further copies of each command that the log may contain.
   private var copiesLeft: [CommandID: Int] = [:]
-  private var configuration: Configuration?
+  /// The last committed configuration.
+  private(set) var configuration: Configuration?
   private var revision: UInt64 = 0
   private var pendingReads: [Int: PendingRead] = [:]
   private var pendingOrder: [Int] = []
   /// The highest index that any answer so far depends on.
   private(set) var answered = LogIndex.zero
 
-  init(_ blank: Applier<Machine>) { applier = blank }
+  init(_ program: SimulatedProgram<Machine>, options: ReplicaOptions, seed: UInt64) {
+    let machine = ObservedMachine(program.machine, invariants: program.invariants, seed: seed)
+    applier = Applier(machine, options: options)
+  }
+
+  /// The first invariant that the committed commands have broken.
+  var brokenInvariant: BrokenInvariant? { applier.machine.broken }
 
   /// Applies newly committed entries to the reference machine.
   mutating func follow(_ committed: [Entry<Bytes>], _ report: (String) -> Void) {
@@ -50,7 +59,7 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   }
 
   private mutating func note(
-    _ effect: Applier<Machine>.Effect, _ stamp: SessionStamp, at index: LogIndex, _ report: (String) -> Void
+    _ effect: Effect, _ stamp: SessionStamp, at index: LogIndex, _ report: (String) -> Void
   ) {
     guard case .outcome(let outcome) = effect, stamp.session != 0 else { return }
     let id = CommandID(session: stamp.session, sequence: stamp.sequence)
@@ -58,7 +67,7 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
       report(
         "command \(stamp.sequence) of session \(stamp.session) ran at entries \(known.index) and \(index)")
     }
-    executed[id] = (index, outcome.encoded())
+    executed[id] = (index, outcome)
   }
 
   /// Checks that a batch comes from a member. A removed node tells its clients that their writes didn't run.
@@ -72,7 +81,7 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   }
 
   /// Checks that every command that runs and every new session gets a revision of its own.
-  private mutating func checkRevision(after effect: Applier<Machine>.Effect, _ report: (String) -> Void) {
+  private mutating func checkRevision(after effect: Effect, _ report: (String) -> Void) {
     switch effect {
     case .outcome, .opened:
       if applier.revision.number <= revision { report("revision \(applier.revision.number) is used again") }
@@ -97,14 +106,14 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   ///
   /// - Parameter floor: The value of ``answered`` when the client sent the command.
   mutating func judge(
-    _ id: CommandID, outcome: Machine.Outcome, floor: LogIndex, _ report: (String) -> Void
+    _ id: CommandID, _ command: Machine.Command, outcome: Machine.Outcome, floor: LogIndex, _ report: (String) -> Void
   ) {
     guard let known = executed[id] else {
       return report("command \(id.sequence) of session \(id.session) was answered, and is not in the log")
     }
-    if known.outcome != outcome.encoded() {
+    if known.outcome.encoded() != outcome.encoded() {
       report(
-        "command \(id.sequence) of session \(id.session), entry \(known.index), was answered with \(outcome), and led to something else"
+        "the command \(excerpt(of: command)) at entry \(known.index) got a wrong answer: expected \(excerpt(of: known.outcome)), actual \(excerpt(of: outcome))"
       )
     }
     if known.index <= floor {
@@ -135,8 +144,9 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     guard let pending = pendingReads[read] else { return }
     forget(read: read)
     guard let fitting = pending.answers.first(where: { $0.answer == answer }) else {
+      let expected = pending.answers.map { excerpt(of: $0.answer) }.joined(separator: " or ")
       return report(
-        "a read was answered with \(answer); the states since it began, at entry \(pending.answers[0].since), answer \(pending.answers.map { "\($0.answer)" }.joined(separator: ", "))"
+        "the query \(excerpt(of: pending.query)), asked at entry \(pending.answers[0].since), got a wrong answer: expected \(expected), actual \(excerpt(of: answer))"
       )
     }
     answered = max(answered, min(fitting.since, applier.last.index))

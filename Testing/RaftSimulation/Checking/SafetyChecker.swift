@@ -13,8 +13,14 @@ struct SafetyChecker {
   private var written: [EntryID: (before: Term, content: UInt32)] = [:]
   /// The last observed state of each life of a node.
   private var seen: [UInt64: Seen] = [:]
-  /// The fingerprints of all snapshots, by index.
-  private var snapshots: [UInt64: UInt64] = [:]
+  /// The fingerprints of all snapshots.
+  private var snapshots: [SnapshotPlace: UInt64] = [:]
+
+  /// The index of a snapshot, and whether the former machine wrote it. The next one may write other bytes.
+  private struct SnapshotPlace: Hashable {
+    let index: LogIndex
+    let isFormer: Bool
+  }
 
   /// The state of one life of a node when it was last inspected.
   private struct Seen: Equatable {
@@ -154,10 +160,11 @@ struct SafetyChecker {
   // MARK: - Snapshots
 
   /// Checks that equal entries lead to equal states, and therefore to equal snapshots.
-  mutating func inspectSnapshot(at index: LogIndex, fingerprint: UInt64, by node: NodeID) {
-    if let known = snapshots[index.rawValue], known != fingerprint {
+  mutating func inspectSnapshot(at index: LogIndex, fingerprint: UInt64, by node: NodeID, isFormer: Bool) {
+    let place = SnapshotPlace(index: index, isFormer: isFormer)
+    if let known = snapshots[place], known != fingerprint {
       report("equal states", "\(node) has another state at entry \(index) than another node had there")
     }
-    snapshots[index.rawValue] = fingerprint
+    snapshots[place] = fingerprint
   }
 }

@@ -12,7 +12,7 @@ public enum FaultKind: String, CaseIterable, Hashable, Sendable {
   case crashAll
   /// A process crashes in the middle of a disk task, between two operations of a write or a sync.
   case crashInWrite
-  /// A process stops, and restarts as a version that supports a higher feature level.
+  /// A process stops, and restarts as the next version.
   case upgrade
   /// A process shuts down cleanly, transferring leadership first, and restarts.
   case stop

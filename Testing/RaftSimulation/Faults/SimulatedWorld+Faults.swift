@@ -15,7 +15,10 @@ extension SimulatedWorld {
 
   private func happen(_ fault: ScheduledFault) {
     var choice = RandomSource(seed: fault.choice)
-    let slot = Int.random(in: nodes.indices, using: &choice)
+    var slot = Int.random(in: nodes.indices, using: &choice)
+    if fault.kind == .upgrade, program.former != nil {
+      slot = (Array(nodes.indices[slot...]) + nodes.indices).first { !nodes[$0].isUpgraded } ?? slot
+    }
     let hasHappened =
       fault.kind == .ambush
       ? layAmbush(&choice)
@@ -54,9 +57,8 @@ extension SimulatedWorld {
       guard node.isRunning else { return false }
       node.device.fuse = Int.random(in: 0...8, using: &choice)
     case .upgrade:
-      guard node.level < Self.newLevel else { return false }
-      node.level = Self.newLevel
-      crash(slot)
+      guard !node.isUpgraded else { return false }
+      upgrade(slot)
     case .stop:
       guard node.isRunning, node.pausedUntil <= now else { return false }
       tellTime(slot)

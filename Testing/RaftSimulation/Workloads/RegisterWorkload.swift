@@ -18,11 +18,15 @@ public struct RegisterSimulation {
   public func recorded(keeping events: Int) -> (report: SimulationReport, recording: RunRecording) {
     // In this module, the compiler specializes the world for this machine. For machines of other modules it
     // stays generic, and slower.
-    let world = SimulatedWorld<RegisterBank>(
-      machine: RegisterBank(), plan: plan, next: Self.next, sessionless: { $0 % 3 == 2 }, eventsKept: events)
+    let world = SimulatedWorld<RegisterBank>(Self.program, plan: plan, eventsKept: events)
     var report = world.run()
     if report.violations.isEmpty { Self.judge(world.operations, into: &report) }
     return (report, world.recorder.recording(of: plan, violations: report.violations))
+  }
+
+  /// The program, in which upgrades raise the feature level and every third client has no session.
+  static var program: SimulatedProgram<RegisterBank> {
+    SimulatedProgram(machine: RegisterBank(), levels: (1, 2), isSessionless: { $0 % 3 == 2 }, next: next)
   }
 
   /// Checks the history a second time, without any knowledge of the log. For clients without a session, this

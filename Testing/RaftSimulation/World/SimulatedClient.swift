@@ -8,7 +8,7 @@ struct SimulatedClient<Machine: StateMachine> {
   struct Operation {
     enum Kind {
       case open
-      case write(Bytes, SessionStamp)
+      case write(Machine.Command, SessionStamp)
       case read(Machine.Query)
     }
 

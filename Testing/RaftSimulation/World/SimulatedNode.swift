@@ -84,8 +84,10 @@ final class SimulatedNode<Machine: StateMachine> {
   var isUnsynced = false
   /// Whether the log may have lost acknowledged entries.
   var mayLackEntries = false
-  /// The highest feature level that the installed version supports.
-  var level: UInt8 = 1
+  /// The index up to which entries may be lost without the process knowing it; nil if it knows.
+  var hiddenLossEnd: LogIndex?
+  /// Whether the new code is installed.
+  var isUpgraded = false
 
   // Clocks.
   /// The number of ticks of its monotonic clock per thousand true ticks.

@@ -23,7 +23,7 @@ extension SimulatedWorld {
       clients[client].operation = .init(kind: .open, record: nil, floor: reference.answered)
       return
     }
-    let operation = nextOperation(client, &clientRandom)
+    let operation = program.next(client, &clientRandom)
     var record = RecordedOperation<Machine>(client: client, operation: operation, start: now)
     let kind: SimulatedClient<Machine>.Operation.Kind
     switch operation {
@@ -39,7 +39,8 @@ extension SimulatedWorld {
           session: clients[client].session, sequence: sequence, lowestUnacknowledged: sequence)
         record.command = (stamp.session, sequence)
       }
-      kind = .write(command.encoded(), stamp)
+      inspectVersion(of: command)
+      kind = .write(command, stamp)
     }
     clients[client].operation = .init(kind: kind, record: operations.count, floor: reference.answered)
     operations.append(record)
@@ -62,7 +63,9 @@ extension SimulatedWorld {
       ticket = node.process?.driver.submit(.openSession, session: .none, operation: [], deadline: deadline)
       if let ticket { didAccept(ticket, .none, at: slot) }
     case .write(let command, let stamp):
-      ticket = node.process?.driver.submit(.command, session: stamp, operation: command, deadline: deadline)
+      ticket = node.process?.driver.submit(
+        .command, session: stamp, operation: command.encoded(), version: Machine.version(of: command),
+        deadline: deadline)
       if let ticket { didAccept(ticket, stamp, at: slot) }
     case .read(let query): ticket = node.process?.driver.submit(query, deadline: deadline)
     }
@@ -127,7 +130,8 @@ extension SimulatedWorld {
     case .write(_, .failure(.unknown)):
       coverage.count(.clientUnknown)
       failed(client, isUncertain: true)
-    case .write(_, .failure(.notExecuted)):
+    case .write(_, .failure(.notExecuted(let reason))):
+      if reason == .notSupportedYet, nodes[slot].isUpgraded { heldBack += 1 }
       coverage.count(.clientNotExecuted)
       failed(client, isUncertain: false)
     }
@@ -153,13 +157,13 @@ extension SimulatedWorld {
     guard let operation = clients[client].operation, let record = operation.record else { return }
     coverage.count(.clientWriteAnswered)
     if operation.tries > 1 { coverage.count(.clientRetryAnsweredFromTheTable) }
-    if let command = operations[record].command {
+    if let id = operations[record].command, case .write(let command) = operations[record].operation {
       var faults: [String] = []
       reference.judge(
-        .init(session: command.session, sequence: command.sequence), outcome: outcome,
-        floor: operation.floor
+        .init(session: id.session, sequence: id.sequence), command, outcome: outcome, floor: operation.floor
       ) { faults.append($0) }
       for fault in faults { report("answers", fault) }
+      if isNew(command) { didAcknowledge(new: command) }
     }
     end(client, .written(outcome))
   }

@@ -126,7 +126,7 @@ extension SimulatedWorld {
     disturb()
     for node in nodes { node.term = .zero }
     safety = SafetyChecker()
-    reference = ReferenceChecker(blank)
+    reference = ReferenceChecker(program, options: options, seed: plan.seed)
     for client in clients.indices {
       let usesSession = clients[client].usesSession
       let wasBusy = clients[client].operation != nil

@@ -66,7 +66,8 @@ extension SimulatedWorld {
       coverage.count(.snapshotTaken)
       if isCurrent(slot) {
         safety.inspectSnapshot(
-          at: snapshot.last.index, fingerprint: snapshot.fingerprint, by: nodes[slot].id)
+          at: snapshot.last.index, fingerprint: snapshot.fingerprint, by: nodes[slot].id,
+          isFormer: program.former != nil && !nodes[slot].isUpgraded)
       }
       recorder.note(now, slot, .snapshot(text: "taken through \(snapshot.last.index)"))
     case .flushed: coverage.count(.stateFlushed)
@@ -83,7 +84,7 @@ extension SimulatedWorld {
     let node = nodes[slot]
     coverage.count(node.device.isFull ? .processStoppedByFullDisk : .processStoppedByItsDisk)
     if case .tooNew = error, !isMemberOfNewerCluster(node) {
-      node.level = Self.newLevel
+      node.isUpgraded = true
     } else if !node.device.excusesFailures {
       report("store", "\(node.address): the store failed, and nothing is wrong with its disk: \(error)")
     }
@@ -97,7 +98,7 @@ extension SimulatedWorld {
   private func isMemberOfNewerCluster(_ node: SimulatedNode<Machine>) -> Bool {
     nodes.contains { other in
       let configuration = other.glance?.configuration ?? other.configuration
-      return configuration.level > node.level && configuration.member(node.id) != nil
+      return !supports(configuration, node) && configuration.member(node.id) != nil
     }
   }
 
@@ -158,12 +159,13 @@ extension SimulatedWorld {
       }
       let cluster = Cluster(
         identity, boot: nodeRandom.next(), store: node.kind, isMember: found != nil, peers: node.peers,
-        file: node.file, options: optionsNow(of: node), seed: nodeRandom.next())
+        file: node.file, options: options(isUpgraded: node.isUpgraded), seed: nodeRandom.next())
       node.shell = .init(cluster, applier, boot: cluster.identity.boot)
       node.cluster = cluster.identity.cluster
       recorder.note(now, slot, .started(life: node.life))
       if var recovered = found {
-        recovered.mayLackEntries = node.mayLackEntries
+        node.hiddenLossEnd = node.mayLackEntries ? endOfHarmlessLoss(at: slot, recovered) : nil
+        recovered.mayLackEntries = node.mayLackEntries && node.hiddenLossEnd == nil
         coverage.count(
           recovered.appliedIndex == .zero
             ? .startFromLog : recovered.snapshot == nil ? .startFromState : .startFromSnapshot)
@@ -193,14 +195,8 @@ extension SimulatedWorld {
     }
     identity.address = node.address
     if try node.store.identity() != identity { try node.store.setIdentity(identity) }
-    let applier = try Applier.starting(from: blank, &found, in: &node.store)
+    let applier = try Applier.starting(from: blank(of: node), &found, in: &node.store)
     return (identity, found, applier)
-  }
-
-  private func optionsNow(of node: SimulatedNode<Machine>) -> ReplicaOptions {
-    var options = options
-    options.featureLevel = node.level
-    return options
   }
 
   /// Starts the driver of a process that is a member. Returns whether it runs.
@@ -209,8 +205,8 @@ extension SimulatedWorld {
     guard let shell = node.shell else { return false }
     do {
       let driver = try Driver(
-        id: node.id, boot: shell.boot, address: node.address, blank: blank, applier: shell.applier,
-        recovered: recovered, keepsLogBehindSnapshot: true, options: optionsNow(of: node),
+        id: node.id, boot: shell.boot, address: node.address, blank: blank(of: node), applier: shell.applier,
+        recovered: recovered, keepsLogBehindSnapshot: true, options: options(isUpgraded: node.isUpgraded),
         seed: nodeRandom.next(), now: node.moment(at: now), isTracing: true)
       let process = SimulatedNode<Machine>.Process(driver)
       node.process = process
@@ -249,5 +245,6 @@ extension SimulatedWorld {
     node.cluster = nil
     if node.kind == .durable { node.peers = nodes.map(\.address) }
     (node.isSuspect, node.isUnsynced, node.mayLackEntries) = (false, false, false)
+    node.hiddenLossEnd = nil
   }
 }

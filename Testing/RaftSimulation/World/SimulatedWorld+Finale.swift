@@ -13,6 +13,12 @@ extension SimulatedWorld {
     return conclusion()
   }
 
+  /// Runs the whole simulation, and also returns its last events.
+  func recordedRun() -> (SimulationReport, RunRecording) {
+    let report = run()
+    return (report, recorder.recording(of: plan, violations: report.violations))
+  }
+
   /// Whether clients begin new operations.
   var isServing: Bool { servesUntil > now }
 
@@ -34,13 +40,21 @@ extension SimulatedWorld {
     demandAgreement("a healed quorum")
     guard !isBroken else { return }
     reachable = Array(nodes.indices)
-    // Overlapping replacements and demotions can leave the operator wanting no voter, which is impossible.
-    if nodes.allSatisfy({ !$0.isWanted || $0.isDemoted }) {
-      for node in nodes { node.isDemoted = false }
-    }
     finishUpgrade()
     heal()
     demandAgreement("the healed cluster")
+    guard program.former != nil, !isBroken else { return }
+    // Under faults, the cluster may not have reached the new version before now.
+    serveClients(until: now + 300)
+    while isServing, !isBroken { step() }
+    demandAgreement("the upgraded cluster")
+  }
+
+  private func serveClients(until tick: UInt64) {
+    servesUntil = tick
+    for client in clients.indices where clients[client].operation == nil {
+      wheel.schedule(.client(client), at: now + 1)
+    }
   }
 
   /// Returns a random minimal set of hosts that can elect a leader. All others stay down.
@@ -74,16 +88,6 @@ extension SimulatedWorld {
     nodes[slot].process?.driver.glance().configuration ?? nodes[slot].configuration
   }
 
-  /// If any host was upgraded, upgrades the rest. Otherwise, a removed host with the old version could not
-  /// rejoin.
-  private func finishUpgrade() {
-    guard nodes.contains(where: { $0.level == Self.newLevel }) else { return }
-    for slot in nodes.indices where nodes[slot].level < Self.newLevel {
-      nodes[slot].level = Self.newLevel
-      crash(slot)
-    }
-  }
-
   /// Ends all faults of the hosts that should recover, and stops all other hosts.
   private func heal() {
     network.calmDown()
@@ -111,10 +115,7 @@ extension SimulatedWorld {
   private func demandProgress(_ who: String) {
     var before = operations.count
     let deadline = now + plan.recoveryTicks
-    servesUntil = deadline
-    for client in clients.indices where clients[client].operation == nil {
-      wheel.schedule(.client(client), at: now + 1)
-    }
+    serveClients(until: deadline)
     while now < deadline, !isBroken {
       step()
       // A new cluster starts from scratch.
@@ -125,9 +126,16 @@ extension SimulatedWorld {
       if isAnswered, leader != nil { break }
     }
     servesUntil = 0
-    if now >= deadline {
+    if now >= deadline, !hasOnlyOtherWork(operations[before...]) {
       report("liveness", "\(who) answers no writes within \(plan.recoveryTicks) ticks: \(situation)")
     }
+  }
+
+  /// Returns whether the clients get on, and have asked for no write that has to run. They may only read, or
+  /// only send commands that are held back.
+  private func hasOnlyOtherWork(_ records: ArraySlice<RecordedOperation<Machine>>) -> Bool {
+    leader != nil && records.count > clients.count
+      && records.allSatisfy { if case .write(let command) = $0.operation { isNew(command) } else { true } }
   }
 
   /// Requires that all running members agree on everything.
@@ -147,6 +155,7 @@ extension SimulatedWorld {
       clients.allSatisfy({ $0.operation == nil }), !node.configuration.isJoint
     else { return false }
     let isWhole = reachable.count == nodes.count
+    if isWhole, node.configuration.machineVersion < Machine.version { return false }
     for (slot, other) in nodes.enumerated() where reachable.contains(slot) {
       let isMember = node.configuration.member(other.id) != nil
       if isMember, other.process?.driver.applier.last.index != node.lastEntry.index { return false }
@@ -200,6 +209,8 @@ extension SimulatedWorld {
     var report = SimulationReport(seed: plan.seed)
     report.violations = safety.violations.map { "\($0.checker): \($0.text)" }
     report.checker = safety.violations.first?.checker ?? ""
+    report.brokenInvariant = brokenInvariant
+    (report.heldBack, report.newCommands) = (heldBack, newCommands)
     report.traceHash = hash.value
     report.ticks = now
     report.committed = safety.committed.count

@@ -45,6 +45,9 @@ extension SimulatedWorld {
     return true
   }
 
+  /// Whether the operator wants at least one voter. Every command keeps this true.
+  var wantsVoter: Bool { nodes.contains { $0.isWanted && !$0.isDemoted } }
+
   private func hasOtherVoter(than slot: Int) -> Bool {
     nodes.indices.contains { $0 != slot && nodes[$0].isWanted && !nodes[$0].isDemoted }
   }
@@ -107,12 +110,12 @@ extension SimulatedWorld {
     return true
   }
 
-  /// Ends a replacement. The new node takes over the role of the old one. Counter-example to keeping its own
-  /// role: the new node was demoted while the old one was the last wanted voter, and then no node was left
-  /// that may vote.
-  private func endReplacement(_ pair: (leaving: Int, coming: Int)) {
+  /// Ends a replacement. The new node takes over the role of the old one, unless no voter would be left.
+  /// Counter-example to always taking it over: the old node was demoted while the new one was the only other
+  /// voter. The operator then wants a cluster in which nobody votes, and the run waits for it in vain.
+  func endReplacement(_ pair: (leaving: Int, coming: Int)) {
     nodes[pair.leaving].isWanted = false
-    nodes[pair.coming].isDemoted = nodes[pair.leaving].isDemoted
+    nodes[pair.coming].isDemoted = nodes[pair.leaving].isDemoted && hasOtherVoter(than: pair.coming)
     replacement = nil
   }
 
@@ -149,6 +152,8 @@ extension SimulatedWorld {
 
   /// Takes the next step towards the wanted membership.
   func operate() {
+    // A wish that no cluster can fulfil would end as a report about liveness, which blames the shipped code.
+    if !wantsVoter { report("simulator", "the simulated operator wants a cluster in which nobody votes") }
     reviveLostCluster()
     guard !isFinale || reachable.count == nodes.count, let leader,
       let configuration = nodes[leader].glance?.configuration, !configuration.isJoint
@@ -199,7 +204,7 @@ extension SimulatedWorld {
       let isVoter = configuration.voters.contains(node.id)
       let isLearner = configuration.learners.contains(node.id)
       // A node that doesn't support the cluster's level can't join.
-      if node.isWanted, !isVoter, !isLearner, !node.isJoining, node.level >= configuration.level {
+      if node.isWanted, !isVoter, !isLearner, !node.isJoining, supports(configuration, node) {
         steps.append([.addLearner(node.member)])
       }
       if node.isWanted, isLearner, !node.isDemoted, !node.isJoining {

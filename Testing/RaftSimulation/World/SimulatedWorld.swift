@@ -9,8 +9,7 @@ import RaftTransport
 final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatable {
   let plan: SimulationPlan
   let options: ReplicaOptions
-  let blank: Applier<Machine>
-  let nextOperation: (Int, inout RandomSource) -> SimulatedOperation<Machine>
+  let program: SimulatedProgram<Machine>
 
   // Only one thread uses a world, through a single reference. Exclusivity checks at run time would take a
   // tenth of the time, so they are disabled for everything used at every step.
@@ -75,34 +74,31 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   @exclusivity(unchecked) var coverage = Coverage()
   @exclusivity(unchecked) var hash = TraceHash()
   @exclusivity(unchecked) var recorder: Recorder
+  var brokenInvariant: BrokenInvariant?
+  /// The number of attempts that were refused because some member ran the old code.
+  var heldBack = 0
+  /// The number of acknowledged commands that only the new code knows.
+  var newCommands = 0
   var lastLife: UInt64 = 0
   var lastMessage: UInt64 = 0
 
-  init(
-    machine: Machine, plan: SimulationPlan,
-    next: @escaping (Int, inout RandomSource) -> SimulatedOperation<Machine>,
-    sessionless: (Int) -> Bool = { _ in false }, eventsKept: Int = 0
-  ) {
+  init(_ program: SimulatedProgram<Machine>, plan: SimulationPlan, eventsKept: Int = 0) {
     precondition((1...9).contains(plan.nodes), "a simulated cluster has 1 to 9 nodes")
     self.plan = plan
-    nextOperation = next
+    self.program = program
     var random = RandomSource(seed: plan.seed)
-    let faultSeed = random.next()
+    // The plan draws its faults from the first number.
+    _ = random.next()
     finaleRandom = RandomSource(seed: random.next())
     networkRandom = RandomSource(seed: random.next())
     diskRandom = RandomSource(seed: random.next())
     clientRandom = RandomSource(seed: random.next())
     nodeRandom = RandomSource(seed: random.next())
     clusterRandom = RandomSource(seed: ~plan.seed)
-    schedule = plan.schedule ?? plan.profile.schedule(ticks: plan.ticks, seed: faultSeed)
+    schedule = Self.schedule(of: plan, upgradesMachine: program.former != nil)
     allowsLeases = Bool.random(using: &random)
     options = Self.drawOptions(&random, for: plan)
-    // Each node has its own level. The world checks from outside that no node applies anything above its
-    // level.
-    var highest = options
-    highest.featureLevel = Self.newLevel
-    blank = Applier(machine, options: highest)
-    reference = ReferenceChecker(blank)
+    reference = ReferenceChecker(program, options: options, seed: plan.seed)
     network = SimulatedNetwork(count: plan.nodes, profile: plan.profile)
     keepsMessages = plan.profile[.ambush] > 0
     recorder = Recorder(
@@ -110,13 +106,10 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       clients: (0..<plan.clients).map { "client \($0 + 1)" })
     found()
     for client in 0..<plan.clients {
-      clients.append(SimulatedClient(usesSession: !sessionless(client)))
+      clients.append(SimulatedClient(usesSession: !program.isSessionless(client)))
       wheel.schedule(.client(client), at: UInt64(client) + 1)
     }
   }
-
-  /// The feature level of the version to which hosts are upgraded.
-  static var newLevel: UInt8 { 2 }
 
   /// Draws small limits, so that runs often reach them. Each run has different ones.
   private static func drawOptions(_ random: inout RandomSource, for plan: SimulationPlan) -> ReplicaOptions {
@@ -330,6 +323,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       for completion in node.process?.driver.takeCompletions() ?? [] { finish(completion, at: slot) }
     }
     for event in node.process?.driver.effects.takeEvents() ?? [] { note(event, at: slot) }
+    inspectHiddenLoss(at: slot)
     node.isDirty = hasMore
     scheduleWake(slot)
     guard node.hasNews else { return }
@@ -363,9 +357,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   private func note(_ event: ReplicaEvent, at slot: Int) {
     switch event {
     case .violation, .tooOld, .storeFailed: report("driver", "\(nodes[slot].address): \(event)")
-    case .entriesRegained:
-      nodes[slot].mayLackEntries = false
-      nodes[slot].isSuspect = nodes[slot].isUnsynced || nodes[slot].device.hasRot
+    case .entriesRegained: didRegainEntries(at: slot)
     case .snapshotInstalled(let index):
       disturb()
       hinder(slot)
@@ -418,9 +410,8 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     node.process?.driver.withNode { safety.inspect($0, life: node.life) }
     if safety.committed.count > known { follow() }
     if now.configuration != node.configuration {
-      if now.configuration.level > node.level {
-        report(
-          "levels", "\(node.address) reads level \(node.level), and its log is of \(now.configuration.level)")
+      if !supports(now.configuration, node) {
+        report("levels", "\(node.address) has the old code, and a log that only the new code can read")
       }
       note(now.configuration, after: node.configuration, at: slot, isLeader: now.isLeader)
       if now.configuration.isJoint, !ambushes.isEmpty { waylay(.joint, of: slot, other: nil) }
@@ -437,6 +428,12 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     var faults: [String] = []
     reference.follow(safety.committed) { faults.append($0) }
     for fault in faults { report("exactly once", fault) }
+    if let broken = reference.brokenInvariant, !isBroken { report(broken) }
+  }
+
+  func report(_ broken: BrokenInvariant) {
+    brokenInvariant = broken
+    report("invariant", "\(broken)")
   }
 
   func report(_ checker: String, _ text: String) {

@@ -1,0 +1,43 @@
+import RaftCore
+import RaftServer
+
+/// The reference machine of a run. It behaves like `Machine`, and checks the invariants at every command.
+struct ObservedMachine<Machine: StateMachine>: StateMachine {
+  private(set) var machine: Machine
+  /// The first invariant that was broken.
+  private(set) var broken: BrokenInvariant?
+  private let initial: Machine
+  private let invariants: [Invariant<Machine>]
+  private let seed: UInt64
+  private var run: [Invariant<Machine>.Input] = []
+
+  init(_ machine: Machine, invariants: [Invariant<Machine>], seed: UInt64) {
+    self.machine = machine
+    initial = machine
+    self.invariants = invariants
+    self.seed = seed
+  }
+
+  static var version: Int { Machine.version }
+
+  mutating func apply(_ command: Machine.Command, at context: ApplyContext) -> Machine.Outcome {
+    // Keeping the previous state may copy all of it.
+    guard !invariants.isEmpty, broken == nil else { return machine.apply(command, at: context) }
+    run.append((command, context))
+    let step = machine.step(command, at: context)
+    for invariant in invariants where broken == nil {
+      let verdict = invariant.check(step)
+      guard verdict.mismatch != nil else { continue }
+      broken = invariant.explain(run, from: initial, endingIn: step, verdict, seed: seed)
+    }
+    return step.outcome
+  }
+
+  func read(_ query: Machine.Query) -> Machine.Answer { machine.read(query) }
+
+  func snapshot(into writer: inout SnapshotWriter) { machine.snapshot(into: &writer) }
+
+  mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
+    try machine.restore(from: &reader)
+  }
+}
