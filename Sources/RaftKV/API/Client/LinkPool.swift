@@ -1,0 +1,101 @@
+import RaftTransport
+
+/// The connections of a store, and the choice of the node that it uses.
+///
+/// `@unchecked Sendable`: confined to the store's loop.
+final class LinkPool: @unchecked Sendable {
+  let loop: EventLoop
+  private let backend: any StoreBackend
+  private let dialer: ClientDialer
+  private var links: [StoreLink] = []
+  /// The node that gets new requests.
+  private var current = 0
+  /// The number of failed links to each node. If its name has several addresses, this selects one.
+  private var failures: [Int]
+  private let patienceMin: UInt64
+  /// The time for which a node may be silent, in milliseconds. It grows while the cluster is slow.
+  /// Counter-example to a fixed time: every write takes a little longer than that, and none is ever answered.
+  private(set) var patience: UInt64
+  /// The number of nodes that were given up for their silence since the last answer.
+  private var silences = 0
+
+  init(_ backend: any StoreBackend, on loop: EventLoop, patience: Duration) {
+    (self.backend, self.loop) = (backend, loop)
+    dialer = ClientDialer(loop: loop)
+    failures = backend.addresses.map { _ in 0 }
+    patienceMin = patience.millisecondsRoundedUp
+    self.patience = patienceMin
+  }
+
+  var nodeCount: Int { failures.count }
+
+  /// Calls `handler` with a link to a node, by default the current one, or with the reason why there is none.
+  func withLink(
+    for lane: StoreRequest.Lane, to node: Int?,
+    _ handler: @escaping (_ node: Int, Result<StoreLink, KeyValueError>) -> Void
+  ) {
+    let node = node ?? current
+    let suitable = links.filter { $0.node == node && $0.lane == lane }
+    if let link = suitable.min(by: { $0.load < $1.load }),
+      link.load < lane.loadMax || suitable.count >= lane.linksMax
+    {
+      return link.whenReady { handler(node, $0) }
+    }
+    let link = StoreLink(to: node, for: lane, in: self)
+    links.append(link)
+    link.whenReady { handler(node, $0) }
+    backend.dial(node, attempt: failures[node], with: dialer) { [backend] in
+      link.dialed($0, greeting: backend.greeting)
+    }
+  }
+
+  /// Turns to the next node, unless that has happened already. Many requests fail at once when a node does.
+  func leave(_ node: Int) {
+    guard node == current else { return }
+    current = (node + 1) % nodeCount
+    for link in links { closeIfUnused(link) }
+  }
+
+  func closeIfUnused(_ link: StoreLink) {
+    if link.node != current, link.load == 0 { link.fail(.closed) }
+  }
+
+  func remove(_ link: StoreLink, hasFailed: Bool) {
+    links.removeAll { $0 === link }
+    guard hasFailed else { return }
+    failures[link.node] += 1
+    leave(link.node)
+  }
+
+  func closeAll() { for link in links { link.fail(.closed) } }
+
+  // MARK: - Patience
+
+  private var patienceMax: UInt64 { 16 * patienceMin }
+
+  func noteAnswer(after milliseconds: UInt64) {
+    silences = 0
+    patience = min(max(patienceMin, 2 * milliseconds, patience - patience / 4), patienceMax)
+  }
+
+  func noteSilence(of node: Int) {
+    guard node == current else { return }
+    silences += 1
+    if silences >= nodeCount { (silences, patience) = (0, min(2 * patience, patienceMax)) }
+  }
+}
+
+extension StoreRequest.Lane {
+  /// The load beyond which another link is opened. A node runs 16 reads of a connection at once, and allows
+  /// it 64 watches.
+  fileprivate var loadMax: Int {
+    switch self {
+    case .read: 16
+    case .watch: 48
+    case .local, .write: .max
+    }
+  }
+
+  /// The maximum number of links to one node.
+  fileprivate var linksMax: Int { self == .watch ? .max : 16 }
+}

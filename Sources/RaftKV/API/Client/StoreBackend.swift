@@ -1,0 +1,90 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+/// The nodes behind a ``KeyValueStore``. A back end only opens connections. The store speaks the JSON protocol
+/// on all of them, so limits, errors and watches are the same wherever the node runs.
+protocol StoreBackend: Sendable {
+  /// The names of the nodes, at least one.
+  var addresses: [String] { get }
+  /// The first request on each connection.
+  var greeting: StoreRequest { get }
+  /// The node that runs in this process, if any.
+  var replica: KeyValueReplica? { get }
+
+  /// Opens a connection to one of ``addresses``. Runs on the dialer's loop, as does `completion`.
+  func dial(
+    _ node: Int, attempt: Int, with dialer: ClientDialer,
+    completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void)
+
+  /// Stops whatever runs in this process.
+  func stop() async
+}
+
+/// The nodes of a cluster that runs elsewhere.
+struct RemoteNodes: StoreBackend {
+  let endpoints: [Endpoint]
+  let security: KeyValueStore.Security?
+  let greeting: StoreRequest
+
+  var addresses: [String] { endpoints.map(\.description) }
+  var replica: KeyValueReplica? { nil }
+
+  func dial(
+    _ node: Int, attempt: Int, with dialer: ClientDialer,
+    completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void
+  ) {
+    do {
+      dialer.dial(endpoints[node], attempt: attempt, context: try security?.context()) { result in
+        completion(result.mapError { KeyValueError(.unreachable, "\($0)") })
+      }
+    } catch {
+      completion(.failure(KeyValueError(.tlsFailed, "\(error)")))
+    }
+  }
+
+  func stop() async {}
+}
+
+/// A node in this process, with the background work that `raftnode` does too.
+///
+/// `@unchecked Sendable`: `duties` is confined to the replica's loop, and the rest never changes.
+final class EmbeddedNode: StoreBackend, @unchecked Sendable {
+  private let node: KeyValueReplica
+  private let port: ClientPort
+  /// The objects that must live until the node stops. This one is among them, so that keys keep expiring
+  /// after the program has dropped the store and only serves other clients.
+  private var duties: [AnyObject] = []
+
+  init(_ node: KeyValueReplica, port: ClientPort) {
+    (self.node, self.port) = (node, port)
+    // The cluster records the result of each backup, so nothing is lost without a log.
+    node.loop.async { [self] in duties = [self, ExpiryClock(of: node), BackupRunner(of: node) { _, _ in }] }
+  }
+
+  var addresses: [String] { [node.address] }
+  var greeting: StoreRequest { StoreRequest("ping", on: .local) }
+  var replica: KeyValueReplica? { node }
+
+  func dial(
+    _: Int, attempt: Int, with dialer: ClientDialer,
+    completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void
+  ) {
+    do {
+      let connection = try dialer.dial(node.loop) { [node, port] connection in
+        let handler = JSONClientHandler(connection, of: node, at: port)
+        // The program holds the data itself, so no rule for users could keep anything from it.
+        handler.login = .keyHolder
+        connection.handler = handler
+      }
+      completion(.success(connection))
+    } catch {
+      completion(.failure(KeyValueError(.unreachable, "\(error)")))
+    }
+  }
+
+  func stop() async {
+    node.loop.async { [self] in duties = [] }
+    await node.stop()
+  }
+}

@@ -1,0 +1,51 @@
+import RaftTransport
+
+/// One request, from the caller's wish to its result, across any number of attempts.
+///
+/// `@unchecked Sendable`: set up by its creator, and then confined to the store's loop.
+final class StoreCall: @unchecked Sendable {
+  let request: StoreRequest
+  let deadline: Deadline
+  /// Whether the call goes on when its task is cancelled, and briefly when the store closes.
+  var isLasting = false
+  /// The only node to ask, and only once; nil to try all nodes until the deadline.
+  var onlyNode: Int?
+  /// The receiver of events, if the request starts a watch.
+  var subscription: Subscription?
+
+  /// The receiver of the result; nil once it has one.
+  var handler: StoreLink.Handler?
+  var isCancelled = false
+  var isFinished = false
+  var timer: LoopTimer?
+  /// The write's place in a session.
+  var stamp: (session: WriteSession, number: UInt64)?
+  /// The node of the latest attempt.
+  var node = 0
+  /// Whether a copy is on its way, and its answer has not arrived.
+  var isSent = false
+  /// Whether an earlier copy may have taken effect.
+  var isInDoubt = false
+  var failures = 0
+  var rejections = 0
+
+  init(_ request: StoreRequest, until deadline: Deadline) {
+    (self.request, self.deadline) = (request, deadline)
+  }
+
+  /// The request for the next attempt.
+  var stamped: StoreRequest {
+    guard let (session, number) = stamp else { return request }
+    return request.with("session", session.id).with("seq", number).with("acked", session.acknowledged)
+  }
+
+  /// Gives the caller its result, unless it has one. An error says what is known about all copies.
+  func report(_ result: Result<StoreAnswer, KeyValueError>) {
+    let result = result.mapError { error in
+      var error = error
+      error.mayHaveBeenApplied = request.needsSession && (isSent || isInDoubt) && !error.isVerdict
+      return error
+    }
+    handler.take()?(result)
+  }
+}

@@ -1,0 +1,179 @@
+import DequeModule
+import RaftCore
+import RaftServer
+import RaftTransport
+
+/// One connection of a store to a node. It matches answers to requests, passes events to their watches, and
+/// gives up on a node that stays silent.
+///
+/// `@unchecked Sendable`: confined to the store's loop.
+final class StoreLink: StreamHandler, @unchecked Sendable {
+  typealias Handler = (Result<StoreAnswer, KeyValueError>) -> Void
+
+  /// The position of the node among the addresses.
+  let node: Int
+  let lane: StoreRequest.Lane
+  private let pool: LinkPool
+  private var connection: StreamConnection?
+  private var parser = JSONParser(limits: StoreAnswer.limits)
+  /// Whether the node has answered the greeting. Nothing else is sent before. Counter-example: a login fails,
+  /// and the write behind it runs with the rights of the default user.
+  private var isReady = false
+  private var isOver = false
+  private var waiting: [(Result<StoreLink, KeyValueError>) -> Void] = []
+  private var asked: Deque<Handler> = []
+  private var watches: [UInt64: Subscription] = [:]
+  /// The time since which the node has been silent, in milliseconds.
+  private var silentSince: UInt64
+  private var timer: LoopTimer?
+
+  init(to node: Int, for lane: StoreRequest.Lane, in pool: LinkPool) {
+    (self.node, self.lane, self.pool) = (node, lane, pool)
+    silentSince = pool.loop.milliseconds
+  }
+
+  /// The number of requests and watches that depend on the link.
+  var load: Int { waiting.count + asked.count + watches.count }
+
+  /// Calls `handler` once the link can take requests, or has failed.
+  func whenReady(_ handler: @escaping (Result<StoreLink, KeyValueError>) -> Void) {
+    guard !isReady else { return handler(.success(self)) }
+    waiting.append(handler)
+    setTimer()
+  }
+
+  /// Takes the result of dialing, and greets the node.
+  func dialed(_ result: Result<StreamConnection, KeyValueError>, greeting: StoreRequest) {
+    switch result {
+    case .failure(let error): fail(error)
+    case .success(let connection):
+      guard !isOver else { return connection.close() }
+      self.connection = connection
+      connection.handler = self
+      send(greeting) { [self] result in
+        if case .failure(let error) = result { return fail(error) }
+        isReady = true
+        for handler in exchange(&waiting, with: []) { handler(.success(self)) }
+      }
+    }
+  }
+
+  func send(_ request: StoreRequest, then handler: @escaping Handler) {
+    guard !isOver else { return handler(.failure(KeyValueError(.unreachable, "the connection is closed"))) }
+    if asked.isEmpty { silentSince = pool.loop.milliseconds }
+    asked.append(handler)
+    connection?.write(request.line)
+    setTimer()
+  }
+
+  // MARK: - Watches
+
+  /// Passes the events of a watch that the node has just confirmed to its subscription.
+  func add(_ subscription: Subscription) {
+    watches[subscription.id] = subscription
+    subscription.whenDropped { [weak self, loop = pool.loop, id = subscription.id] in
+      guard let self else { return }
+      loop.async { self.unwatch(id) }
+    }
+    setTimer()
+  }
+
+  private func unwatch(_ id: UInt64) {
+    guard let subscription = watches.removeValue(forKey: id) else { return }
+    subscription.end()
+    send(StoreRequest("unwatch", on: .watch).with("id", id)) { _ in }
+  }
+
+  // MARK: - Silence
+
+  private func setTimer() {
+    guard timer == nil, !isOver, load > 0 else { return }
+    timer = pool.loop.schedule(at: silentSince + pool.patience) { [self] in
+      timer = nil
+      if load > 0, pool.loop.milliseconds >= silentSince + pool.patience { actOnSilence() }
+      setTimer()
+    }
+  }
+
+  private func actOnSilence() {
+    guard isReady, asked.isEmpty else {
+      let error = KeyValueError(.unreachable, "no answer for \(pool.patience) milliseconds")
+      pool.noteSilence(of: node)
+      return fail(error)
+    }
+    // A watch looks the same whether nothing changes, the node is frozen, or it is cut off from the others.
+    send(.probe(on: lane)) { [self] result in
+      if case .failure(let error) = result, error.isTemporary || error.isRejection { fail(error) }
+    }
+  }
+
+  // MARK: - Answers
+
+  func received(_ bytes: Bytes, on connection: StreamConnection) {
+    let now = pool.loop.milliseconds
+    if isReady, !asked.isEmpty { pool.noteAnswer(after: now - silentSince) }
+    silentSince = now
+    var position = 0
+    while position < bytes.count, !isOver {
+      do {
+        position = try parser.parse(bytes, from: position)
+      } catch {
+        return fail(KeyValueError(.unreachable, "its answer isn't JSON: \(error)"))
+      }
+      if parser.isComplete { take(StoreAnswer(parser.takeDocument())) }
+    }
+    pool.closeIfUnused(self)
+  }
+
+  private func take(_ line: StoreAnswer) {
+    let type = line.string("type")
+    if type == "event" || type == "progress" {
+      guard let id: UInt64 = line.integer("id"), let subscription = watches[id] else { return }
+      if !subscription.deliver(line) { unwatch(id) }
+      return
+    }
+    guard let refusal = line.object("error") else {
+      guard type != nil else { return fail(KeyValueError(.unreachable, "its answer isn't a raftnode's")) }
+      asked.popFirst()?(.success(line))
+      return
+    }
+    let error = KeyValueError(refusal: refusal)
+    guard error.code == .historyLost else {
+      // Without a request, this is the reason why the node closes the connection.
+      return asked.popFirst()?(.failure(error)) ?? fail(error)
+    }
+    guard let id: UInt64 = refusal.integer("id"), let subscription = watches.removeValue(forKey: id) else {
+      return
+    }
+    _ = subscription.deliver(line)
+    subscription.end()
+  }
+
+  // MARK: - The end
+
+  func encryptionBegan(on connection: StreamConnection, failure: String?) {
+    if let failure { fail(KeyValueError(.tlsFailed, "TLS failed: \(failure)")) }
+  }
+
+  func closed(_ connection: StreamConnection, reason: String) {
+    // In TLS 1.3, a node rejects a certificate only after the client has finished its handshake.
+    fail(
+      !isReady && connection.isEncrypted
+        ? KeyValueError(.tlsFailed, "the connection ended after the TLS handshake: \(reason)")
+        : KeyValueError(.unreachable, reason))
+  }
+
+  /// Closes the link. Requests that wait for it get `error`, and those already sent have an unknown outcome.
+  func fail(_ error: KeyValueError) {
+    guard !isOver else { return }
+    isOver = true
+    timer?.cancel()
+    connection?.close()
+    pool.remove(self, hasFailed: load > 0)
+    var broken = KeyValueError(.unreachable, error.message)
+    broken.mayHaveBeenApplied = true
+    for subscription in exchange(&watches, with: [:]).values { subscription.end() }
+    for handler in exchange(&waiting, with: []) { handler(.failure(error)) }
+    for handler in exchange(&asked, with: []) { handler(.failure(broken)) }
+  }
+}

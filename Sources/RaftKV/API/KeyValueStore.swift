@@ -1,0 +1,161 @@
+import RaftCore
+// Because of this export, programs only need `import RaftKV`.
+@_exported import RaftServer
+import RaftTransport
+
+/// A replicated key-value store with `Codable` values, expiry, watches, locks and leader election.
+///
+/// ``start(at:listeningAt:peers:store:security:servingClients:options:)`` runs a node in this process, and
+/// ``connect(to:security:user:password:options:)`` uses a cluster that runs elsewhere. Everything else is the
+/// same for both.
+///
+/// Calls are linearizable, and no write is applied twice. If a node fails, the store repeats the call on the
+/// next one. A call ends when its timeout passes or its task is cancelled, with a ``KeyValueError`` that says
+/// whether the write may have been applied. Share one store among all tasks. Their requests travel together.
+public struct KeyValueStore: Sendable {
+  /// The timeouts of a store, and the settings of an embedded node.
+  public struct Options: Sendable {
+    /// The timeout of a call that names none. Default 10 seconds.
+    public var timeout = Duration.seconds(10)
+    /// The time for which a node may leave a request unanswered before the store turns to the next one. While
+    /// all nodes are slow, the store waits up to 16 times as long. Default 1 second.
+    public var failoverTimeout = Duration.seconds(1)
+    /// The options of an embedded node.
+    public var replica = ReplicaOptions()
+    /// The limits of an embedded node for keys, values and clients. They apply to the store's own calls too.
+    public var limits = JSONProtocolOptions()
+
+    /// Creates the default options.
+    public init() {}
+
+    fileprivate func validate() throws(KeyValueError) {
+      for (name, value) in [("timeout", timeout), ("failoverTimeout", failoverTimeout)] where value <= .zero {
+        throw KeyValueError(.invalidArgument, "\(name) is \(value) and must be more than zero")
+      }
+    }
+  }
+
+  /// Closes the connections of a client when the last copy of its store is gone.
+  private final class Lifetime: Sendable {
+    let client: StoreClient
+
+    init(_ client: StoreClient) { self.client = client }
+
+    deinit { client.abandon() }
+  }
+
+  private let lifetime: Lifetime
+  /// The timeout of a call that names none.
+  public let timeout: Duration
+  /// The namespace of the keys and locks. Redis clients know the default one as database 0.
+  public private(set) var namespace = "default"
+  /// The locks that each write requires.
+  var fences: [FencingToken] = []
+
+  var client: StoreClient { lifetime.client }
+
+  /// The node that runs in this process, for its status, events and membership; nil for a client.
+  public var replica: KeyValueReplica? { client.backend.replica }
+
+  private init(_ client: StoreClient, timeout: Duration) {
+    (lifetime, self.timeout) = (Lifetime(client), timeout)
+  }
+
+  /// Starts a node in this process, and returns its store. The node runs until ``close()``. It removes expired
+  /// keys by itself, and the store has all rights, whichever users the cluster has.
+  ///
+  /// - Parameters:
+  ///   - address: The address at which peers and clients reach the node, as `host:port`.
+  ///   - place: The address to listen on, if it differs from `address`.
+  ///   - peers: The addresses of the other nodes; may include this one. If empty, the node is a cluster of one.
+  ///   - store: The place for the data.
+  ///   - security: Encrypts all connections and authenticates the other nodes.
+  ///   - servingClients: Whether the node serves JSON, Redis and HTTP clients on its port, like `raftnode`.
+  ///     ``connect(to:security:user:password:options:)`` needs this.
+  ///   - options: Timeouts and limits.
+  /// - Returns: A store whose node is listening. Calls wait for the cluster to form, within their timeout.
+  /// - Throws: What `Replica.start` throws, or an error that names an invalid option.
+  public static func start(
+    at address: String, listeningAt place: String? = nil, peers: [String] = [],
+    store: ReplicaStore = .memory(),
+    security: TransportSecurity? = nil, servingClients: Bool = false, options: Options = Options()
+  ) async throws -> KeyValueStore {
+    try options.validate()
+    let port = try ClientPort(options.limits)
+    var clients: (@Sendable (KeyValueReplica, StreamConnection, Bytes) -> (any StreamHandler)?)?
+    if servingClients { clients = { port.accept($0, $1, $2) } }
+    let replica = try await Replica.start(
+      KeyValueMachine(), at: address, listeningAt: place, peers: peers, store: store,
+      options: options.replica,
+      security: security, clients: clients)
+    let client = StoreClient(
+      EmbeddedNode(replica, port: port), patience: options.failoverTimeout,
+      window: min(StoreClient.windowMax, options.replica.sessionOutcomesMax))
+    return KeyValueStore(client, timeout: options.timeout)
+  }
+
+  /// Connects to a running cluster.
+  ///
+  /// - Parameters:
+  ///   - addresses: The nodes, as `host:port`. The store uses the first one that works, and no others than these.
+  ///   - security: The means to encrypt connections, for a cluster with a key or certificates.
+  ///   - user: The user to log in as. A client certificate or the cluster's key needs none.
+  ///   - password: The user's password.
+  ///   - options: Timeouts.
+  /// - Returns: A store, once a node has accepted the connection and the login.
+  public static func connect(
+    to addresses: [String], security: Security? = nil, user: String? = nil, password: String = "",
+    options: Options = Options()
+  ) async throws(KeyValueError) -> KeyValueStore {
+    try options.validate()
+    var endpoints: [Endpoint] = []
+    for address in addresses {
+      do { endpoints.append(try Endpoint(address)) } catch {
+        throw KeyValueError(.invalidArgument, "\(error)")
+      }
+    }
+    guard !endpoints.isEmpty else {
+      throw KeyValueError(.invalidArgument, "no address is given; name a node")
+    }
+    guard user != nil || password.isEmpty else {
+      throw KeyValueError(.invalidArgument, "a password is given, but no user; name one, such as \"default\"")
+    }
+    let ping = StoreRequest("ping", on: .local)
+    let login = user.map { StoreRequest("login", on: .local).with("user", $0).with("password", password) }
+    let nodes = RemoteNodes(endpoints: endpoints, security: security, greeting: login ?? ping)
+    let store = KeyValueStore(StoreClient(nodes, patience: options.failoverTimeout), timeout: options.timeout)
+    _ = try await store.perform(ping, until: store.deadline(nil))
+    return store
+  }
+
+  /// Waits until the cluster has a leader and a majority, however long that takes.
+  public func ready() async throws(KeyValueError) { _ = try await perform(.probe(on: .read), until: .never) }
+
+  /// Ends all calls and watches with ``KeyValueError/Code/closed``, and stops an embedded node after it has
+  /// transferred leadership. This applies to all namespaces and copies of the store.
+  public func close() async {
+    await client.close()
+    await client.backend.stop()
+  }
+
+  /// Returns the same store with another namespace, which has its own keys and locks.
+  public func inNamespace(_ name: String) -> KeyValueStore {
+    var store = self
+    store.namespace = name
+    return store
+  }
+
+  func deadline(_ timeout: Duration?) -> Deadline { Deadline(after: timeout ?? self.timeout) }
+
+  func perform(
+    _ request: StoreRequest, about key: String? = nil, until deadline: Deadline
+  ) async throws(KeyValueError) -> StoreAnswer {
+    do { return try await perform(StoreCall(request, until: deadline)) } catch { throw error.about(key) }
+  }
+
+  func perform(_ call: StoreCall) async throws(KeyValueError) -> StoreAnswer {
+    // This may be the last use of the store, and its end would close the connections under the call.
+    defer { withExtendedLifetime(lifetime) {} }
+    return try await client.perform(call)
+  }
+}
