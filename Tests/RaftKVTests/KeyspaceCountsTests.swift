@@ -55,7 +55,7 @@ struct KeyspaceCountsTests {
   private func counted(_ machine: Machine) -> KeyspaceCounts {
     var keyspace = Keyspace()
     machine.keyspace.backend.scan(from: [], to: nil) { key, value in
-      keyspace.count(restored: key, value)
+      keyspace.counts.count(restored: key, value)
       return true
     }
     keyspace.counts.expired = machine.keyspace.counts.expired

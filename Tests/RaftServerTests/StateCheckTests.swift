@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 import RaftTransport
+import Synchronization
 import Testing
 
 @testable import RaftServer

@@ -12,9 +12,15 @@ enum KeyValueWorkload {
 
   /// The writes of each family. The commands of one template run as a transaction.
   static let writes: [(family: String, templates: [String])] = [
-    ("strings", ["SET s# %", "APPEND s# %", "SETRANGE s# % x", "GETDEL s#", "INCRBYFLOAT f# 0.%", "SETBIT b# % 1"]),
+    (
+      "strings",
+      ["SET s# %", "APPEND s# %", "SETRANGE s# % x", "GETDEL s#", "INCRBYFLOAT f# 0.%", "SETBIT b# % 1"]
+    ),
     ("hashes", ["HSET h# f% %", "HINCRBY h# f% %", "HDEL h# f%", "COPY h0 h1 REPLACE"]),
-    ("lists", ["RPUSH l# % %", "LPUSH l# %", "LPOP l#", "LMOVE l# l# LEFT RIGHT", "LREM l# 0 %", "LTRIM l# 0 %"]),
+    (
+      "lists",
+      ["RPUSH l# % %", "LPUSH l# %", "LPOP l#", "LMOVE l# l# LEFT RIGHT", "LREM l# 0 %", "LTRIM l# 0 %"]
+    ),
     ("sets", ["SADD e# % % %", "SPOP e#", "SMOVE e# e# %", "SUNIONSTORE e# e0 e1"]),
     ("sorted sets", ["ZADD z# % m% % m%", "ZINCRBY z# 0.% m%", "ZPOPMIN z#", "ZUNIONSTORE z# 2 z0 z1"]),
     (
@@ -34,13 +40,17 @@ enum KeyValueWorkload {
         "SCRIPT LOAD return_%",
       ]
     ),
-    ("expiry", ["SET v# % PX %0", "PEXPIRE h# %00", "PEXPIRE z# %00", "PEXPIRE l# %00", "PERSIST h#", "UNLINK e#"]),
+    (
+      "expiry",
+      ["SET v# % PX %0", "PEXPIRE h# %00", "PEXPIRE z# %00", "PEXPIRE l# %00", "PERSIST h#", "UNLINK e#"]
+    ),
     ("transactions", ["DECRBY a0 7; INCRBY a1 7", "DECRBY a1 3; RPUSH l# %; INCRBY a0 3; HSET h# f% %"]),
   ]
 
   private static let reads = [
     "MGET s0 s1 f0 f1 a0 a1", "BITCOUNT b#", "HGETALL h#", "LRANGE l# 0 -1", "SMEMBERS e#", "SINTER e0 e1",
-    "ZRANGE z# 0 -1 WITHSCORES", "XRANGE x# - +", "XLEN x#", "PFCOUNT p#", "BF.EXISTS o# %%", "GET v#; PTTL v#",
+    "ZRANGE z# 0 -1 WITHSCORES", "XRANGE x# - +", "XLEN x#", "PFCOUNT p#", "BF.EXISTS o# %%",
+    "GET v#; PTTL v#",
     "PTTL h#", "DBSIZE", "KEYS *", "EVAL_RO return_redis.call('HLEN',KEYS[1]) 1 h#",
   ]
 
@@ -65,7 +75,8 @@ enum KeyValueWorkload {
       }
       .invariant("a key is gone after its time") { step in
         let expiry = number("PEXPIRETIME v0", in: step.before)
-        guard expiry > 0, expiry < step.context.time, number("PEXPIRETIME v0", in: step.after) <= expiry else {
+        guard expiry > 0, expiry < step.context.time, number("PEXPIRETIME v0", in: step.after) <= expiry
+        else {
           return .holds
         }
         sightings.note("expired")

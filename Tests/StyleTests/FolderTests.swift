@@ -5,6 +5,7 @@ struct FolderTests {
   /// The folders of each module, from the bottom up. A folder may use only those before it, so folders that are joined
   /// by `|` don't know each other.
   static let orders = [
+    ("RaftServer", "Model Status Batches Machine|Codable Checks Disk Driving Cluster Host Replica"),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),
     ("RaftKV", "Users Clients Backups Redis|JSON|HTTP Node API"),
   ]
@@ -65,7 +66,8 @@ struct FolderTests {
       for (other, declarations) in declared where !usable.contains(other) {
         let types = Set(declarations.flatMap(\.types))
         let members = Set(
-          declarations.flatMap(\.extensions).filter { !types.contains($0.type) }.map(\.member)).subtracting(basic)
+          declarations.flatMap(\.extensions).filter { !types.contains($0.type) }.map(\.member)
+        ).subtracting(basic)
         for file in files {
           let used = wordsByPath[file.path] ?? words(in: file.code)
           let names =
@@ -78,7 +80,10 @@ struct FolderTests {
   }
 
   /// The names that the most basic modules declare. Extensions overload them, as with `write`.
-  private static let basic = Set(SourceTree.sources.filter { ["RaftCore", "RaftJSON"].contains($0.module) }.flatMap { Declarations($0).all })
+  private static let basic = Set(
+    SourceTree.sources.filter { ["RaftCore", "RaftJSON"].contains($0.module) }.flatMap {
+      Declarations($0).all
+    })
   private static let ordered = SourceTree.sources.filter { file in orders.contains { $0.0 == file.module } }
   private static let wordsByPath = Dictionary(
     uniqueKeysWithValues: ordered.map { ($0.path, words(in: $0.code)) })

@@ -108,7 +108,7 @@ struct ModuleTests {
         #expect(clock == nil, "\(file.path):\(index + 1) uses \(clock ?? "")")
       }
       for call in CodeTests.calls(of: ["random", "shuffled", "shuffle", "randomElement"], in: file)
-where !file.codeLines[call.line - 1].has("func random(") {
+      where !file.codeLines[call.line - 1].has("func random(") {
         #expect(
           call.arguments.contains("using:"), "\(file.path):\(call.line) draws from the system's randomness")
       }

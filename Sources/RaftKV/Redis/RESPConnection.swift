@@ -38,7 +38,7 @@ package struct RESPConnection: Sendable {
     case access(Words)
   }
 
-  private var state: RESPClientState
+  private(set) var state: RESPClientState
   private var reader: RequestReader
   private var remainder = PipelineRemainder()
   private var underway: Underway?

@@ -1,14 +1,14 @@
 import RaftCore
 
 /// The keys that a client waits for, until one of them has an element to take.
-struct AwaitedKeys: Hashable, Sendable {
-  let namespace: Bytes
-  let keys: [Bytes]
+package struct AwaitedKeys: Hashable, Sendable {
+  package let namespace: Bytes
+  package let keys: [Bytes]
   /// The kind of value that the client waits for.
-  let kind: StoredValue.Kind
+  package let kind: StoredValue.Kind
   /// A digest of the name of the consumer group that the client reads for. The name may be too long to compare often.
-  let group: Bytes?
-  var isForGroup: Bool { group != nil }
+  package let group: Bytes?
+  package var isForGroup: Bool { group != nil }
 
   init(namespace: Bytes, keys: [Bytes], kind: StoredValue.Kind, group: Bytes? = nil) {
     // With duplicates, leaving the queues would take quadratic time.
@@ -21,15 +21,15 @@ struct AwaitedKeys: Hashable, Sendable {
 }
 
 /// What a blocking command waits for after it has found nothing. The connection does the waiting.
-struct BlockedCommand: Sendable {
+package struct BlockedCommand: Sendable {
   /// The request to run again when the keys may have changed.
-  let arguments: Words
-  let awaited: AwaitedKeys
+  package let arguments: Words
+  package let awaited: AwaitedKeys
   /// The time to wait in milliseconds; 0 for no limit.
-  let timeout: UInt64
+  package let timeout: UInt64
 
   /// Creates the description of a request from its reply, or returns nil if it isn't a valid command.
-  init?(_ request: Words, in namespace: Bytes, reply: Reply) {
+  package init?(_ request: Words, in namespace: Bytes, reply: Reply) {
     guard let info = CommandTable.command(of: request) else { return nil }
     let call = CommandCall(arguments: request, namespace: namespace, info: info)
     if case .waiting(let ids)? = reply.signal {

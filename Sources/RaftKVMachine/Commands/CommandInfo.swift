@@ -14,12 +14,12 @@ package final class CommandInfo: Sendable {
   /// The categories for rules of users, without the `@`.
   package let categories: [String]
   /// Whether clients may send the command before they log in.
-  let needsNoLogin: Bool
+  package let needsNoLogin: Bool
   package let keys: KeyPositions
   /// Whether the command may change data.
   package let isWrite: Bool
   /// Whether the command waits if there is nothing to take.
-  let isBlocking: Bool
+  package let isBlocking: Bool
   /// Whether scripts may call the command.
   let isScriptable: Bool
   /// Whether the command may make the data grow.
@@ -32,10 +32,10 @@ package final class CommandInfo: Sendable {
   let body: Body?
   /// The check for commands that can create a long string with a short request. `limit` is the maximum size
   /// in bytes.
-  let lengthFault: LengthCheck?
+  package let lengthFault: LengthCheck?
 
   typealias Body = @Sendable (CommandCall, inout Keyspace) throws(CommandError) -> Reply
-  typealias LengthCheck = @Sendable (_ request: Words, _ limit: Int) -> CommandError?
+  package typealias LengthCheck = @Sendable (_ request: Words, _ limit: Int) -> CommandError?
 
   init(
     _ name: String, _ arity: Int, _ flags: String, keys: KeyPositions = .none, isConnection: Bool = false,
@@ -63,7 +63,7 @@ package final class CommandInfo: Sendable {
   }
 
   /// Returns the subcommand in a request, or the command itself if the subcommand doesn't exist.
-  func part(for request: Words) -> CommandInfo {
+  package func part(for request: Words) -> CommandInfo {
     guard !subcommands.isEmpty, request.count > 1 else { return self }
     let word = request[1].keyword.lowercased()
     return subcommands.first { $0.name.utf8.dropFirst(name.utf8.count + 1).elementsEqual(word.utf8) } ?? self
@@ -137,12 +137,12 @@ package struct KeyPositions: Hashable, Sendable {
 
   static let none = Self()
   static let counted = Self(count: 2)
-  static let behindStreams = Self(count: -1)
+  package static let behindStreams = Self(count: -1)
   static let countedFirst = Self(count: 1)
   /// A single key, followed by a number of keys.
   static let targetAndCounted = Self(first: 1, last: 1, step: 1, count: 2)
   static let one = Self(first: 1, last: 1, step: 1)
-  static let two = Self(first: 1, last: 2, step: 1)
+  package static let two = Self(first: 1, last: 2, step: 1)
   static let all = Self(first: 1, last: -1, step: 1)
   /// Alternating keys and values.
   static let beforeValues = Self(first: 1, last: -1, step: 2)

@@ -31,7 +31,9 @@ package enum CommandTable {
   package static func find(_ name: Bytes) -> CommandInfo? { find(name[...]) }
 
   /// Returns the command in a request, or nil if there is none.
-  static func command(of request: Words) -> CommandInfo? { request.isEmpty ? nil : find(request.slice(0)) }
+  package static func command(of request: Words) -> CommandInfo? {
+    request.isEmpty ? nil : find(request.slice(0))
+  }
 
   private static func find(_ name: ArraySlice<UInt8>) -> CommandInfo? {
     guard let name = PackedName(name) else { return nil }
@@ -82,7 +84,7 @@ package enum CommandTable {
   }
 
   /// Keeps an error on one line without a trailing line break, even if it repeats text from a client.
-  static func oneLine(_ text: String) -> String {
+  package static func oneLine(_ text: String) -> String {
     guard text.utf8.contains(where: { $0 == 0x0D || $0 == 0x0A }) else { return text }
     var scalars = text.unicodeScalars
     while let last = scalars.last, last == "\r" || last == "\n" { scalars.removeLast() }

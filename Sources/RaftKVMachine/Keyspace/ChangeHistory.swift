@@ -19,7 +19,7 @@ public struct KeyEvent: Hashable, Sendable {
     case groupChanged
 
     /// Whether clients that watch keys see it.
-    var isWatched: Bool {
+    package var isWatched: Bool {
       switch self {
       case .put, .deleted, .expired, .cleared: true
       case .published, .groupChanged: false
@@ -36,9 +36,9 @@ public struct KeyEvent: Hashable, Sendable {
   /// The new state of the key.
   public var content: Content
   /// Whether the change created the key.
-  var isNew = false
+  package var isNew = false
   /// The name of the command that made the change; empty if it isn't a command of the table.
-  var command = ""
+  package var command = ""
 
   /// The approximate memory use.
   var bytes: Int {

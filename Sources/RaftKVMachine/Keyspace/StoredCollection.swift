@@ -188,7 +188,7 @@ struct StoredCollection: Hashable, Sendable {
 
 extension StoredValue.Kind {
   /// Whether the value consists of many records.
-  var isCollection: Bool {
+  package var isCollection: Bool {
     switch self {
     case .hash, .set, .sortedSet, .list, .stream: true
     case .string, .json, .bloomFilter: false

@@ -68,13 +68,13 @@ public struct StoredValue: Hashable, Sendable {
   }
 
   /// The fields before the payload. They can be read without copying the payload, which may be long.
-  struct Header {
-    var kind: Kind
+  package struct Header {
+    package var kind: Kind
     var version: UInt64
     var expiry: UInt64?
     var length: Int
 
-    init?(_ bytes: Bytes) {
+    package init?(_ bytes: Bytes) {
       guard bytes.count >= 11, bytes[0] == StoredValue.format, let kind = Kind(rawValue: bytes[1]),
         bytes[2] & ~StoredValue.expiryFlag == 0
       else { return nil }

@@ -51,6 +51,10 @@ public struct BackupState: Hashable, Sendable {
     public var bytes: UInt64
     /// The reason why old backups could not be deleted; empty if they were.
     public var complaint: String
+
+    package init(name: String, index: UInt64, time: UInt64, bytes: UInt64, complaint: String) {
+      (self.name, self.index, self.time, self.bytes, self.complaint) = (name, index, time, bytes, complaint)
+    }
   }
 
   /// A failed attempt.
@@ -61,6 +65,10 @@ public struct BackupState: Hashable, Sendable {
     public var time: UInt64
     /// The reason.
     public var reason: String
+
+    package init(node: String, time: UInt64, reason: String) {
+      (self.node, self.time, self.reason) = (node, time, reason)
+    }
   }
 
   /// The schedule; nil if there is none.

@@ -3,14 +3,14 @@ import RaftCore
 // The commands that can make the data grow. A node rejects them once its data has reached the limit.
 
 extension Words {
-  var mayGrowData: Bool {
+  package var mayGrowData: Bool {
     guard !isEmpty, let info = CommandTable.command(of: self) else { return false }
     return info.mayGrowData || info.part(for: self).mayGrowData
   }
 }
 
 extension KeyValueCommand {
-  var mayGrowData: Bool {
+  package var mayGrowData: Bool {
     switch self {
     case .put: true
     case .delete, .tick, .users, .backup: false

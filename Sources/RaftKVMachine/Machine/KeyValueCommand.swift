@@ -79,7 +79,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
   }
 
   /// The number of bytes in its names and values, about the length of its encoding.
-  var payloadBytes: Int {
+  package var payloadBytes: Int {
     switch self {
     case .put(let namespace, let key, let value): namespace.count + key.count + value.count
     case .delete(let namespace, let key): namespace.count + key.count
@@ -152,7 +152,7 @@ public struct KeyValueCall: ByteCodable, Hashable {
   }
 
   /// The approximate length of its encoding.
-  var bytes: Int { namespace.count + 8 + arguments.bytes.count }
+  package var bytes: Int { namespace.count + 8 + arguments.bytes.count }
 
   public func encode(into writer: inout ByteWriter) {
     writer.write(namespace)

@@ -119,7 +119,7 @@ extension Rights {
   }
 
   /// Checks a write other than a list of commands.
-  func check(_ command: KeyValueCommand, _ meter: inout WorkMeter) throws(Denial) {
+  package func check(_ command: KeyValueCommand, _ meter: inout WorkMeter) throws(Denial) {
     switch command {
     case .put(let namespace, let key, _): try check("set", namespace, key, .write, &meter)
     case .delete(let namespace, let key): try check("del", namespace, key, .write, &meter)
@@ -139,7 +139,7 @@ extension Rights {
   }
 
   /// Checks a query other than a list of commands.
-  func check(_ query: KeyValueQuery, _ meter: inout WorkMeter) throws(Denial) {
+  package func check(_ query: KeyValueQuery, _ meter: inout WorkMeter) throws(Denial) {
     switch query {
     case .get(let namespace, let key), .lookup(let namespace, let key):
       try check("get", namespace, key, .read, &meter)

@@ -12,11 +12,11 @@ public struct Login: ByteCodable, Hashable {
 
   /// The holder of the cluster's key, who has all rights regardless of the users. No user can have this name,
   /// because it contains a space, and no client can name a generation.
-  static let keyHolder = Login(user: Bytes("cluster key".utf8), generation: .max)
+  package static let keyHolder = Login(user: Bytes("cluster key".utf8), generation: .max)
 
-  var isAnonymous: Bool { generation == 0 }
+  package var isAnonymous: Bool { generation == 0 }
 
-  init(user: Bytes, generation: UInt64) {
+  package init(user: Bytes, generation: UInt64) {
     self.user = user
     self.generation = generation
   }
@@ -32,10 +32,10 @@ public struct Login: ByteCodable, Hashable {
   }
 
   /// Attributes a command to this user. Commands of anonymous connections stay unmarked in the log.
-  func marking(_ command: KeyValueCommand) -> KeyValueCommand {
+  package func marking(_ command: KeyValueCommand) -> KeyValueCommand {
     isAnonymous ? command : .by(self, command)
   }
 
   /// Attributes a query to this user.
-  func marking(_ query: KeyValueQuery) -> KeyValueQuery { isAnonymous ? query : .by(self, query) }
+  package func marking(_ query: KeyValueQuery) -> KeyValueQuery { isAnonymous ? query : .by(self, query) }
 }

@@ -7,9 +7,9 @@ public struct UserTable: Sendable {
   static let bytesMax = 256 << 10
 
   /// A user with compiled rules.
-  final class Entry: Sendable {
-    let user: User
-    let rights: Rights
+  package final class Entry: Sendable {
+    package let user: User
+    package let rights: Rights
 
     init(_ user: User) {
       self.user = user
@@ -30,13 +30,13 @@ public struct UserTable: Sendable {
   private var bytes = 0
   private var defaultEntry = untouchedDefault
   /// Whether every connection has all rights without a login.
-  private(set) var isOpen = true
+  package private(set) var isOpen = true
 
   /// Creates the initial table, in which no user has been changed.
-  init() {}
+  package init() {}
 
   /// Reads the users that are stored in `backend`.
-  init(in backend: NodeBackend) {
+  package init(in backend: NodeBackend) {
     backend.scan(from: StoredTable.users.prefix, to: StoredTable.users.end) { key, record in
       var reader = ByteReader(record)
       // An unreadable record counts as a user that is off. If the one of `default` were skipped, every client
@@ -50,10 +50,10 @@ public struct UserTable: Sendable {
   }
 
   /// Whether there are any users besides an unchanged `default`.
-  var isTouched: Bool { !entries.isEmpty }
+  package var isTouched: Bool { !entries.isEmpty }
 
   /// The users in the order of their names.
-  var all: [User] {
+  package var all: [User] {
     let users = entries.map(\.user)
     guard defaultEntry === Self.untouchedDefault else { return users }
     let position = users.firstIndex { User.defaultName.lexicographicallyPrecedes($0.name) } ?? users.count
@@ -61,7 +61,7 @@ public struct UserTable: Sendable {
   }
 
   /// Whether there is an administrator with a password.
-  var hasAdministrator: Bool {
+  package var hasAdministrator: Bool {
     entries.contains { $0.user.isOn && !$0.user.passwords.isEmpty && $0.rights.isAdministrator }
   }
 
@@ -73,14 +73,14 @@ public struct UserTable: Sendable {
       }
   }
 
-  subscript(name: Bytes) -> Entry? {
+  package subscript(name: Bytes) -> Entry? {
     if name == User.defaultName { return defaultEntry }
     let position = position(of: name)
     return position < entries.count && entries[position].user.name == name ? entries[position] : nil
   }
 
   /// Returns the user of a login, or nil if the login isn't valid, or no longer valid.
-  func entry(for login: Login) -> Entry? {
+  package func entry(for login: Login) -> Entry? {
     if login == .keyHolder { return Self.keyHolder }
     guard let entry = self[login.user], entry.user.isOn else { return nil }
     guard entry.user.hasNoPassword || login.generation >= max(entry.user.firstValidGeneration, 1) else {
@@ -137,7 +137,7 @@ public struct UserTable: Sendable {
   }
 
   /// Returns the generation that a change to this user must expect.
-  func expectedGeneration(of name: Bytes) -> UInt64 { self[name]?.user.generation ?? 0 }
+  package func expectedGeneration(of name: Bytes) -> UInt64 { self[name]?.user.generation ?? 0 }
 
   /// Replaces or removes a user, and returns the record to store.
   private mutating func replace(_ change: UserChange, at index: UInt64) -> Bytes? {

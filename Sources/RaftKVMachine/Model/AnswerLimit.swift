@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The limits for answers. A request of a few bytes can ask for many values, again and again.
-enum AnswerLimit {
+package enum AnswerLimit {
   /// The maximum size of the answers to one log entry, in bytes. Every replica builds them.
   static let entryBytes = 8 << 20
 
@@ -9,20 +9,20 @@ enum AnswerLimit {
   /// these answers.
   static let readBytes = 4 << 20
   /// The maximum number of namespaces in the answer to NAMESPACES.
-  static let namespaces = 16_384
+  package static let namespaces = 16_384
 
   /// The maximum size of the answer to one command, in bytes.
-  static let replyBytes = 32 << 20
+  package static let replyBytes = 32 << 20
 
-  static let tooLong = CommandError("ERR the answer would have more than \(replyBytes) bytes")
+  package static let tooLong = CommandError("ERR the answer would have more than \(replyBytes) bytes")
 }
 
 extension Reply {
   /// The maximum size of a reply in addition to its text.
-  static let overheadBytes = 16
+  package static let overheadBytes = 16
 
   /// The approximate size on the wire in bytes.
-  var bytes: Int {
+  package var bytes: Int {
     switch self {
     case .null, .nullArray, .boolean, .integer: Self.overheadBytes
     case .status(let text), .error(let text), .double(let text): Self.overheadBytes + text.utf8.count

@@ -19,13 +19,13 @@ extension Bytes {
   func bigEndian(at offset: Int) -> UInt64 { littleEndian(at: offset).byteSwapped }
 
   /// The first byte string after all those with this prefix; nil if there is none.
-  var afterAllWithPrefix: Bytes? {
+  package var afterAllWithPrefix: Bytes? {
     guard let last = lastIndex(where: { $0 != .max }) else { return nil }
     return Bytes(self[..<last]) + [self[last] + 1]
   }
 
   /// Decodes hexadecimal digits, or returns nil if they are invalid.
-  init?(hexadecimal digits: ArraySlice<UInt8>) {
+  package init?(hexadecimal digits: ArraySlice<UInt8>) {
     guard digits.count % 2 == 0 else { return nil }
     self = []
     reserveCapacity(digits.count / 2)
@@ -38,7 +38,7 @@ extension Bytes {
   }
 
   /// The bytes in lowercase hexadecimal digits.
-  var hexadecimal: Bytes {
+  package var hexadecimal: Bytes {
     let digits = Bytes("0123456789abcdef".utf8)
     return flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
   }

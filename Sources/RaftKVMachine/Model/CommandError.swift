@@ -1,17 +1,17 @@
 /// The error with which a command is rejected, as the text of its answer.
-struct CommandError: Error, Hashable {
-  var text: String
+package struct CommandError: Error, Hashable {
+  package var text: String
 
-  init(_ text: String) { self.text = text }
+  package init(_ text: String) { self.text = text }
 
   static var syntax: Self { Self("ERR syntax error") }
-  static var notInteger: Self { Self("ERR value is not an integer or out of range") }
+  package static var notInteger: Self { Self("ERR value is not an integer or out of range") }
   static var notFloat: Self { Self("ERR value is not a valid float") }
   static var overflow: Self { Self("ERR increment or decrement would overflow") }
   static var noSuchKey: Self { Self("ERR no such key") }
   static var tooLong: Self { Self("ERR string exceeds maximum allowed size (proto-max-bulk-len)") }
 
-  static func arity(_ name: String) -> Self {
+  package static func arity(_ name: String) -> Self {
     Self("ERR wrong number of arguments for '\(name)' command")
   }
 

@@ -2,7 +2,7 @@ import RaftCore
 
 /// A pattern for keys. `*` matches any bytes, `?` matches one byte, `[ab-z]` matches one byte of a set, and
 /// `[^ab-z]` matches one byte outside of it. `\` removes the special meaning of the next byte.
-struct GlobPattern: Hashable, Sendable {
+package struct GlobPattern: Hashable, Sendable {
   private enum Token: Hashable {
     case anything
     case one(ByteSet)
@@ -39,9 +39,9 @@ struct GlobPattern: Hashable, Sendable {
   /// Whether the pattern matches an empty text. A single `*` does, but several don't.
   private let matchesEmpty: Bool
   /// The prefix that all matching texts have.
-  private(set) var prefix: Bytes = []
+  package private(set) var prefix: Bytes = []
 
-  init(_ text: Bytes) {
+  package init(_ text: Bytes) {
     matchesEmpty = text.isEmpty || text == [UInt8(ascii: "*")]
     var rest = text[...]
     var isLiteral = true
@@ -86,7 +86,7 @@ struct GlobPattern: Hashable, Sendable {
   }
 
   /// Whether the pattern matches the whole `text`, which must not come from a client.
-  func matches(_ text: Bytes) -> Bool {
+  package func matches(_ text: Bytes) -> Bool {
     var meter = WorkMeter()
     return (try? matches(text, charging: &meter)) ?? false
   }
@@ -96,7 +96,7 @@ struct GlobPattern: Hashable, Sendable {
   /// Only the last `*` needs to be retried with more bytes, because it can also match whatever an earlier one
   /// could. Even so, matching a pattern such as `*aaaa…b` against a text of `a`s takes as many steps as the
   /// product of their lengths, so each step is charged.
-  func matches(_ text: Bytes, charging meter: inout WorkMeter) throws(CommandError) -> Bool {
+  package func matches(_ text: Bytes, charging meter: inout WorkMeter) throws(CommandError) -> Bool {
     guard !text.isEmpty else { return matchesEmpty }
     try meter.charge(Self.stepUnits * text.count)
     var token = 0

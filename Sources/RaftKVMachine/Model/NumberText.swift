@@ -7,10 +7,10 @@ import RaftCore
 
   /// Parses an integer. Returns nil if `text` isn't an integer in canonical form, which has no spaces, plus
   /// sign, or leading zeros.
-  static func integer(_ text: Bytes) -> Int64? { integer(text[...]) }
+  package static func integer(_ text: Bytes) -> Int64? { integer(text[...]) }
 
   /// Parses an integer in a slice.
-  static func integer(_ text: ArraySlice<UInt8>) -> Int64? {
+  package static func integer(_ text: ArraySlice<UInt8>) -> Int64? {
     guard let first = text.first, text.count <= longest else { return nil }
     if first == 0x30, text.count == 1 { return 0 }
     let isNegative = first == 0x2D
@@ -29,13 +29,13 @@ import RaftCore
     return value == .min ? nil : -value
   }
 
-  static func text(_ value: Int64) -> Bytes { Bytes(String(value).utf8) }
+  package static func text(_ value: Int64) -> Bytes { Bytes(String(value).utf8) }
 
   @inlinable package static func digit(_ byte: UInt8) -> UInt8? {
     (0x30...0x39).contains(byte) ? byte - 0x30 : nil
   }
 
-  static func hexadecimalDigit(_ byte: UInt8) -> UInt8? {
+  package static func hexadecimalDigit(_ byte: UInt8) -> UInt8? {
     switch byte {
     case 0x30...0x39: byte - 0x30
     case 0x41...0x46: byte - 0x37

@@ -42,5 +42,5 @@ enum ScoreText {
 
 extension WorkMeter {
   /// Charges for a score that is unusually slow to write as text.
-  mutating func charge(score: Double) throws(CommandError) { try charge(LuaNumber.extraUnits(score)) }
+  package mutating func charge(score: Double) throws(CommandError) { try charge(LuaNumber.extraUnits(score)) }
 }

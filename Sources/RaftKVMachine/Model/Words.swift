@@ -18,7 +18,7 @@ public struct Words: Sendable {
   private static let countedOff = 8
 
   /// - Parameter bytes: Exactly `count` words, and nothing else.
-  init(_ bytes: ArraySlice<UInt8>, count: Int) {
+  package init(_ bytes: ArraySlice<UInt8>, count: Int) {
     self.bytes = bytes
     self.count = count
     guard count > Self.countedOff else { return }
@@ -52,7 +52,7 @@ public struct Words: Sendable {
   @inlinable package func length(of index: Int) -> Int { length(at: place(of: index)) }
 
   /// The size of the longest word.
-  var longest: Int { indices.reduce(0) { Swift.max($0, length(of: $1)) } }
+  package var longest: Int { indices.reduce(0) { Swift.max($0, length(of: $1)) } }
 
   @inlinable func place(of index: Int) -> Int {
     precondition(index >= 0 && index < count, "there is such a word")

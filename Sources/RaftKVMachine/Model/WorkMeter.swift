@@ -9,7 +9,7 @@ import RaftCore
 /// Work is charged in units before it's done. One unit is about the time to copy a byte, which is half a
 /// nanosecond. The charge depends only on the command and the replicated state, so all replicas reject the
 /// same commands with the same error.
-struct WorkMeter: Hashable, Sendable {
+package struct WorkMeter: Hashable, Sendable {
   /// The budget of one entry in units, about 50 ms on a slow processor.
   static let unitsMax = 128 << 20
 
@@ -45,19 +45,19 @@ struct WorkMeter: Hashable, Sendable {
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
   /// The error that caused the first rejection. All later commands get the same one.
-  private(set) var refusal: CommandError?
+  package private(set) var refusal: CommandError?
 
   /// Creates a meter with the full budget.
   ///
   /// - Parameter answerBytesMax: The maximum size of all answers together. The default is the limit for a log
   ///   entry.
-  init(answerBytesMax: Int = AnswerLimit.entryBytes) { answerBytesLeft = answerBytesMax }
+  package init(answerBytesMax: Int = AnswerLimit.entryBytes) { answerBytesLeft = answerBytesMax }
 
   /// Charges work before it's done.
   ///
   /// - Throws: The error for the command if the budget isn't sufficient, or if an earlier command was
   ///   rejected.
-  mutating func charge(_ count: Int) throws(CommandError) {
+  package mutating func charge(_ count: Int) throws(CommandError) {
     guard isCounting else { return }
     if let refusal { throw refusal }
     guard count <= Self.unitsMax - units else { throw refuse(.tooMuchWork) }
@@ -84,7 +84,7 @@ struct WorkMeter: Hashable, Sendable {
   }
 
   /// Returns the answer, or the error if it doesn't fit.
-  mutating func admitted(_ answer: Reply) -> Reply {
+  package mutating func admitted(_ answer: Reply) -> Reply {
     do throws(CommandError) {
       try admit(answer)
       return answer

@@ -112,7 +112,7 @@ extension JSONWriter {
 
 extension StoredValue.Kind {
   /// The name that JSON clients see if JSON cannot hold the value.
-  var jsonName: String {
+  package var jsonName: String {
     switch self {
     case .string: "string"
     case .json: "json"

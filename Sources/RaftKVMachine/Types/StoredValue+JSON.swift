@@ -32,7 +32,7 @@ extension StoredValue {
   private static var escapedBytesMax: Int { 16 << 20 }
 
   /// The value as a JSON text; nil if it has no JSON form.
-  var json: Bytes? {
+  package var json: Bytes? {
     switch kind {
     case .json: return payload
     case .bloomFilter, .hash, .set, .sortedSet, .list, .stream: return nil

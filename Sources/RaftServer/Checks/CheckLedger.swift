@@ -46,7 +46,7 @@ struct CheckRound: Hashable, Sendable {
     let votes = answers.filter(\.isVoter).map(\.digest)
     guard let own = answers.first(where: { $0.node == node })?.digest, !own.isEmpty,
       let agreed = votes.first(where: { vote in !vote.isEmpty && 2 * votes.count { $0 == vote } > votes.count
-        })
+      })
     else { return nil }
     return own != agreed
   }

@@ -15,7 +15,9 @@ extension DriverCore {
     let ticket = takeTicket()
     if isWithdrawn {
       endings.append(.write(ticket: ticket, .notExecuted(.notReady)))
-    } else if level > FeatureLevel.lowest && level > committedLevel || version > 1 && version > committedVersion {
+    } else if level > FeatureLevel.lowest && level > committedLevel
+      || version > 1 && version > committedVersion
+    {
       endings.append(.write(ticket: ticket, .notExecuted(.notSupportedYet)))
     } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
       endings.append(.write(ticket: ticket, .notExecuted(.busy)))

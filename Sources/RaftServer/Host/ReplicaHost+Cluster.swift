@@ -158,3 +158,49 @@ extension ReplicaHost {
     }
   }
 }
+
+extension ReplicaHost {
+  /// Starts a change. Returns its ticket, or nil if it has ended already.
+  @discardableResult
+  func changeMembers(
+    _ changes: [ConfigurationChange], within milliseconds: UInt64?,
+    then handler: @escaping (Result<Void, MembershipError>) -> Void
+  ) -> UInt64? {
+    loop.preconditionOnLoop()
+    if let obstacle = obstacleToLeading {
+      handler(.failure(obstacle))
+      return nil
+    }
+    let begun = withDriver { driver in
+      Result { () throws(ConfigurationChangeError) in
+        try driver.changeConfiguration(changes, deadline: driver.deadline(in: milliseconds))
+      }
+    }
+    switch begun {
+    case .success(let ticket): whenEnded(ticket) { handler($0.mapError(MembershipError.failed)) }
+    case .failure(.changesNothing): handler(.success(()))
+    case .failure(let error): handler(.failure(.refused(error)))
+    case nil: handler(.failure(.failed(.notExecuted(.notReady))))
+    }
+    return try? begun?.get()
+  }
+
+  func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
+    loop.preconditionOnLoop()
+    if let obstacle = obstacleToLeading { return .failure(obstacle) }
+    guard let target else {
+      let isBegun = withDriver { $0.handOver() } ?? false
+      return isBegun ? .success(()) : .failure(.notTransferred(.notAVoter))
+    }
+    let begun = withDriver { driver in
+      Result { () throws(TransferError) in try driver.transferLeadership(to: target) }
+    }
+    return begun?.mapError(MembershipError.notTransferred) ?? .failure(.failed(.notExecuted(.notReady)))
+  }
+
+  var obstacleToLeading: MembershipError? {
+    guard let node = running?.driver.node, !isStopped else { return .failed(.notExecuted(.notReady)) }
+    if node.isLeader { return nil }
+    return .notLeader(address: node.leader.flatMap { node.configuration.member($0)?.address })
+  }
+}

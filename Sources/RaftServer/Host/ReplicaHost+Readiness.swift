@@ -79,8 +79,3 @@ extension ReplicaHost {
     return running.driver.isWithdrawn ? nil : .success(())
   }
 }
-
-extension Replica {
-  /// The reason not to send requests to this replica right now, for load balancers; nil if it can serve them.
-  public var unreadyReason: String? { onLoop { host.unreadyReason } }
-}

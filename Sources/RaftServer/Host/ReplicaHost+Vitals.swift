@@ -1,5 +1,6 @@
 import RaftCore
 import RaftTransport
+import Synchronization
 
 // The data that nodes exchange about themselves so that each of them can show the whole cluster.
 
@@ -87,10 +88,23 @@ extension NodeStatus {
   }
 }
 
-extension Replica {
-  /// Sets the function that provides the latencies of client requests. Only the first call has an effect.
-  package func measureClients(by source: @escaping () -> RequestDurations) {
+extension ReplicaHost {
+  var metrics: ReplicaMetrics {
     loop.preconditionOnLoop()
-    if host.measurements.clientDurations == nil { host.measurements.clientDurations = source }
+    var metrics = measurements.metrics
+    metrics.syncDurations = disk.syncDurations.withLock { $0 }
+    metrics.certificateExpiry = transport.certificate?.expirySeconds
+    metrics.authorityExpiry = transport.authorityExpirySeconds
+    metrics.refusedConnections = transport.refusals
+    guard let running else { return metrics }
+    (metrics.logBytes, metrics.sentSnapshots) = running.driver.withNode {
+      ($0.appliedBytes, $0.sentSnapshots)
+    }
+    metrics.peers = running.driver.configuration.members.filter { $0.id != identity.node }.map { member in
+      PeerMetrics(
+        address: member.address, sentBytes: transport.sentBytes(to: member.address),
+        roundTrips: measurements.vitals.peer(member.id)?.roundTrips ?? DurationHistogram())
+    }
+    return metrics
   }
 }

@@ -7,14 +7,6 @@ import RaftTransport
 // nodes A and B have different limits. If a full node rejected an entry while applying it, A would
 // permanently lack a key that B has, and clients would see both states.
 
-extension ReplicaHost {
-  var isDataFull: Bool {
-    loop.preconditionOnLoop()
-    guard let limit = options.dataBytesMax, let running else { return false }
-    return running.driver.dataBytes > limit
-  }
-}
-
 extension Replica {
   /// Whether the data is larger than ``ReplicaOptions/dataBytesMax``. Client protocols then reject commands
   /// that may make it grow. The replica itself rejects none because it can't tell which ones do.

@@ -95,36 +95,3 @@ final class Measurements {
     }
   }
 }
-
-extension ReplicaHost {
-  var metrics: ReplicaMetrics {
-    loop.preconditionOnLoop()
-    var metrics = measurements.metrics
-    metrics.syncDurations = disk.syncDurations.withLock { $0 }
-    metrics.certificateExpiry = transport.certificate?.expirySeconds
-    metrics.authorityExpiry = transport.authorityExpirySeconds
-    metrics.refusedConnections = transport.refusals
-    guard let running else { return metrics }
-    (metrics.logBytes, metrics.sentSnapshots) = running.driver.withNode {
-      ($0.appliedBytes, $0.sentSnapshots)
-    }
-    metrics.peers = running.driver.configuration.members.filter { $0.id != identity.node }.map { member in
-      PeerMetrics(
-        address: member.address, sentBytes: transport.sentBytes(to: member.address),
-        roundTrips: measurements.vitals.peer(member.id)?.roundTrips ?? DurationHistogram())
-    }
-    return metrics
-  }
-}
-
-extension Replica {
-  /// Returns measurements since startup.
-  public func metrics() async -> ReplicaMetrics {
-    await withCheckedContinuation { done in
-      loop.async { [self] in done.resume(returning: currentMetrics) }
-    }
-  }
-
-  /// Measurements since startup.
-  public var currentMetrics: ReplicaMetrics { onLoop { host.metrics } }
-}

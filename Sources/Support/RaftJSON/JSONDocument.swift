@@ -37,7 +37,7 @@ package struct JSONDocument: Hashable, Sendable {
   package var kind: Kind { kind(at: 0) }
 
   /// Returns the type of the value at `range`.
-  func kind(of range: Range<Int>) -> Kind { kind(at: range.lowerBound) }
+  package func kind(of range: Range<Int>) -> Kind { kind(at: range.lowerBound) }
 
   private func kind(at offset: Int) -> Kind {
     switch text[offset] {
@@ -52,12 +52,12 @@ package struct JSONDocument: Hashable, Sendable {
 
   /// Returns the range of the member with this name, which must be canonical text with quotes. If there are
   /// several, the last one counts.
-  func value(of name: Bytes) -> Range<Int>? {
+  package func value(of name: Bytes) -> Range<Int>? {
     members.last { text[$0.name].elementsEqual(name) }?.value
   }
 
   /// The members without repeated names. Each name has its first position and its last value.
-  var distinctMembers: [Member] {
+  package var distinctMembers: [Member] {
     var positions: [ArraySlice<UInt8>: Int] = [:]
     var distinct: [Member] = []
     for member in members {

@@ -53,7 +53,7 @@ package struct JSONParser: Sendable {
   private(set) var stepCount = 0
 
   var state = State.value
-  var text: Bytes = []
+  package var text: Bytes = []
   /// The expected closing brackets, outermost first.
   private var closings: Bytes = []
   private var members: [JSONDocument.Member] = []

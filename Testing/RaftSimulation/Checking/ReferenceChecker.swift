@@ -106,7 +106,8 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   ///
   /// - Parameter floor: The value of ``answered`` when the client sent the command.
   mutating func judge(
-    _ id: CommandID, _ command: Machine.Command, outcome: Machine.Outcome, floor: LogIndex, _ report: (String) -> Void
+    _ id: CommandID, _ command: Machine.Command, outcome: Machine.Outcome, floor: LogIndex,
+    _ report: (String) -> Void
   ) {
     guard let known = executed[id] else {
       return report("command \(id.sequence) of session \(id.session) was answered, and is not in the log")

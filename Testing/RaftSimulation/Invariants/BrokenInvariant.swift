@@ -19,7 +19,9 @@ public struct BrokenInvariant: Hashable, Sendable, CustomStringConvertible {
 
   /// All of these facts, on several lines.
   public var description: String {
-    var lines = ["\"\(name)\" is broken with seed \(seed)", "  expected: \(expected)", "  actual:   \(actual)"]
+    var lines = [
+      "\"\(name)\" is broken with seed \(seed)", "  expected: \(expected)", "  actual:   \(actual)",
+    ]
     if !shortestRun.isEmpty {
       lines.append("  shortest run, \(shortestRun.count) of \(commandsInWholeRun) commands:")
       lines += shortestRun.enumerated().map { "    \($0 + 1). \($1)" }

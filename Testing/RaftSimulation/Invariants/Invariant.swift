@@ -57,7 +57,9 @@ struct Invariant<Machine: StateMachine>: Sendable {
     for (position, input) in run.enumerated() {
       let step = machine.step(input.command, at: input.context)
       let verdict = check(step)
-      if verdict.mismatch != nil { return Failure(run: Array(run[...position]), last: step, verdict: verdict) }
+      if verdict.mismatch != nil {
+        return Failure(run: Array(run[...position]), last: step, verdict: verdict)
+      }
     }
     return nil
   }

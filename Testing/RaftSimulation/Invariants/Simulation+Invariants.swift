@@ -19,7 +19,8 @@ extension Simulation {
   public func invariant(
     _ name: String,
     _ check:
-      @escaping @Sendable (_ before: Machine, _ command: Machine.Command, _ after: Machine) -> InvariantVerdict
+      @escaping @Sendable (_ before: Machine, _ command: Machine.Command, _ after: Machine) ->
+      InvariantVerdict
   ) -> Simulation {
     adding(name) { check($0.before, $0.command, $0.after) }
   }
@@ -27,12 +28,15 @@ extension Simulation {
   /// Returns this simulation with a rule that also sees the outcome and the context of each command.
   public func invariant(
     _ name: String,
-    _ check: @escaping @Sendable (SimulatedStep<Machine, Machine.Command, Machine.Outcome>) -> InvariantVerdict
+    _ check:
+      @escaping @Sendable (SimulatedStep<Machine, Machine.Command, Machine.Outcome>) -> InvariantVerdict
   ) -> Simulation {
     adding(name, check)
   }
 
-  func adding(_ name: String, _ check: @escaping @Sendable (MachineStep<Machine>) -> InvariantVerdict) -> Simulation {
+  func adding(_ name: String, _ check: @escaping @Sendable (MachineStep<Machine>) -> InvariantVerdict)
+    -> Simulation
+  {
     var simulation = self
     simulation.invariants.append(Invariant(name: name, check: check))
     return simulation

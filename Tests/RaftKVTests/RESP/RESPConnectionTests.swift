@@ -233,9 +233,9 @@ struct RESPConnectionTests {
     let keys = (0..<100_000).map { "*2\n$5\nWATCH\n$7\nk\(100_000 + $0)\n" }
     #expect(client.send(keys.joined()).hasPrefix("+OK|+OK|"))
     #expect(client.send("WATCH one more\n").hasPrefix("-ERR too many keys are watched"))
-    #expect(client.connection.watched.count == 100_000)
+    #expect(client.connection.state.transaction.watched.count == 100_000)
     #expect(client.send("SET k100000 1\nUNWATCH\nWATCH a a\nWATCH a b\n") == "+OK|+OK|+OK|+OK|")
-    #expect(client.connection.watched.keys.map(\.key) == [bytes("a"), bytes("b")])
+    #expect(client.connection.state.transaction.watched.keys.map(\.key) == [bytes("a"), bytes("b")])
   }
 
   @Test("a few bytes cannot create a long value")

@@ -1,6 +1,6 @@
 import Foundation
-import RaftBackup
 import RaftCore
+import RaftDigest
 import RaftKV
 import RaftServer
 import Testing

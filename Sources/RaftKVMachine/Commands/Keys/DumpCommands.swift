@@ -3,7 +3,7 @@ import RaftCore
 /// DUMP and RESTORE, which copy a value to another key, also between clusters. The format is specific to
 /// this program. It consists of a mark, the kind of the value, the value or its members with their lengths,
 /// and a checksum (8 bytes, little-endian).
-enum DumpCommands {
+package enum DumpCommands {
   static let all: [CommandInfo] = [
     CommandInfo("dump", 2, "readonly @keyspace", keys: .one, run: dump),
     CommandInfo("restore", -4, "write denyoom @keyspace @dangerous", keys: .one, run: restore),
@@ -28,7 +28,7 @@ enum DumpCommands {
   }
 
   /// Appends the checksum.
-  static func sealed(dump: consuming Bytes) -> Bytes {
+  package static func sealed(dump: consuming Bytes) -> Bytes {
     dump.append(littleEndian: ByteHash.hash(dump, seed: 0))
     return dump
   }

@@ -1,7 +1,7 @@
 /// The command categories of Redis, for use in rules.
-enum CommandCategory {
+package enum CommandCategory {
   /// All categories, in the order of `ACL CAT`. Some have no commands here, but rules may still name them.
-  static let all = [
+  package static let all = [
     "keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
     "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction",
     "scripting",
@@ -25,7 +25,7 @@ extension CommandTable {
 
   /// Returns the commands for a word in a rule, such as `@read`, `get`, `client` with all its subcommands, or
   /// `client|kill`. Returns nil if the word is unknown.
-  static func commands(named word: String) -> [CommandInfo]? {
+  package static func commands(named word: String) -> [CommandInfo]? {
     if word == "@all" { return parts }
     if word.hasPrefix("@") {
       let category = String(word.dropFirst())

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The reason why a request isn't allowed.
-enum Denial: Error, Hashable, Sendable {
+package enum Denial: Error, Hashable, Sendable {
   /// The connection has not logged in, or its login is no longer valid.
   case loginRequired
   /// The rules exclude the command.
@@ -16,7 +16,7 @@ enum Denial: Error, Hashable, Sendable {
   case tooMuchWork
 
   /// The error message for Redis clients. The message for databases is the same as in Valkey.
-  var text: String {
+  package var text: String {
     switch self {
     case .loginRequired: "NOAUTH Authentication required."
     case .command(let name): "NOPERM this user has no permissions to run the '\(name)' command"
@@ -28,7 +28,7 @@ enum Denial: Error, Hashable, Sendable {
   }
 
   /// The reply to `ACL DRYRUN`.
-  var dryRunText: String {
+  package var dryRunText: String {
     switch self {
     case .command(let name): "This user has no permissions to run the '\(name)' command"
     case .key(let key):
@@ -41,7 +41,7 @@ enum Denial: Error, Hashable, Sendable {
   }
 
   /// The reason, in the words of `ACL LOG`.
-  var reason: String {
+  package var reason: String {
     switch self {
     case .loginRequired: "auth"
     case .command: "command"

@@ -3,7 +3,7 @@ import RaftCore
 extension WorkMeter {
   /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
   /// of a pipeline gets its own.
-  static var forRights: WorkMeter {
+  package static var forRights: WorkMeter {
     var meter = WorkMeter()
     try? meter.charge(unitsMax - unitsMax / 16)
     return meter
@@ -13,7 +13,7 @@ extension WorkMeter {
 /// The compiled rules of a user.
 ///
 /// The result of a check depends only on the rules and the command, so all replicas agree.
-struct Rights: Sendable {
+package struct Rights: Sendable {
   private let commands: Set<ObjectIdentifier>
   private let allowsAllCommands: Bool
   private let keys: [(access: User.KeyAccess, text: Bytes, pattern: GlobPattern)]
@@ -34,7 +34,7 @@ struct Rights: Sendable {
   }
 
   /// Returns the commands that a list of rules allows, applied in order.
-  static func commands(of rules: [String]) -> Set<ObjectIdentifier> {
+  package static func commands(of rules: [String]) -> Set<ObjectIdentifier> {
     var allowed: Set<ObjectIdentifier> = []
     for rule in rules {
       let named = (CommandTable.commands(named: String(rule.dropFirst())) ?? []).map { ObjectIdentifier($0) }
@@ -47,9 +47,9 @@ struct Rights: Sendable {
   var isUnrestricted: Bool { allowsAllCommands && allowsAllKeys && allowsAllChannels && databases == nil }
 
   /// Whether the user may change users, which opens the way to every other right.
-  var isAdministrator: Bool { allows("acl|setuser") }
+  package var isAdministrator: Bool { allows("acl|setuser") }
 
-  func allows(_ name: String) -> Bool {
+  package func allows(_ name: String) -> Bool {
     CommandTable.commands(named: name)?.allSatisfy { commands.contains(ObjectIdentifier($0)) } ?? false
   }
 
@@ -96,7 +96,7 @@ struct Rights: Sendable {
   ///   - info: The command.
   ///   - namespace: The database in which it runs.
   ///   - meter: The budget for comparing keys.
-  func check(
+  package func check(
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
   ) throws(Denial) {
     guard !isUnrestricted else { return }
@@ -124,7 +124,7 @@ struct Rights: Sendable {
   }
 
   /// Checks a channel. A pattern must be the same as one in the rules, as in Redis.
-  func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
+  package func checkChannel(_ name: Bytes, isPattern: Bool, _ meter: inout WorkMeter) throws(Denial) {
     guard !allowsAllChannels else { return }
     for rule in channels {
       do throws(CommandError) {
@@ -139,7 +139,7 @@ struct Rights: Sendable {
   }
 
   /// Whether the user may learn that a key has changed.
-  func maySee(_ event: KeyEvent) -> Bool {
+  package func maySee(_ event: KeyEvent) -> Bool {
     var meter = WorkMeter.forRights
     do throws(Denial) {
       try checkDatabase(event.namespace)

@@ -8,53 +8,59 @@ import RaftCore
 /// each with a 4-byte length. Each key pattern has its access (1 byte) before it.
 public struct User: ByteCodable, Hashable {
   /// The properties of a user besides its rules.
-  struct Flags: OptionSet, Hashable {
-    let rawValue: UInt8
+  package struct Flags: OptionSet, Hashable {
+    package let rawValue: UInt8
 
-    static let on = Flags(rawValue: 1)
-    static let noPassword = Flags(rawValue: 2)
-    static let sanitized = Flags(rawValue: 4)
-    static let unsanitized = Flags(rawValue: 8)
-    static let allDatabases = Flags(rawValue: 16)
+    package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    package static let on = Flags(rawValue: 1)
+    package static let noPassword = Flags(rawValue: 2)
+    package static let sanitized = Flags(rawValue: 4)
+    package static let unsanitized = Flags(rawValue: 8)
+    package static let allDatabases = Flags(rawValue: 16)
   }
 
   /// The access to keys that a pattern grants.
-  struct KeyAccess: OptionSet, Hashable {
-    let rawValue: UInt8
+  package struct KeyAccess: OptionSet, Hashable {
+    package let rawValue: UInt8
 
-    static let read = KeyAccess(rawValue: 1)
-    static let write = KeyAccess(rawValue: 2)
-    static let all: KeyAccess = [.read, .write]
+    package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    package static let read = KeyAccess(rawValue: 1)
+    package static let write = KeyAccess(rawValue: 2)
+    package static let all: KeyAccess = [.read, .write]
   }
 
-  struct KeyRule: Hashable {
-    var access: KeyAccess
-    var pattern: Bytes
+  package struct KeyRule: Hashable {
+    package var access: KeyAccess
+    package var pattern: Bytes
+
+    package init(access: KeyAccess, pattern: Bytes) { (self.access, self.pattern) = (access, pattern) }
   }
 
   private static let version: UInt8 = 1
-  static let defaultName = Bytes("default".utf8)
+  package static let defaultName = Bytes("default".utf8)
 
-  var name: Bytes
-  var flags: Flags = [.allDatabases]
-  var passwords: [PasswordHash] = []
+  package var name: Bytes
+  package var flags: Flags = [.allDatabases]
+  package var passwords: [PasswordHash] = []
   /// The command rules, such as `+@read`, applied in order. The first one is `+@all` or `-@all`.
-  var commands = ["-@all"]
-  var keys: [KeyRule] = []
-  var channels: [Bytes] = []
+  package var commands = ["-@all"]
+  package var keys: [KeyRule] = []
+  package var channels: [Bytes] = []
   /// The allowed databases by name, unless all are allowed.
-  var databases: [Bytes] = []
+  package var databases: [Bytes] = []
   /// The revision of the last change.
-  var generation: UInt64 = 0
+  package var generation: UInt64 = 0
   /// The lowest generation of a valid login. Since earlier logins, the user was off, or a different user had
   /// this name.
-  var firstValidGeneration: UInt64 = 0
+  package var firstValidGeneration: UInt64 = 0
 
   /// Creates a user without any rights.
-  init(name: Bytes) { self.name = name }
+  package init(name: Bytes) { self.name = name }
 
   /// The user `default` before its first change. It needs no password, and has all rights.
-  static let untouchedDefault: User = {
+  package static let untouchedDefault: User = {
     var user = User(name: defaultName)
     user.flags = [.on, .noPassword, .allDatabases]
     user.commands = ["+@all"]
@@ -63,8 +69,8 @@ public struct User: ByteCodable, Hashable {
     return user
   }()
 
-  var isOn: Bool { flags.contains(.on) }
-  var hasNoPassword: Bool { flags.contains(.noPassword) }
+  package var isOn: Bool { flags.contains(.on) }
+  package var hasNoPassword: Bool { flags.contains(.noPassword) }
 
   public func encode(into writer: inout ByteWriter) {
     writer.write(Self.version)
@@ -133,7 +139,7 @@ public struct UserChange: ByteCodable, Hashable {
   /// The new user; nil to remove it.
   public var user: User?
 
-  init(name: Bytes, expected: UInt64, user: User?) {
+  package init(name: Bytes, expected: UInt64, user: User?) {
     self.name = name
     self.expected = expected
     self.user = user

@@ -87,14 +87,3 @@ extension Replica {
     }
   }
 }
-
-extension ReplicaHost {
-  /// Gives a new driver the files of its checks.
-  func resumeChecks() {
-    running?.driver.core.space = space
-    guard let path = options.checks?.folder, let cluster = identity.cluster else { return }
-    let folder = CheckFolder(
-      path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
-    running?.driver.resumeChecks(from: folder.record(), on: folder)
-  }
-}

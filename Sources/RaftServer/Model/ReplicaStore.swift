@@ -1,4 +1,3 @@
-import Dispatch
 import RaftCore
 import RaftStore
 
@@ -27,36 +26,4 @@ public enum ReplicaStore: Sendable {
 
   /// On stable storage, in a directory that belongs to the node, with the default options.
   public static func folder(_ path: String) -> Self { .durable(VolumeOptions(path: path)) }
-
-  private var kind: StoreKind {
-    switch self {
-    case .memory: .memory
-    case .durable: .durable
-    case .custom(let kind, _): kind
-    }
-  }
-
-  /// Opens the store on a separate thread, so that nothing else has to wait.
-  func open<Machine>(
-    blank: Applier<Machine>, address: String, newNode: NodeID
-  ) async throws -> OpenedStore<Machine> {
-    try await withCheckedThrowingContinuation {
-      (done: CheckedContinuation<OpenedStore<Machine>, any Error>) in
-      DispatchQueue(label: "raftnode.start").async {
-        do {
-          let store: any LogStore & SnapshotStore =
-            switch self {
-            case .memory: MemoryLogStore()
-            case .durable(let options):
-              try Volume.open(options, keepsState: Machine.self is any StoredStateMachine.Type)
-            case .custom(_, let open): try open()
-            }
-          done.resume(
-            returning: try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode))
-        } catch {
-          done.resume(throwing: error)
-        }
-      }
-    }
-  }
 }

@@ -1,0 +1,23 @@
+import RaftCore
+import RaftTransport
+import Synchronization
+
+extension Replica {
+  /// Sets the function that provides the latencies of client requests. Only the first call has an effect.
+  package func measureClients(by source: @escaping () -> RequestDurations) {
+    loop.preconditionOnLoop()
+    if host.measurements.clientDurations == nil { host.measurements.clientDurations = source }
+  }
+}
+
+extension Replica {
+  /// Returns measurements since startup.
+  public func metrics() async -> ReplicaMetrics {
+    await withCheckedContinuation { done in
+      loop.async { [self] in done.resume(returning: currentMetrics) }
+    }
+  }
+
+  /// Measurements since startup.
+  public var currentMetrics: ReplicaMetrics { onLoop { host.metrics } }
+}
