@@ -28,7 +28,7 @@ package struct JSONDocument: Hashable, Sendable {
     case object
   }
 
-  init(text: Bytes, members: [Member]) {
+  package init(text: Bytes, members: [Member]) {
     self.text = text
     self.members = members
   }

@@ -112,7 +112,7 @@ package struct JSONParser: Sendable {
   }
 
   /// Whether `text` is a single JSON text, of any length.
-  static func accepts(_ text: Bytes) -> Bool {
+  package static func accepts(_ text: Bytes) -> Bool {
     var parser = JSONParser(limits: JSONLimits(bytesMax: .max, nestingMax: .max, membersMax: .max))
     do throws(JSONError) {
       guard try parser.parse(text) == text.count else { return false }
