@@ -19,6 +19,8 @@ public struct SimulationPlan: Hashable, Sendable {
   /// Whether the cluster is short of resources. The first host's disk is slow, a leader has little room for
   /// unapplied entries, and a new connection has no room for batches at first.
   public var isOverloaded = false
+  /// The size in bytes above which the commands of sessions travel in parts of that size; nil if none do.
+  package var partBytes: Int?
   /// The number of ticks within which the healed part of the cluster must elect a leader, answer clients, and
   /// agree.
   public var recoveryTicks: UInt64 = 3_000

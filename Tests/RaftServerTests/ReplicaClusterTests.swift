@@ -8,9 +8,28 @@ import Testing
 struct Register: StateMachine {
   struct Add: ByteCodable {
     var amount: Int
-    init(_ amount: Int) { self.amount = amount }
-    func encode(into writer: inout ByteWriter) { amount.encode(into: &writer) }
-    init(from reader: inout ByteReader) throws(MalformedBytes) { amount = try Int(from: &reader) }
+    /// The number of further bytes: none, or at least 100. Their pattern shows if any are out of place.
+    var padding = 0
+
+    init(_ amount: Int, padding: Int = 0) { (self.amount, self.padding) = (amount, padding) }
+
+    func encode(into writer: inout ByteWriter) {
+      amount.encode(into: &writer)
+      writer.writeRaw(pattern)
+    }
+
+    init(from reader: inout ByteReader) throws(MalformedBytes) {
+      amount = try Int(from: &reader)
+      guard reader.remaining >= 100 else { return }
+      padding = reader.remaining
+      guard try reader.readRaw(padding) == pattern else { throw MalformedBytes("wrong padding", offset: 8) }
+    }
+
+    private var pattern: Bytes {
+      var bytes = Bytes(0..<251)
+      while bytes.count < padding { bytes += bytes }
+      return Bytes(bytes.prefix(padding))
+    }
   }
 
   var value = 0

@@ -21,6 +21,15 @@ struct SimulationTests {
     #expect(RegisterSimulation(plan).run().violations == [])
   }
 
+  @Test("commands that travel in parts run exactly once", arguments: 1...6 as ClosedRange<UInt64>)
+  func parts(seed: UInt64) {
+    var plan = SimulationPlan(seed: seed, profile: seed % 2 == 0 ? .rough : .hostile, nodes: 3, ticks: 1_500)
+    plan.partBytes = 3
+    let report = RegisterSimulation(plan).run()
+    #expect(report.violations == [])
+    #expect(report.acknowledged > 0)
+  }
+
   @Test("equal seeds give equal runs, and different seeds different ones")
   func sameSeedSameRun() {
     let first = RegisterSimulation(SimulationPlan(seed: 42, nodes: 3, ticks: 1_000)).run()

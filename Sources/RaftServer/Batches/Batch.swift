@@ -8,6 +8,8 @@ package enum OperationKind: UInt8, Sendable {
   case openSession = 2
   /// Closes a client session.
   case closeSession = 3
+  /// Carries a part of a large command. The last part runs it.
+  case part = 4
 }
 
 /// The origin of a node's batches. Their numbers start at 1 in every term.
@@ -121,7 +123,7 @@ package struct BatchReader: Sendable {
 
   private static func kind(_ byte: UInt8) throws(MalformedBytes) -> OperationKind {
     guard let kind = OperationKind(rawValue: byte) else {
-      throw MalformedBytes("an operation kind is 1, 2 or 3", offset: 1)
+      throw MalformedBytes("an operation kind is 1 to 4", offset: 1)
     }
     return kind
   }

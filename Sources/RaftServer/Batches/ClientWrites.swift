@@ -9,7 +9,7 @@ struct ClientWrites: Sendable {
   struct Batch: Sendable {
     struct Operation: Sendable {
       let ticket: UInt64
-      let deadline: Ticks
+      var deadline: Deadline
       /// The offset at which its bytes end.
       let end: Int
       /// Whether the client has received a response or is gone.
@@ -23,7 +23,11 @@ struct ClientWrites: Sendable {
     var firstDeadline = Ticks(.max)
     /// Whether any operation has ended without running.
     var hasEnded = false
+    /// Whether the batch holds a part of a large command, and nothing else.
+    var isPart = false
 
+    /// The bytes that count towards the limit for waiting writes. Large commands have their own.
+    var countedBytes: Int { isPart ? 0 : writer.count - BatchLayout.headerBytes }
     /// Whether a client is waiting for any of the operations.
     var hasOpen: Bool { operations.contains { !$0.isOver } }
 
@@ -73,17 +77,25 @@ struct ClientWrites: Sendable {
 
   // MARK: - Adding writes
 
+  /// The result of adding a write.
+  enum Addition {
+    case added
+    /// Nothing was added, because the command can't be decoded.
+    case unreadable
+    /// Nothing was added, because this command doesn't fit into an entry.
+    case large(ArraySlice<UInt8>)
+  }
+
   /// Adds a write.
   ///
   /// - Parameters:
   ///   - bytesMax: The maximum size of its command in bytes.
   ///   - isReadable: Whether the encoded command can be decoded. Counter-example to assuming that: a command's
   ///     decoder rejects a value that its encoder writes. The entry is committed, and stops every replica for good.
-  /// - Returns: The reason why nothing was added, or nil.
   mutating func add(
-    _ kind: OperationKind, _ stamp: SessionStamp, ticket: UInt64, deadline: Ticks, bytesMax: Int,
+    _ kind: OperationKind, _ stamp: SessionStamp, ticket: UInt64, deadline: Deadline, bytesMax: Int,
     isReadable: (ByteReader) -> Bool, _ command: (inout ByteWriter) -> Void
-  ) -> ReplicaError.Reason? {
+  ) -> Addition {
     if !isLastOpen { batches.append(Batch(capacity: 512)) }
     let place = batches.count - 1
     let start = batches[place].writer.count
@@ -91,23 +103,44 @@ struct ClientWrites: Sendable {
     let end = encoded.upperBound
     let fits = end - start - BatchLayout.operationBytes <= bytesMax
     guard fits, kind != .command || isReadable(ByteReader(batches[place].writer.bytes, in: encoded)) else {
-      batches[place].writer.bytes.removeLast(end - start)
+      // A large command keeps the buffer, and the batch gets a copy of the few bytes before it.
+      let bytes = batches[place].writer.bytes
+      batches[place].writer.bytes = Bytes(bytes[..<start])
       if batches[place].operations.isEmpty { batches.removeLast() }
-      return fits ? .unreadable : .tooLarge
+      return fits ? .unreadable : .large(bytes[encoded])
     }
     batches[place].operations.append(.init(ticket: ticket, deadline: deadline, end: end))
-    batches[place].firstDeadline = min(batches[place].firstDeadline, deadline)
+    batches[place].firstDeadline = min(batches[place].firstDeadline, deadline.ticks)
     count += 1
     bytes += end - start
     // A large write gets its own batch.
     if end - start > Self.batchBytesMax, batches[place].operations.count > 1 { split(place, from: start) }
-    return nil
+    return .added
   }
+
+  /// Adds a part of a large command as a batch of its own.
+  ///
+  /// - Parameter write: The write if this is its last part. No client waits for any other.
+  mutating func addPart(of write: LargeWrites.Write?, bytes: Int, _ body: (inout ByteWriter) -> Void) {
+    var batch = Batch(capacity: BatchLayout.headerBytes + 2 * BatchLayout.operationBytes + bytes)
+    batch.isPart = true
+    let end = batch.writer.writeOperation(.part, write?.stamp ?? .none, body).upperBound
+    let deadline = write?.deadline ?? Deadline(ticks: Ticks(.max))
+    batch.operations = [.init(ticket: write?.ticket ?? 0, deadline: deadline, end: end, isOver: write == nil)]
+    batch.firstDeadline = deadline.ticks
+    if write != nil { count += 1 }
+    batches.append(batch)
+  }
+
+  /// The number of parts of large commands that haven't been applied yet.
+  var partCount: Int { batches.count(where: \.isPart) }
+  /// Whether a client waits for the last part of a large command.
+  var hasOpenPart: Bool { batches.contains { $0.isPart && $0.hasOpen } }
 
   private var isLastOpen: Bool {
     let last = batches.count - 1
     return last >= sentCount && batches[last].writer.count < Self.batchBytesMax
-      && batches[last].operations.count < Self.batchOperationsMax
+      && batches[last].operations.count < Self.batchOperationsMax && !batches[last].isPart
   }
 
   /// Moves the last operation of a batch, which begins at `start`, into a new batch.
@@ -116,7 +149,7 @@ struct ClientWrites: Sendable {
     var alone = Batch(capacity: BatchLayout.headerBytes + last.end - start)
     alone.writer.writeRaw(batches[place].writer.bytes[start...])
     alone.operations = [.init(ticket: last.ticket, deadline: last.deadline, end: alone.writer.count)]
-    alone.firstDeadline = last.deadline
+    alone.firstDeadline = last.deadline.ticks
     batches[place].writer.bytes.removeLast(last.end - start)
     batches.append(alone)
   }
@@ -180,9 +213,9 @@ struct ClientWrites: Sendable {
       rest.writer.writeRaw(former.writer.bytes[start..<operation.end])
       rest.operations.append(
         .init(ticket: operation.ticket, deadline: operation.deadline, end: rest.writer.count))
-      rest.firstDeadline = min(rest.firstDeadline, operation.deadline)
+      rest.firstDeadline = min(rest.firstDeadline, operation.deadline.ticks)
     }
-    bytes -= former.writer.count - rest.writer.count
+    bytes -= former.countedBytes - rest.countedBytes
     batches[place] = rest
   }
 
@@ -239,7 +272,7 @@ struct ClientWrites: Sendable {
     let batch = batches.removeFirst()
     sentCount -= 1
     sentBytes -= batch.writer.count
-    bytes -= batch.writer.count - BatchLayout.headerBytes
+    bytes -= batch.countedBytes
     guard batch.hasOpen else { return [] }
     let open = batch.operations.filter { !$0.isOver }.map(\.ticket)
     count -= open.count
@@ -263,7 +296,16 @@ struct ClientWrites: Sendable {
   /// Ends the writes whose deadline has passed.
   mutating func expire(at now: Ticks) -> [Ended] {
     guard batches.contains(where: { $0.firstDeadline <= now }) else { return [] }
-    return end(in: batches.indices) { $0.deadline <= now }
+    return end(in: batches.indices) { $0.deadline.ticks <= now }
+  }
+
+  /// Moves the deadlines that pause.
+  mutating func pause(for ticks: Int) {
+    for place in batches.indices {
+      for position in batches[place].operations.indices {
+        batches[place].operations[position].deadline.pause(for: ticks)
+      }
+    }
   }
 
   /// Ends the writes with certain tickets.
@@ -285,7 +327,7 @@ struct ClientWrites: Sendable {
         let operation = batches[place].operations[position]
         guard !operation.isOver else { continue }
         guard isDue(operation) else {
-          first = min(first, operation.deadline)
+          first = min(first, operation.deadline.ticks)
           continue
         }
         batches[place].operations[position].isOver = true
@@ -297,8 +339,9 @@ struct ClientWrites: Sendable {
     count -= ended.count
     // Remove unsent batches in which everything has ended. Counter-example to keeping them until the next
     // leader receives the rest: if there is no leader, ended writes fill up the memory for writes.
-    for place in places.reversed() where place >= sentCount && !batches[place].hasOpen {
-      bytes -= batches.remove(at: place).writer.count - BatchLayout.headerBytes
+    for place in places.reversed()
+    where place >= sentCount && batches[place].hasEnded && !batches[place].hasOpen {
+      bytes -= batches.remove(at: place).countedBytes
     }
     return ended
   }

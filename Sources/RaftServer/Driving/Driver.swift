@@ -135,21 +135,29 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// - Parameters:
   ///   - level: The lowest ``FeatureLevel`` that supports the command.
   ///   - version: The first version of the state machine that supports it.
+  ///   - pauses: Whether the deadline moves while the write only waits for this node's own work.
+  ///   - encoded: The bytes that `command` writes, if the caller has them.
   ///   - command: Encodes the command.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    deadline: Ticks, command: (inout ByteWriter) -> Void
+    deadline: Ticks, pauses: Bool = false, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
-    core.submit(kind, session: session, level: level, version: version, deadline: deadline, command: command)
+    core.submit(
+      kind, session: session, level: level, version: version,
+      deadline: Deadline(ticks: deadline, pauses: pauses),
+      encoded: encoded, command: command)
   }
 
   /// Accepts a write whose command is already encoded.
   package mutating func submit(
     _ kind: OperationKind, session: SessionStamp, operation: Bytes,
-    level: UInt8 = FeatureLevel.lowest, version: Int = 1, deadline: Ticks
+    level: UInt8 = FeatureLevel.lowest, version: Int = 1, deadline: Ticks, pauses: Bool = false
   ) -> UInt64 {
-    submit(kind, session: session, level: level, version: version, deadline: deadline) {
+    submit(
+      kind, session: session, level: level, version: version, deadline: deadline, pauses: pauses,
+      encoded: operation
+    ) {
       $0.writeRaw(operation)
     }
   }
@@ -318,6 +326,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   }
 
   private mutating func complete(_ ticket: UInt64, _ effect: Applier<Machine>.Effect) {
+    if case .part = effect { return core.largeWrites.startOver() }
     core.hasCompletions = true
     completions.append(.write(ticket: ticket, effect.result))
   }
@@ -492,6 +501,7 @@ extension Applier.Effect {
     case .opened(let session): .success(.opened(session))
     case .closed: .success(.closed)
     case .sessionExpired: .failure(.unknown(.sessionExpired))
+    case .part, .unreadable: .failure(.notExecuted(.unreadable))
     }
   }
 }

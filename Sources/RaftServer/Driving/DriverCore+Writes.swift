@@ -7,10 +7,11 @@ import RaftTransport
 extension DriverCore {
   /// Accepts a write.
   ///
+  /// - Parameter encoded: The command if it is already encoded. A large one then isn't copied.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
-    _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Ticks,
-    command: (inout ByteWriter) -> Void
+    _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
+    encoded: Bytes?, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     let ticket = takeTicket()
     if isWithdrawn {
@@ -21,13 +22,32 @@ extension DriverCore {
       endings.append(.write(ticket: ticket, .notExecuted(.notSupportedYet)))
     } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
       endings.append(.write(ticket: ticket, .notExecuted(.busy)))
-    } else if let reason = writes.add(
-      kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax,
-      isReadable: isReadable, command)
-    {
-      endings.append(.write(ticket: ticket, .notExecuted(reason)))
+    } else if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
+      submit(.init(ticket: ticket, stamp: session, deadline: deadline, command: encoded[...]))
+    } else {
+      switch writes.add(
+        kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax,
+        isReadable: isReadable, command)
+      {
+      case .added: break
+      case .unreadable: endings.append(.write(ticket: ticket, .notExecuted(.unreadable)))
+      case .large(let bytes):
+        submit(.init(ticket: ticket, stamp: session, deadline: deadline, command: bytes))
+      }
     }
     return ticket
+  }
+
+  /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
+  /// be, every replica rejects it.
+  private mutating func submit(_ write: LargeWrites.Write) {
+    if write.command.count > options.largeCommandBytesMax || write.command.count > UInt32.max
+      || committedLevel < FeatureLevel.ofChains
+    {
+      endings.append(.write(ticket: write.ticket, .notExecuted(.tooLarge)))
+    } else if !largeWrites.add(write) {
+      endings.append(.write(ticket: write.ticket, .notExecuted(.busy)))
+    }
   }
 
   /// Returns the next ticket, a number that increases for the life of the process.
@@ -37,7 +57,9 @@ extension DriverCore {
   }
 
   /// The number of pending requests.
-  var requestCount: Int { writes.count + reads.count + answerable.count + memberChanges.count }
+  var requestCount: Int {
+    writes.count + largeWrites.count + reads.count + answerable.count + memberChanges.count
+  }
 
   // MARK: - On the node that received the request
 
@@ -51,6 +73,7 @@ extension DriverCore {
   mutating func sendWrites() {
     appendHeld()
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
+    if !largeWrites.isEmpty { largeWrites.feed(&writes) }
     suspectLoss()
     guard writes.hasWaiting || resendAfter != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
@@ -168,6 +191,9 @@ extension DriverCore {
     do {
       while let operation = try batch.next() {
         guard operation.kind != .command || isReadable(operation.command) else { return false }
+        guard operation.kind == .part else { continue }
+        guard node.configuration.level >= FeatureLevel.ofChains else { return false }
+        _ = try ChainPart(operation.command)
       }
       return true
     } catch {
@@ -237,6 +263,9 @@ extension DriverCore {
   /// Records that the current batch has been applied completely.
   mutating func didEndBatch() {
     if isApplyingOwn {
+      if !largeWrites.isEmpty, writes.sent.first?.isPart == true {
+        largeWrites.didProgress(until: deadline(in: nil))
+      }
       writes.removeFirst()
       didMakeProgress()
     }
@@ -259,6 +288,13 @@ extension DriverCore {
     giveUp(ended.filter(\.isSent).map(\.ticket), reason)
   }
 
+  /// Completes large writes that are certain not to run, because their last part doesn't exist yet.
+  private mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
+    for ticket in largeWrites.end(where: isDue) {
+      endings.append(.write(ticket: ticket, .notExecuted(reason)))
+    }
+  }
+
   /// Handles a committed configuration that doesn't include this node. The leader has accepted nothing from
   /// this node since it appended that configuration. Writes that haven't been applied by now therefore never
   /// will be, and their clients must use another node.
@@ -270,6 +306,7 @@ extension DriverCore {
     writes.takeBack()
     writes.rename()
     end(writes.endWaiting(), with: .stopping)
+    endLarge(with: .stopping) { _ in true }
   }
 
   /// Handles a snapshot that has replaced entries, so the outcome of each is unknown. Batches that the leader
@@ -287,6 +324,7 @@ extension DriverCore {
     guard requestCount > 0 else { return }
     let reason: ReplicaError.Reason = node.leader == nil ? .noLeader : .deadline
     end(writes.expire(at: now.ticks), with: reason)
+    endLarge(with: reason) { [now] in $0.deadline.ticks <= now.ticks }
     for ticket in reads.expire(at: now.ticks) { endings.append(.read(ticket: ticket, .notExecuted(reason))) }
     for change in memberChanges.expire(at: now.ticks) {
       endings.append(.write(ticket: change.ticket, .unknown(reason)))
@@ -296,6 +334,7 @@ extension DriverCore {
   /// Completes requests whose callers no longer wait. A write that hasn't left the node never will.
   mutating func cancel(where isCancelled: (UInt64) -> Bool) {
     end(writes.cancel(where: isCancelled), with: .deadline)
+    endLarge(with: .deadline) { isCancelled($0.ticket) }
     for ticket in reads.cancel(where: isCancelled) {
       endings.append(.read(ticket: ticket, .notExecuted(.deadline)))
     }
@@ -308,6 +347,7 @@ extension DriverCore {
   /// new entries, so reads would wait for them forever, and no leader accepts its writes. Writes that were
   /// already sent still complete normally.
   mutating func endAsNoMember() {
+    endLarge(with: .stopping) { _ in true }
     end(writes.endWaiting(), with: .stopping)
     for ticket in reads.takeAll() { endings.append(.read(ticket: ticket, .notExecuted(.stopping))) }
   }
@@ -315,6 +355,7 @@ extension DriverCore {
   /// Completes all writes and reads.
   mutating func endClientRequests(with reason: ReplicaError.Reason) {
     end(writes.endAll(), with: reason)
+    endLarge(with: reason) { _ in true }
     for ticket in reads.takeAll() { endings.append(.read(ticket: ticket, .notExecuted(reason))) }
   }
 

@@ -35,6 +35,7 @@ struct DriverCore: Sendable {
   // Writes.
   var lastTicket: UInt64 = 0
   var writes: ClientWrites
+  var largeWrites: LargeWrites
   /// The time to resend the batches that the leader may lack; nil if there is no need.
   var resendAfter: Ticks?
   /// The time since which the leader has held writes without any being applied here, and the number of ticks
@@ -120,6 +121,7 @@ struct DriverCore: Sendable {
     outputs = Outputs(isTracing: isTracing)
     disk = DiskWork(newest: recovered.snapshot, keepsLogBehindSnapshot: keepsLogBehindSnapshot)
     writes = ClientWrites(node: id, run: boot, queueBytes: options.transport.linkQueueBytesMax)
+    largeWrites = LargeWrites(boot: boot, options: options)
     reads = ReadBatches(boot: boot)
     links = LinkTable(options)
     pacing = SnapshotPacing(
@@ -271,7 +273,7 @@ struct DriverCore: Sendable {
       deadline = min(deadline, nextDeadlineCheck)
     }
     let isGathering = hasAppended || writes.hasSent && writes.hasWaiting
-    if !pacing.waiting.isEmpty || isGathering { deadline = now.ticks + 1 }
+    if !pacing.waiting.isEmpty || isGathering || !largeWrites.isEmpty { deadline = now.ticks + 1 }
     if let resendAfter { deadline = min(deadline, resendAfter) }
     if canAskForReads, let readDeadline = reads.nextDeadline { deadline = min(deadline, readDeadline) }
     return max(deadline, now.ticks + 1)

@@ -134,7 +134,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, command: (inout ByteWriter) -> Void = { _ in },
+    within milliseconds: UInt64?, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
   ) -> UInt64? {
     loop.preconditionOnLoop()
@@ -146,7 +146,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     beginInput(running)
     let ticket = running.driver.submit(
       kind, session: session, level: level, version: version,
-      deadline: running.driver.deadline(in: milliseconds),
+      deadline: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil, encoded: encoded,
       command: command)
     writers.add(WriteWaiter<Machine>(begunAt: loop.nanoseconds, handler), under: ticket)
     measurements.metrics.pendingWrites += 1

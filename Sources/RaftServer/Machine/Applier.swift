@@ -5,6 +5,7 @@ import RaftStore
 package struct Applier<Machine: StateMachine>: Sendable {
   package private(set) var machine: Machine
   private var sessions: SessionTable
+  private(set) var chains = ChainTable()
   /// The last entry that has been applied completely.
   package private(set) var last = EntryID.zero
   /// The remaining operations of the entry being applied; nil between entries.
@@ -39,6 +40,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case closed
     /// The session doesn't exist, so nothing ran.
     case sessionExpired
+    /// A part of a large command ran nothing. If it was the last one, others were missing.
+    case part
+    /// A large command can't be decoded, so nothing ran.
+    case unreadable
   }
 
   /// Creates an applier with a machine in its initial state.
@@ -77,6 +82,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case .payload(let bytes):
       let batch = try BatchReader(bytes)
       time = max(time, batch.time)
+      if !chains.isEmpty { chains.expire(at: time, in: state) }
       self.batch = batch
     }
   }
@@ -94,7 +100,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return nil
     }
     let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time)
-    return (operation.stamp, try run(operation, as: next, at: underway.index))
+    let effect = try run(operation, as: next, at: underway.index)
+    if case .part = effect { return (.none, effect) }
+    return (operation.stamp, effect)
   }
 
   /// The reason why a node can't continue, for an operator.
@@ -125,20 +133,49 @@ package struct Applier<Machine: StateMachine>: Sendable {
       var reader = operation.command
       let command = try Machine.Command(from: &reader)
       try reader.expectEnd()
-      switch sessions.judge(operation.stamp, at: index) {
-      case .expired: return .sessionExpired
-      case .answer(let outcome): return .repeated(outcome)
-      case .execute: break
+      return run(command, of: operation, as: next, at: index)
+    case .part:
+      var isWhole = false
+      guard let command = try add(part: operation.command, isWhole: &isWhole) else {
+        return isWhole ? .unreadable : .part
       }
-      revision = next
-      var context = ApplyContext(revision: revision.number, time: time, level: level)
-      context.isOfFirstFormat = batch?.source == nil
-      context.machineVersion = Int(version)
-      let outcome = machine.apply(command, at: context)
-      record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
-      if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
-      return .outcome(outcome)
+      return run(command, of: operation, as: next, at: index)
     }
+  }
+
+  /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
+  /// before it runs.
+  private mutating func add(part body: ByteReader, isWhole: inout Bool) throws(MalformedBytes) -> Machine
+    .Command?
+  {
+    guard level >= FeatureLevel.ofChains, let node = batch?.origin else {
+      throw MalformedBytes("a part of a command at feature level \(level)", offset: body.offset)
+    }
+    guard let bytes = try chains.add(try ChainPart(body), from: node, at: time, in: state) else {
+      return nil
+    }
+    isWhole = true
+    return try? Machine.Command(decoding: bytes)
+  }
+
+  @inline(__always)
+  private mutating func run(
+    _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex
+  ) -> Effect {
+    switch sessions.judge(operation.stamp, at: index) {
+    case .expired: return .sessionExpired
+    case .answer(let outcome): return .repeated(outcome)
+    case .execute: break
+    }
+    revision = next
+    var context = ApplyContext(revision: revision.number, time: time, level: level)
+    context.isOfFirstFormat = batch?.source == nil
+    context.machineVersion = Int(version)
+    let outcome = machine.apply(command, at: context)
+    record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
+    if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
+    if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
+    return .outcome(outcome)
   }
 }
 
@@ -151,16 +188,19 @@ extension Applier {
   /// A flag in the level's byte. If it is set, a revision follows. Version 0.2 had none and used the index
   /// instead.
   private static var revisionFlag: UInt8 { 0x80 }
+  /// Another flag in that byte. If it is set, the parts of large commands follow the sessions.
+  private static var chainsFlag: UInt8 { 0x40 }
 
   /// Writes everything that later entries depend on: the level, the last applied entry, the time, the
   /// sessions, and the machine. The level comes first because it determines which versions can read the rest.
   /// The snapshot includes the last entry so that it can't be mistaken for another one.
   func snapshot(into writer: inout SnapshotWriter) {
-    writer.write(raw: level | Self.revisionFlag)
+    writer.write(raw: level | Self.revisionFlag | (chains.isEmpty ? 0 : Self.chainsFlag))
     writer.write(last)
     writer.write(time)
     writer.write(revision.number)
     sessions.encode(into: &writer)
+    if !chains.isEmpty { chains.encode(into: &writer) }
     machine.snapshot(into: &writer)
   }
 
@@ -184,7 +224,7 @@ extension Applier {
   /// - Throws: `MalformedBytes` if the snapshot can't be read, or ends at an entry other than `last`.
   mutating func restore(from reader: inout SnapshotReader, last: EntryID) throws(MalformedBytes) {
     let mark = try reader.readByte()
-    level = mark & ~Self.revisionFlag
+    level = mark & ~(Self.revisionFlag | Self.chainsFlag)
     guard (FeatureLevel.lowest...levelRead).contains(level) else {
       throw MalformedBytes(Self.isTooOld(for: level, levelRead), offset: 0)
     }
@@ -200,6 +240,7 @@ extension Applier {
         "a snapshot of entry \(last) at time \(time), which no cluster can reach", offset: 1)
     }
     try sessions.restore(from: &reader, last: last.index)
+    if mark & Self.chainsFlag != 0 { try chains.restore(from: &reader, in: state) }
     try machine.restore(from: &reader)
     machine.resume(after: revision.number)
     try reader.expectEnd()
@@ -228,6 +269,7 @@ extension Applier {
         revision = Revision(reader.remaining == 0 ? last.index.rawValue : try reader.readUInt64())
         try reader.expectEnd()
         try readSessions(from: state)
+        try chains.load(from: state)
       } catch {
         throw .corrupt("the record of how far the state has come is damaged: \(error)")
       }

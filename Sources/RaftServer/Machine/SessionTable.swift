@@ -1,5 +1,10 @@
 import RaftCore
 
+extension FeatureLevel {
+  /// The level from which the outcomes of all sessions together have a limit.
+  static let ofBoundedOutcomes: UInt8 = 6
+}
+
 /// The open client sessions and the outcomes that clients may request again. The table is replicated state,
 /// the same on every node.
 ///
@@ -12,6 +17,8 @@ struct SessionTable: Sendable {
   /// The maximum number of outcomes to keep per session. A client that leaves more of them unacknowledged
   /// loses the session.
   let outcomesMax: Int
+  /// The maximum size of all outcomes together, in bytes; see ``shed()``.
+  static let outcomeBytesMax = 32 << 20
 
   private struct Session: ByteCodable {
     let id: UInt64
@@ -25,6 +32,11 @@ struct SessionTable: Sendable {
 
     /// Whether each command has one outcome, in the order in which they were sent.
     var isInOrder: Bool { zip(outcomes, outcomes.dropFirst()).allSatisfy { $0.sequence < $1.sequence } }
+
+    /// The size of the outcomes in bytes, as they count towards the limit.
+    var bytes: Int { outcomes.reduce(0) { $0 + Self.bytes(of: $1.outcome) } }
+
+    static func bytes(of outcome: Bytes) -> Int { outcome.count + 48 }
 
     init(id: UInt64, owner: UInt64, lastUse: LogIndex) {
       self.id = id
@@ -76,6 +88,8 @@ struct SessionTable: Sendable {
   /// Whether the table records which sessions have changed.
   var isTracked = false
   private var changed: [UInt64] = []
+  /// A number of bytes that all outcomes together don't exceed. It may still include closed sessions.
+  private var bytesAtMost = 0
 
   init(sessionsMax: Int, outcomesMax: Int) {
     self.sessionsMax = sessionsMax
@@ -107,6 +121,9 @@ struct SessionTable: Sendable {
     sessions[position].lastUse = index
     let lowest = max(sessions[position].lowestKept, stamp.lowestUnacknowledged)
     sessions[position].lowestKept = lowest
+    for known in sessions[position].outcomes.prefix(while: { $0.sequence < lowest }) {
+      bytesAtMost -= Session.bytes(of: known.outcome)
+    }
     sessions[position].outcomes.removeAll { $0.sequence < lowest }
     // The client has acknowledged this command, so this is a late copy of one that already ran.
     guard stamp.sequence >= lowest else { return .expired }
@@ -126,6 +143,19 @@ struct SessionTable: Sendable {
     let place = sessions[position].outcomes.firstIndex { $0.sequence > stamp.sequence }
     sessions[position].outcomes.insert(
       (stamp.sequence, outcome), at: place ?? sessions[position].outcomes.count)
+    bytesAtMost += Session.bytes(of: outcome)
+  }
+
+  /// Closes the sessions that hold the most, until the outcomes are within their limit. Counter-example to closing
+  /// the least recently used: one client that never acknowledges costs all others their sessions.
+  mutating func shed() {
+    guard bytesAtMost > Self.outcomeBytesMax else { return }
+    var sizes = sessions.map(\.bytes)
+    bytesAtMost = sizes.reduce(0, +)
+    while bytesAtMost > Self.outcomeBytesMax, let largest = sizes.indices.max(by: { sizes[$0] < sizes[$1] }) {
+      bytesAtMost -= sizes.remove(at: largest)
+      note(sessions.remove(at: largest).id)
+    }
   }
 
   /// Writes the table to a snapshot.
@@ -147,6 +177,7 @@ struct SessionTable: Sendable {
         throw MalformedBytes("the record of session \(session.id) is damaged", offset: 0)
       }
       sessions.append(session)
+      bytesAtMost += session.bytes
       note(session.id)
     }
   }
@@ -169,6 +200,7 @@ struct SessionTable: Sendable {
   /// Adds a session encoded by ``takeChanges()``. Sessions must be added in ascending order of their IDs.
   mutating func add(_ record: Bytes) throws(MalformedBytes) {
     sessions.append(try Session(decoding: record))
+    bytesAtMost += sessions[sessions.count - 1].bytes
   }
 
   private mutating func note(_ id: UInt64) {

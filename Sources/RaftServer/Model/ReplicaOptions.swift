@@ -12,8 +12,19 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var tickMilliseconds = 10
   /// The timeout for requests, in milliseconds, 1 or more. Default 10,000.
   public var requestMilliseconds: UInt64 = 10_000
-  /// The maximum size of a command in bytes, 1 or more. Default 2 MiB.
-  public var commandBytesMax = 2 << 20
+  /// The maximum size in bytes of a command that travels in one entry, 1 or more. Default 2 MiB.
+  public var commandBytesMax = Self.usualCommandBytesMax
+  /// The maximum size in bytes of a larger command, which travels in parts; less than 4 GiB. Such commands need
+  /// ``FeatureLevel`` 6. Twice this size may wait at a node, apart from ``requestBytesMax``.
+  ///
+  /// The default is 129 MiB. If ``commandBytesMax`` is below its own default, it stays the limit for all commands
+  /// until this option is set.
+  public var largeCommandBytesMax: Int {
+    get { chosenLargeBytesMax ?? (commandBytesMax < Self.usualCommandBytesMax ? commandBytesMax : 129 << 20) }
+    set { chosenLargeBytesMax = newValue }
+  }
+  private var chosenLargeBytesMax: Int?
+  private static var usualCommandBytesMax: Int { 2 << 20 }
   /// The maximum number of requests that this node handles at once. It rejects further ones as busy. Default
   /// 65,536.
   public var requestsMax = 65_536
@@ -159,6 +170,9 @@ public struct ReplicaOptions: Hashable, Sendable {
     }
     if let dataBytesMax, dataBytesMax < 1 {
       faults.append("dataBytesMax is \(dataBytesMax) and must be at least 1")
+    }
+    if let bytes = chosenLargeBytesMax, UInt32(exactly: bytes) == nil {
+      faults.append("largeCommandBytesMax is \(bytes) and must be 0 to \(UInt32.max)")
     }
     if retainedEntries < 0 { faults.append("retainedEntries is \(retainedEntries) and must not be negative") }
     // A message with one large command, or with many small ones, must fit into a frame. Otherwise no follower

@@ -151,6 +151,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Runs a command on all replicas.
   ///
+  /// A command that is larger than ``ReplicaOptions/commandBytesMax`` travels in parts. Smaller commands that are
+  /// proposed later may run before it.
+  ///
   /// - Parameters:
   ///   - command: The command to run.
   ///   - milliseconds: The timeout; defaults to the one in the options.
@@ -252,7 +255,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
       on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: .unknown(.deadline)
     ) { [host] done in
       let ticket = host.write(
-        kind, session: stamp, level: level, version: version, within: milliseconds,
+        kind, session: stamp, level: level, version: version, within: milliseconds, encoded: operation,
         command: { $0.writeRaw(operation) }, then: done)
       return { host.cancel(ticket) }
     }

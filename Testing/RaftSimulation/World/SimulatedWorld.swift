@@ -127,6 +127,9 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     options.settleMilliseconds = [0, 500, 2_000].randomElement(using: &random) ?? 0
     options.raft.writeOverdueTicks = Int.random(in: 60...300, using: &random)
     if plan.isOverloaded { options.raft.unappliedBytesMax = 512 }
+    if let bytes = plan.partBytes {
+      (options.commandBytesMax, options.largeCommandBytesMax) = (bytes, 1 << 20)
+    }
     guard let electionTicks = plan.profile.electionTicks else { return options }
     options.raft.electionTimeoutTicksMin = Int.random(in: electionTicks, using: &random)
     options.raft.electionTimeoutTicksMax =

@@ -1,0 +1,41 @@
+import RaftCore
+
+extension FeatureLevel {
+  /// The level from which a command may travel in parts.
+  static let ofChains: UInt8 = 6
+}
+
+/// A part of a command that is larger than an entry. The parts of one attempt form a *chain*.
+struct ChainPart: Sendable {
+  /// The number of the chain, which its node never uses again.
+  let chain: UInt64
+  /// The size of the whole command, and the place of this part in it, in bytes.
+  let total: Int
+  let offset: Int
+  /// A reader for the bytes of this part.
+  var content: ByteReader
+
+  /// Whether the command ends with this part.
+  var isLast: Bool { offset + content.remaining == total }
+
+  /// Reads the body of an operation.
+  init(_ body: ByteReader) throws(MalformedBytes) {
+    content = body
+    chain = try content.readUInt64()
+    total = Int(try content.readUInt32())
+    offset = Int(try content.readUInt32())
+    guard content.remaining > 0, offset + content.remaining <= total else {
+      throw MalformedBytes("a part lies within its command, and isn't empty", offset: body.offset)
+    }
+  }
+
+  /// Writes the body of an operation.
+  static func write(
+    _ bytes: ArraySlice<UInt8>, of chain: UInt64, total: Int, offset: Int, into writer: inout ByteWriter
+  ) {
+    writer.write(chain)
+    writer.write(UInt32(total))
+    writer.write(UInt32(offset))
+    writer.writeRaw(bytes)
+  }
+}

@@ -1,0 +1,11 @@
+import RaftCore
+
+/// The time at which a request ends if it has no result yet.
+struct Deadline: Sendable {
+  var ticks: Ticks
+  /// Whether it moves while the request only waits for this node's own work. A caller's own timeout never does.
+  var pauses = false
+
+  /// Moves the deadline if it pauses.
+  mutating func pause(for count: Int) { if pauses { ticks = ticks + count } }
+}

@@ -1,0 +1,92 @@
+import RaftCore
+
+/// The commands of this node's clients that are larger than an entry, in the order of their arrival.
+///
+/// One at a time is cut into parts, which join the ``ClientWrites`` a few at a time, so that other writes pass
+/// between them. Only the last part carries the write's ticket. Until it exists, the command is certain not to
+/// run. From then on, the rules for batches decide its fate.
+struct LargeWrites: Sendable {
+  struct Write: Sendable {
+    let ticket: UInt64
+    let stamp: SessionStamp
+    var deadline: Deadline
+    let command: ArraySlice<UInt8>
+  }
+
+  /// The maximum size of a part in bytes, and the number of parts that may be on their way.
+  private static let partBytesMax = 512 << 10
+  private static let partsAheadMax = 4
+
+  private var waiting: [Write] = []
+  /// The number of the first write's chain, and how many of its bytes are in parts.
+  private var chain: UInt64
+  private var offset = 0
+  private let partBytes: Int
+  private let bytesMax: Int
+
+  /// - Parameter boot: A random number for this process, so that it continues no chain of an earlier one.
+  init(boot: UInt64, options: ReplicaOptions) {
+    chain = boot &* 0x9E37_79B9_7F4A_7C15
+    partBytes = min(Self.partBytesMax, options.commandBytesMax)
+    bytesMax = max(2 * min(options.largeCommandBytesMax, Int(UInt32.max)), options.requestBytesMax)
+  }
+
+  var isEmpty: Bool { waiting.isEmpty }
+  /// The number of pending writes whose last part doesn't exist yet.
+  var count: Int { waiting.count - (isCutUp ? 1 : 0) }
+  private var isCutUp: Bool { offset > 0 && offset == waiting[0].command.count }
+
+  /// Adds a write. Returns false if too many bytes are waiting.
+  mutating func add(_ write: Write) -> Bool {
+    guard waiting.reduce(write.command.count, { $0 + $1.command.count }) <= bytesMax else { return false }
+    waiting.append(write)
+    return true
+  }
+
+  /// Adds the next parts to the node's writes.
+  mutating func feed(_ writes: inout ClientWrites) {
+    if isCutUp, !writes.hasOpenPart { removeFirst() }
+    while let write = waiting.first, !isCutUp, writes.partCount < Self.partsAheadMax {
+      let bytes = write.command.dropFirst(offset).prefix(partBytes)
+      let isLast = offset + bytes.count == write.command.count
+      writes.addPart(of: isLast ? write : nil, bytes: bytes.count) {
+        ChainPart.write(bytes, of: chain, total: write.command.count, offset: offset, into: &$0)
+      }
+      offset += bytes.count
+    }
+  }
+
+  /// Starts the first write over, because its last part has found that others were missing.
+  mutating func startOver() {
+    chain &+= 1
+    offset = 0
+  }
+
+  private mutating func removeFirst() {
+    waiting.removeFirst()
+    startOver()
+  }
+
+  /// Moves the deadlines that pause.
+  mutating func pause(for ticks: Int) {
+    for place in waiting.indices { waiting[place].deadline.pause(for: ticks) }
+  }
+
+  /// Lets the deadlines that pause begin anew, because a part has arrived. Counter-example: a slow network needs
+  /// eleven seconds for a command, so it can never run.
+  mutating func didProgress(until ticks: Ticks) {
+    for place in waiting.indices where waiting[place].deadline.pauses {
+      waiting[place].deadline.ticks = max(waiting[place].deadline.ticks, ticks)
+    }
+  }
+
+  /// Ends writes whose last part doesn't exist yet, and returns their tickets.
+  mutating func end(where isDue: (Write) -> Bool) -> [UInt64] {
+    var tickets: [UInt64] = []
+    for place in waiting.indices.reversed() where isDue(waiting[place]) && (place > 0 || !isCutUp) {
+      tickets.insert(waiting[place].ticket, at: 0)
+      if place == 0 { removeFirst() } else { waiting.remove(at: place) }
+    }
+    return tickets
+  }
+}

@@ -1,0 +1,243 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+import Synchronization
+import Testing
+
+@testable import RaftServer
+
+extension DriverNetwork {
+  /// Options with which a command of 2,000 bytes has 20 parts.
+  fileprivate static var tinyParts: ReplicaOptions {
+    var options = ReplicaOptions()
+    (options.commandBytesMax, options.largeCommandBytesMax, options.requestBytesMax) = (100, 5_000, 150)
+    return options
+  }
+
+  fileprivate mutating func addLarge(
+    _ amount: Int, bytes: Int = 2_000, at position: Int, stamp: SessionStamp = .none,
+    within ticks: UInt64 = 20_000
+  ) -> UInt64 {
+    drivers[position].advance(to: moment(at: position))
+    return drivers[position].submit(.command, session: stamp, deadline: Ticks(now + ticks)) {
+      Register.Add(amount, padding: bytes - 8).encode(into: &$0)
+    }
+  }
+
+  /// Delivers frames until `count` batches have arrived, and then no further ones.
+  fileprivate mutating func deliver(batches count: Int) throws {
+    for _ in 0..<count {
+      try deliver { $2.header.kind != .batch }
+      let place = try #require(frames.firstIndex { $0.frame.header.kind == .batch })
+      let (from, to, frame) = frames.remove(at: place)
+      drivers[to].receive(frame, from: drivers[from].id)
+    }
+    try deliver { $2.header.kind != .batch }
+  }
+
+  fileprivate var values: [Int] { drivers.map(\.applier.machine.value) }
+  fileprivate var holdsParts: [Bool] { drivers.map { !$0.applier.chains.isEmpty } }
+}
+
+@Suite("Commands that are larger than an entry")
+struct LargeCommandTests {
+  private func cluster(_ options: ReplicaOptions = DriverNetwork.tinyParts) throws -> (
+    DriverNetwork, Int, Int
+  ) {
+    var network = try DriverNetwork(3, options: options)
+    let leader = try network.elect()
+    try network.run(ticks: 20)
+    return (network, leader, (leader + 1) % 3)
+  }
+
+  @Test("they run once and in order, and small writes pass them", arguments: [0, 1])
+  func smallWritesPass(distance: Int) throws {
+    var (network, leader, _) = try cluster()
+    let origin = (leader + distance) % 3
+    let tickets = [
+      network.add(1, at: origin), network.addLarge(10, at: origin),
+      network.addLarge(100, bytes: 134, at: origin),
+    ]
+    network.drivers[origin].flushRequests()
+    let small = network.add(1_000, at: origin)
+    try network.run(ticks: 30)
+    #expect((tickets + [small]).map { network.ending($0, at: origin) } == ["1", "1011", "1111", "1001"])
+    #expect(network.values == [1_111, 1_111, 1_111] && !network.holdsParts.contains(true))
+    #expect(!network.drivers[origin].hasRequests && network.drivers[origin].core.largeWrites.isEmpty)
+    #expect(network.drivers[origin].core.writes.bytes == 0)
+  }
+
+  @Test("a change of leader after any part neither loses nor repeats them", arguments: [1, 7, 19, 20])
+  func leaderChanges(parts: Int) throws {
+    var (network, leader, origin) = try cluster()
+    let ticket = network.addLarge(5, at: origin)
+    try network.deliver(batches: parts - 1)
+    // The next part reaches the leader and the third node, but its origin doesn't learn of that.
+    var isTaken = false
+    try network.deliver { from, to, frame in
+      guard frame.header.kind == .batch else { return to != origin && from != origin }
+      defer { isTaken = true }
+      return !isTaken
+    }
+    _ = try network.elect(among: [0, 1, 2].filter { $0 != leader })
+    try network.run(ticks: 60)
+    #expect(network.ending(ticket, at: origin) == "5")
+    #expect(network.values == [5, 5, 5])
+  }
+
+  @Test("the parts of a silent node expire by log time, and its last part then runs nothing and starts over")
+  func expiry() throws {
+    var (network, leader, origin) = try cluster()
+    let ticket = network.addLarge(5, at: origin)
+    try network.deliver(batches: 3)
+    #expect(network.holdsParts == [true, true, true])
+    for (ticks, isHeld) in [(5_900, true), (200, false)] {
+      try network.run(ticks: ticks) { $0 != origin && $1 != origin }
+      _ = network.add(0, at: leader)
+      try network.run(ticks: 2) { $0 != origin && $1 != origin }
+      #expect(network.holdsParts[leader] == isHeld)
+    }
+    network.reconnect(origin, to: leader)
+    try network.run(ticks: 100)
+    #expect(network.ending(ticket, at: origin) == "5")
+    #expect(network.values == [5, 5, 5] && !network.holdsParts.contains(true))
+  }
+
+  @Test("one that ends before its last part never runs, and the next replaces its parts")
+  func deadline() throws {
+    var (network, _, origin) = try cluster()
+    let first = network.addLarge(5, at: origin, within: 10)
+    try network.deliver(batches: 3)
+    network.now += 15
+    let second = network.addLarge(70, at: origin)
+    try network.run(ticks: 30)
+    #expect(network.ending(first, at: origin) == "not executed: the deadline passed")
+    #expect(network.ending(second, at: origin) == "70" && !network.holdsParts.contains(true))
+  }
+
+  @Test("only the last part counts for a session")
+  func sessions() throws {
+    var (network, _, origin) = try cluster()
+    _ = network.drivers[origin].submit(.openSession, session: .none, operation: [], deadline: Ticks(.max))
+    try network.run(ticks: 3)
+    let stamp = SessionStamp(
+      session: network.drivers[origin].applier.revision.number, sequence: 1, lowestUnacknowledged: 1)
+    let tickets = (0..<3).map { network.addLarge(5, at: $0, stamp: stamp) }
+    try network.run(ticks: 30)
+    #expect((0..<3).map { network.ending(tickets[$0], at: $0) } == ["5", "5", "5"])
+    #expect(network.values == [5, 5, 5])
+  }
+
+  @Test("a whole that can't be decoded is rejected, and stops no replica")
+  func unreadable() throws {
+    var (network, _, origin) = try cluster()
+    let ticket = network.drivers[origin].submit(
+      .command, session: .none, operation: Bytes(repeating: 7, count: 900), deadline: Ticks(.max))
+    let next = network.addLarge(1, at: origin)
+    try network.run(ticks: 30)
+    #expect(network.ending(ticket, at: origin) == "\(ReplicaError.notExecuted(.unreadable))")
+    #expect(network.ending(next, at: origin) == "1" && network.values == [1, 1, 1])
+  }
+
+  @Test("they have their own limits, and need level 6")
+  func limits() throws {
+    var (network, _, origin) = try cluster()
+    let tickets = [5_001, 5_000, 5_000, 200].map { network.addLarge(1, bytes: $0, at: origin) }
+    try network.run(ticks: 60)
+    let (tooLarge, busy) = ("\(ReplicaError.notExecuted(.tooLarge))", "\(ReplicaError.notExecuted(.busy))")
+    #expect(tickets.map { network.ending($0, at: origin) } == [tooLarge, "1", "2", busy])
+
+    var options = DriverNetwork.tinyParts
+    options.featureLevel = 5
+    (network, _, origin) = try cluster(options)
+    let ticket = network.addLarge(1, at: origin)
+    try network.run(ticks: 3)
+    #expect(network.ending(ticket, at: origin) == tooLarge)
+
+    options = ReplicaOptions()
+    #expect(options.largeCommandBytesMax > 128 << 20)
+    options.commandBytesMax = 1_000
+    #expect(options.largeCommandBytesMax == 1_000)
+  }
+
+  @Test("snapshots and stored states hold the parts")
+  func snapshots() throws {
+    var (network, leader, origin) = try cluster()
+    #expect(network.drivers[leader].applier.snapshot().first == 0x86)
+    _ = network.addLarge(5, at: origin)
+    try network.deliver(batches: 7)
+    let half = network.drivers[leader].applier
+    try network.deliver()
+    let rest = try #require(
+      network.drivers[leader].node.entries(
+        after: half.last.index, through: network.drivers[leader].appliedIndex))
+    let blank = Applier(Register(), options: DriverNetwork.tinyParts)
+    var restored = try blank.restored(from: half.snapshot(), last: half.last)
+    #expect(restored.snapshot() == half.snapshot())
+    for entry in rest { restored.apply(entry) }
+    #expect(restored.machine.value == 5 && restored.snapshot() == network.drivers[leader].applier.snapshot())
+
+    let state = MachineState(Device(), generation: 1)
+    var (writer, stored, loaded) = (SnapshotWriter(), ChainTable(), ChainTable())
+    half.chains.encode(into: &writer)
+    var reader = SnapshotReader(writer.writer.bytes)
+    try stored.restore(from: &reader, in: state)
+    try state.flush()
+    try loaded.load(from: state)
+    var again = SnapshotWriter()
+    loaded.encode(into: &again)
+    #expect(again.writer.bytes == writer.writer.bytes && again.count > 700)
+    loaded.expire(at: .max, in: state)
+    #expect(state.isEmpty)
+  }
+
+  @Test("the sessions that hold the most are closed when all outcomes together exceed their limit")
+  func outcomesAreBounded() {
+    var table = SessionTable(sessionsMax: 10, outcomesMax: 100)
+    let outcome = Bytes(repeating: 0, count: 1 << 20)
+    func run(_ session: UInt64, _ sequence: UInt64, acknowledges: Bool) -> Bool {
+      let stamp = SessionStamp(
+        session: session, sequence: sequence, lowestUnacknowledged: acknowledges ? sequence : 1)
+      guard case .execute = table.judge(stamp, at: LogIndex(sequence)) else { return false }
+      table.remember(outcome, for: stamp)
+      table.shed()
+      return true
+    }
+    for id in 1...2 as ClosedRange<UInt64> { table.open(id, at: .zero) }
+    let runs = (1...50 as ClosedRange<UInt64>).map {
+      (run(1, $0, acknowledges: true), run(2, $0, acknowledges: false))
+    }
+    #expect(runs.count { $0.0 } == 50 && runs.count { $0.1 } == 31)
+  }
+
+  @Test("real replicas that lose their leader in the middle run the command once")
+  func realReplicas() async throws {
+    var options = ReplicaOptions()
+    (options.commandBytesMax, options.largeCommandBytesMax) = (1_000, 1 << 20)
+    // The leader stops without handing over.
+    options.handoverMilliseconds = 1
+    let cluster = try await LocalCluster(3, base: 27_400, options: options)
+    let leader = try await cluster.leader()
+    let others = [cluster.replicas[(leader + 1) % 3], cluster.replicas[(leader + 2) % 3]]
+    _ = try await others[0].propose(Register.Add(0), within: 60_000)
+    async let outcome = others[0].propose(Register.Add(5, padding: 1_000_000), within: 60_000)
+    while await others[0].status().appliedIndex < LogIndex(20) { await Task.yield() }
+    #expect(try await others[1].propose(Register.Add(0), within: 60_000) == 0)
+    await cluster.replicas[leader].stop()
+    #expect(try await outcome == 5)
+    for replica in others { #expect(try await replica.read((), within: 60_000).value == 5) }
+    await cluster.stop()
+  }
+
+  private final class Device: StateDevice {
+    private let content = Mutex(MemoryBackend())
+
+    func get(_ key: Bytes) -> Bytes? { content.withLock { $0.get(key) } }
+    func apply(_ batch: WriteBatch) { content.withLock { $0.apply(batch) } }
+    func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
+      content.withLock { $0 }.scan(from: lower, to: upper, visit)
+    }
+    func flush() {}
+    func view() -> any OrderedView { content.withLock { $0 } }
+  }
+}
