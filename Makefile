@@ -54,7 +54,9 @@ clean: ## Stop the demo, and remove everything that was built
 
 ##@ Check a change
 
-lint: ## Check the formatting
+lint: ## Check the formatting of Swift, and the style and types of Python
+	@Scripts/prerequisites.sh python3 python3-venv
+	Scripts/lint-python.sh
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 test-long: ## Run the slow tests: soaks, real clusters with databases, simulations, release builds; ROUNDS=N repeats them

@@ -68,6 +68,7 @@ let package = Package(
     .library(name: "RaftService", targets: ["RaftService"]),
     .library(name: "RaftKV", targets: ["RaftKV"]),
     .library(name: "RaftSimulation", targets: ["RaftSimulation"]),
+    .library(name: "RaftBench", targets: ["RaftBench"]),
     .executable(name: "raftnode", targets: ["raftnode"]),
     .executable(name: "raftsim", targets: ["raftsim"]),
   ],
@@ -131,7 +132,7 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftBench RaftProcess ArgumentParser"
     ),
 
-    library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer"),
+    library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer RaftExplorer"),
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     program("Testing/raftsim", "RaftCore RaftServer RaftSystem RaftSimulation RaftExplorer ArgumentParser"),
@@ -146,6 +147,7 @@ let package = Package(
     program("Examples/BringYourOwnTransport", "RaftCore"),
     program("Examples/BringYourOwnStore", "RaftCore RaftStore RaftServer RaftStoreConformance"),
     program("Examples/CustomStateMachine", "RaftCore RaftServer"),
+    program("Examples/KeyValueExample", "RaftCore RaftServer RaftKV"),
     program("Examples/SimulateYourMachine", "RaftCore RaftServer RaftSimulation"),
     program("Examples/ReadmeExample", "RaftCore RaftServer"),
 

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 SITE = ".build/docs"
-LIBRARIES = ["RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftSimulation"]
+LIBRARIES = ["RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftService", "RaftKV", "RaftSimulation"]
 GUIDES = ["README.md", "Docs/README.md"]
 FOLDERS = ["operating", "reference", "internals"]
 PAGE = """<!doctype html>

@@ -31,7 +31,8 @@ SECONDS_MAX = 600
 # Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftStyleTests")
 # These suites have deadlines for clusters, so the other suites yield to them.
-TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests")
+TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
+                "EmbeddingTests")
 # These suites compile for minutes, and the others shouldn't wait for that.
 BUILDING_SUITES = ("ReadmeLongTests",)
 # `make test-long` tests the release builds of these programs. They are what people run, and need far less CPU time.
@@ -62,7 +63,7 @@ LONG_TESTS = """
     WatchTests/idleWatches WatchTests/scanAndWatch WatchTests/slowClient WorkMeterTests/loops WorkMeterTests/manyKeys
 """.split()
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("release builds", "simulations", "NewcomerTests", "RedisComparisonTests", "RaftSimulationTests", "Raft",
+FIRST = ("release builds", "embedding builds", "simulations", "NewcomerTests", "RedisComparisonTests", "RaftSimulationTests", "Raft",
          "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests", "BackupTests", "JoinTests",
          "WatchTests", "FuzzTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
@@ -216,8 +217,11 @@ def plan(options):
     processes = [test for test in tests if test.startswith("RaftEndToEndTests.EndToEnd/")
                  and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
     release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
+    server = ["Scripts/test-embedding.py", "--build", ".build/embedding"]
+    embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
     return (
-        [release,
+        [release, embedding,
+         Job("EmbeddingTests", prefix + ["Scripts/test-embedding.py", "--run", ".build/embedding"], after=embedding),
          Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
          Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]
         + test_jobs(processes, prefix, "database", release=release)

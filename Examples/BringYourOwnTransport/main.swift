@@ -1,12 +1,18 @@
 // Your own transport under the bare core: three nodes, each with a thread, a clock and TCP connections of its own.
 
 import Dispatch
-import Glibc
+import Foundation
 import RaftCore
+
+#if os(Linux)
+let (streamType, sleepingClock) = (Int32(SOCK_STREAM.rawValue), CLOCK_BOOTTIME)
+#else
+let (streamType, sleepingClock) = (SOCK_STREAM, CLOCK_MONOTONIC)
+#endif
 
 /// A TCP socket that `attach` binds or connects to a port of 127.0.0.1; nil if it cannot.
 func tcpSocket(_ port: UInt16, _ attach: (Int32, UnsafePointer<sockaddr>, socklen_t) -> Int32) -> Int32? {
-  let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+  let descriptor = socket(AF_INET, streamType, 0)
   var (address, isOn) = (sockaddr_in(), Int32(1))
   address.sin_family = sa_family_t(AF_INET)
   address.sin_port = port.bigEndian
@@ -22,7 +28,7 @@ func tcpSocket(_ port: UInt16, _ attach: (Int32, UnsafePointer<sockaddr>, sockle
 /// Ticks of 10 ms on a clock that also counts while the machine sleeps.
 func ticks() -> Ticks {
   var time = timespec()
-  clock_gettime(CLOCK_BOOTTIME, &time)
+  clock_gettime(sleepingClock, &time)
   return Ticks(UInt64(time.tv_sec) * 100 + UInt64(time.tv_nsec) / 10_000_000)
 }
 
@@ -112,7 +118,7 @@ struct Node {
     frame.overwrite(UInt32(frame.count - 4), at: 0)
     if dialed[peer] == nil, let port = ports[peer] { dialed[peer] = tcpSocket(port, connect) }
     guard let socket = dialed[peer] else { return }
-    let sent = Glibc.send(socket, frame.bytes, frame.count, Int32(MSG_DONTWAIT | MSG_NOSIGNAL))
+    let sent = sendto(socket, frame.bytes, frame.count, Int32(MSG_DONTWAIT | MSG_NOSIGNAL), nil, 0)
     if sent == frame.count { return }
     close(socket)
     dialed[peer] = nil

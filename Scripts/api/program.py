@@ -47,7 +47,7 @@ def described(executable: pathlib.Path, *command: str) -> Iterator[str]:
 
 
 def manual_lines(raftnode: pathlib.Path) -> Iterator[str]:
-    """The options of a node, the exit statuses and the variables, which only the manual page lists, and the commands."""
+    """The commands, and what only the manual page lists: the options of a node, exit statuses and variables."""
     manual = run(raftnode, "manual").stdout.replace("\\-", "-")
     sections = dict(re.findall(r'^\.SH "?([A-Z ]+)"?\n(.*?)(?=^\.SH|\Z)', manual, re.MULTILINE | re.DOTALL))
     items = {title: re.findall(r"^\.TP\n\.B (.*)", text, re.MULTILINE) for title, text in sections.items()}

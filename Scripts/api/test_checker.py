@@ -151,7 +151,8 @@ class ProgramTests(unittest.TestCase):
             {"kind": kind, "isOptional": is_optional, "names": [{"kind": "long", "name": name}]}
             for kind, name, is_optional in arguments
         ]
-        return set(program.command_lines({"commandName": "a", "subcommands": [{"commandName": "b", "arguments": described}]}))
+        subcommand = {"commandName": "b", "arguments": described}
+        return set(program.command_lines({"commandName": "a", "subcommands": [subcommand]}))
 
     def test_options_may_be_added_and_become_optional(self):
         released = self.lines(("option", "ip", False))

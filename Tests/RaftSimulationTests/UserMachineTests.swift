@@ -103,7 +103,9 @@ struct UserMachineTests {
     let report = Simulation(of: Shared(), plan: plan) { _, _ in isRead ? .read("calls") : .write(7) }.run()
     let text = try #require(report.violations.first)
     #expect(text.contains(isRead ? "the query calls" : "the command 7"))
-    #expect(text.hasSuffix("got a wrong answer: expected 1, actual 2"))
+    // The node applies a command before the reference does, and answers a query after it.
+    #expect(
+      text.hasSuffix("got a wrong answer: " + (isRead ? "expected 1, actual 2" : "expected 2, actual 1")))
   }
 
   @Test("a failing run is reduced, and its plan survives encoding")

@@ -125,7 +125,9 @@ struct DocumentTests {
     #expect(example.split(separator: "\n").count <= 25)
   }
 
-  @Test("the code of the libraries' articles stands in an example", arguments: ["RaftServer", "RaftStore"])
+  @Test(
+    "the code of the libraries' articles stands in an example",
+    arguments: ["RaftServer", "RaftStore", "RaftKV"])
   func articles(_ module: String) throws {
     let examples = SourceTree.all.filter { $0.path.hasPrefix("Examples/") }
     let blocks = try SourceTree.paths(below: "Sources/\(module)/\(module).docc", suffix: ".md").flatMap {

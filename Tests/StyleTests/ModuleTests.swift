@@ -2,9 +2,10 @@ import Testing
 
 @Suite("Modules depend on each other in one direction")
 struct ModuleTests {
-  /// The modules of the toolchain, and the modules that may import them. None may import Foundation.
+  /// The modules of the toolchain, and the modules that may import them. The executable links no Foundation.
   private static let toolchain = [
     ("Darwin Glibc Musl", "RaftSystem"),
+    ("Foundation FoundationEssentials", "RaftService"),
     ("Dispatch", "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz"),
     (
       "Synchronization",
@@ -77,9 +78,7 @@ struct ModuleTests {
   static let deterministic = SourceTree.sources.filter { file in
     ["RaftCore", "RaftKVMachine", "RaftScript", "RaftJSON", "RaftDigest", "RaftSimulation", "RaftExplorer"]
       .contains(file.module)
-      || ["/Machine/", "/Driving/", "/Batches/", "/Cluster/"].contains {
-        file.path.contains($0)
-      }
+      || ["Machine", "Driving", "Batches", "Cluster"].contains { file.path.contains("/RaftServer/\($0)/") }
   }
 
   @Test(

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// What a client has set up on its connection, and the answers that wait to be sent. It checks each request, and
+/// The settings of a client's connection, and the answers that wait to be sent. It checks each request, and
 /// passes those that don't access data to the type that answers them.
 struct RESPClientState: Sendable {
   typealias Begun = (step: RESPConnection.Step, underway: RESPConnection.Underway)

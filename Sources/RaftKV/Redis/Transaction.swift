@@ -1,6 +1,6 @@
 import RaftCore
 
-/// What a client has prepared for EXEC: the watched keys, and the commands since MULTI.
+/// A client's preparations for EXEC: the watched keys, and the commands since MULTI.
 struct Transaction: Sendable {
   /// A command of a running transaction.
   enum Queued: Hashable, Sendable {

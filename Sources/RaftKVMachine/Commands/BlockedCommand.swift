@@ -20,7 +20,7 @@ package struct AwaitedKeys: Hashable, Sendable {
   }
 }
 
-/// What a blocking command waits for after it has found nothing. The connection does the waiting.
+/// The keys that a blocking command waits for after it has found nothing. The connection does the waiting.
 package struct BlockedCommand: Sendable {
   /// The request to run again when the keys may have changed.
   package let arguments: Words

@@ -1,4 +1,4 @@
-/// What a command uses in addition to the data: the rights of its user, and the caches of this node.
+/// A command's inputs besides the data: the rights of its user, and the caches of this node.
 final class CommandContext: Sendable {
   /// The cache of compiled scripts.
   let scripts: CompiledScripts

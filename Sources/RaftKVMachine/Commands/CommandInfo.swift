@@ -2,22 +2,23 @@ import RaftCore
 import RaftServer
 
 /// The definition of a command, with its properties and implementation.
-package final class CommandInfo: Sendable {
+@_documentation(visibility: package)
+public final class CommandInfo: Sendable {
   /// The name in lowercase. The name of a subcommand includes its parent, as in `object|encoding`.
-  package let name: String
+  public let name: String
   /// The number of arguments, including the name. A negative value is the negated minimum.
-  package let arity: Int
+  public let arity: Int
   /// The lowest ``FeatureLevel`` at which the log may contain the command.
   let level: UInt8
   /// The flags that clients see.
-  package let flags: [String]
+  public let flags: [String]
   /// The categories for rules of users, without the `@`.
   package let categories: [String]
   /// Whether clients may send the command before they log in.
   package let needsNoLogin: Bool
   package let keys: KeyPositions
   /// Whether the command may change data.
-  package let isWrite: Bool
+  public let isWrite: Bool
   /// Whether the command waits if there is nothing to take.
   package let isBlocking: Bool
   /// Whether scripts may call the command.
@@ -25,9 +26,9 @@ package final class CommandInfo: Sendable {
   /// Whether the command may make the data grow.
   let mayGrowData: Bool
   /// Whether the connection layer runs the command.
-  package let isConnection: Bool
+  public let isConnection: Bool
   /// The subcommands, selected by the first argument.
-  package let subcommands: [CommandInfo]
+  public let subcommands: [CommandInfo]
   /// The implementation, if the command works on data.
   let body: Body?
   /// The check for commands that can create a long string with a short request. `limit` is the maximum size
@@ -70,7 +71,7 @@ package final class CommandInfo: Sendable {
   }
 
   /// Whether the command accepts this number of arguments, including the name.
-  package func accepts(argumentCount: Int) -> Bool {
+  public func accepts(argumentCount: Int) -> Bool {
     arity >= 0 ? argumentCount == arity : argumentCount >= -arity
   }
 

@@ -1,7 +1,8 @@
 import RaftCore
 
 /// All supported commands.
-package enum CommandTable {
+@_documentation(visibility: package)
+public enum CommandTable {
   /// The Redis version that clients and scripts see.
   package static let redisVersion = "7.0.15"
 
@@ -16,7 +17,7 @@ package enum CommandTable {
   ]
 
   /// All commands in alphabetical order.
-  package static let all: [CommandInfo] = families.joined().sorted { $0.name < $1.name }
+  public static let all: [CommandInfo] = families.joined().sorted { $0.name < $1.name }
 
   /// The commands by the hash of their names. Each request is looked up several times, and a dictionary's
   /// hash function would cost more than the rest of the lookup. Clients can't add names, so they can't cause
@@ -28,7 +29,7 @@ package enum CommandTable {
   }
 
   /// Returns the command with a name, in any case, or nil if there is none.
-  package static func find(_ name: Bytes) -> CommandInfo? { find(name[...]) }
+  public static func find(_ name: Bytes) -> CommandInfo? { find(name[...]) }
 
   /// Returns the command in a request, or nil if there is none.
   package static func command(of request: Words) -> CommandInfo? {
@@ -74,7 +75,7 @@ package enum CommandTable {
   }
 
   /// Returns the error for an unknown subcommand of `parent`.
-  package static func unknownSubcommand(_ word: Bytes, of parent: CommandInfo) -> String {
+  public static func unknownSubcommand(_ word: Bytes, of parent: CommandInfo) -> String {
     oneLine("ERR unknown subcommand '\(text(word, limit: 128))'. Try \(parent.name.uppercased()) HELP.")
   }
 

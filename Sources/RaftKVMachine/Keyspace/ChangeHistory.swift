@@ -91,13 +91,14 @@ public struct HistoryPosition: Hashable, Sendable {
 /// The latest changes, in log order. The history isn't part of the replicated state, but all replicas agree
 /// on the part that they remember. Each replica remembers, within the limits, the changes that it has applied
 /// since it started or received a snapshot.
-package struct ChangeHistory: Sendable {
+@_documentation(visibility: package)
+public struct ChangeHistory: Sendable {
   /// The maximum size in bytes.
-  package let bytesMax: Int
+  public let bytesMax: Int
   /// The maximum number of changes.
-  package let eventsMax: Int
+  public let eventsMax: Int
   /// The index up to which changes may be forgotten. All later changes are remembered.
-  package private(set) var forgottenThrough: UInt64 = 0
+  public private(set) var forgottenThrough: UInt64 = 0
 
   private var events: Deque<KeyEvent> = []
   /// The index and size of each change, so that forgetting one doesn't copy it.
@@ -113,13 +114,13 @@ package struct ChangeHistory: Sendable {
   /// - Parameters:
   ///   - bytesMax: The approximate maximum size in bytes.
   ///   - eventsMax: The maximum number of changes.
-  package init(bytesMax: Int = 16 << 20, eventsMax: Int = 65_536) {
+  public init(bytesMax: Int = 16 << 20, eventsMax: Int = 65_536) {
     self.bytesMax = bytesMax
     self.eventsMax = eventsMax
   }
 
   /// The number of changes in the history.
-  package var count: Int { events.count }
+  public var count: Int { events.count }
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {

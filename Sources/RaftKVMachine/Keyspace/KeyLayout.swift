@@ -9,17 +9,18 @@ import struct RaftSystem.ByteFiller
 /// key. The end mark cannot occur inside an escaped namespace, so each pair of namespace and key has its own
 /// stored key. It also sorts below every escaped byte, so each namespace is one contiguous range, and
 /// namespaces sort by their bytes.
-package enum KeyLayout {
+@_documentation(visibility: package)
+public enum KeyLayout {
   /// The only Raft group so far.
-  package static let group: UInt32 = 0
+  public static let group: UInt32 = 0
 
   /// Returns the stored key of `key` in `namespace`.
-  package static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
+  public static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
     self.key(in: .values, namespace, rest: key.count) { $0.append(key) }
   }
 
   /// Returns the range that holds exactly the keys of `namespace`.
-  package static func range(of namespace: Bytes) -> (lower: Bytes, upper: Bytes) {
+  public static func range(of namespace: Bytes) -> (lower: Bytes, upper: Bytes) {
     let lower = storedKey(namespace: namespace, key: [])
     var upper = lower
     upper[upper.count - 1] += 1
@@ -27,7 +28,7 @@ package enum KeyLayout {
   }
 
   /// Returns the namespace and key of a stored key, or nil if it doesn't belong to user data.
-  package static func split(_ stored: Bytes) -> (namespace: Bytes, key: Bytes)? {
+  public static func split(_ stored: Bytes) -> (namespace: Bytes, key: Bytes)? {
     guard StoredTable(of: stored) == .values else { return nil }
     return splitNamespace(stored).map { ($0.namespace, Bytes($0.rest)) }
   }

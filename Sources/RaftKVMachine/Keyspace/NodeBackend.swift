@@ -5,7 +5,8 @@ import RaftStore
 ///
 /// The keyspace and the commands use this concrete type, not a protocol, so that the compiler can specialize
 /// the code. With a generic store, each write takes a fifth longer.
-package struct NodeBackend: Sendable {
+@_documentation(visibility: package)
+public struct NodeBackend: Sendable {
   private var memory = MemoryBackend()
   /// Whether it discards everything, to validate a snapshot without keeping it.
   private var isBlank = false
@@ -15,7 +16,7 @@ package struct NodeBackend: Sendable {
   var undoLog = UndoLog()
 
   /// Creates an empty backend in memory.
-  package init() {}
+  public init() {}
 
   /// Creates a backend on the node's store, including its existing data.
   init(in state: MachineState) { self.state = state }

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// What it takes to undo changes that are already in the backend: those of a script, or of a command that changes
+/// The means to undo changes that are already in the backend: those of a script, or of a command that changes
 /// members. While the log is open, the backend notes the former value of each pair that changes, and the keyspace holds
 /// back its events. A ``Mark`` allows undoing only the latest changes.
 struct UndoLog: Sendable {

@@ -31,7 +31,8 @@ public struct KeyValueMachine: StateMachine {
   /// - Parameters:
   ///   - backend: The storage for the data.
   ///   - history: The history of the latest changes, for clients that follow them. Each replica has its own.
-  package init(backend: NodeBackend = NodeBackend(), history: ChangeHistory = ChangeHistory()) {
+  @_documentation(visibility: package)
+  public init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
     readContext = logContext.forReads()

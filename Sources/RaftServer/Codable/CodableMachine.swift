@@ -10,12 +10,14 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public init(_ state: State) { self.state = state }
 
   /// One of your commands, with its encoding.
-  public struct Command: ByteCodable {
+  public struct Command: ByteCodable, CustomStringConvertible {
     /// The command.
     public let value: State.Command
 
     /// Wraps a command.
     public init(_ value: State.Command) { self.value = value }
+
+    public var description: String { "\(value)" }
 
     public func encode(into writer: inout ByteWriter) { CodableBytes.write(value, into: &writer) }
 
@@ -26,11 +28,13 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   }
 
   /// One of your outcomes, with its encoding.
-  public struct Outcome: ByteCodable {
+  public struct Outcome: ByteCodable, CustomStringConvertible {
     /// The outcome.
     public let value: State.Outcome
 
     init(_ value: State.Outcome) { self.value = value }
+
+    public var description: String { String(describing: value) }
 
     public func encode(into writer: inout ByteWriter) {
       if let value = value as? any Encodable { CodableBytes.write(value, into: &writer) }

@@ -156,6 +156,10 @@ private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
     draft.fields.append((key.stringValue, .done(encoded)))
   }
 
+  // The protocol's defaults for these two throw, and don't call the generic method.
+  func encode(_ value: Int128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
+  func encode(_ value: UInt128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
+
   private func open(_ key: any CodingKey) -> ValueDraft {
     let name = key.stringValue
     if case .open(let opened)? = draft.fields.last(where: { $0.name == name })?.part { return opened }
@@ -205,6 +209,9 @@ private struct ElementWriter: UnkeyedEncodingContainer {
   func encode<Value: Encodable>(_ value: Value) throws {
     append(.done(try ValueDraft.encode(value, at: nextPlace)))
   }
+
+  func encode(_ value: Int128) throws { try encode("\(value)") }
+  func encode(_ value: UInt128) throws { try encode("\(value)") }
 
   private func open() -> ValueDraft {
     let nested = ValueDraft(at: nextPlace)

@@ -64,7 +64,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// The same for this package's own modules, so that a program's handler doesn't displace them.
   var alsoWhenApplied: [() -> Void] = []
   var noticedIndex = LogIndex.zero
-  /// What the observers last learned; see ReplicaHost+Observers.swift.
+  /// The last news for observers; see ReplicaHost+Observers.swift.
   var observedIndex: LogIndex?
   var observedTerm: Term?
 

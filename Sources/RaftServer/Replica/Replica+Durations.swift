@@ -82,7 +82,7 @@ extension ReplicaOptions {
     set { unreachableMilliseconds = newValue.wholeMilliseconds }
   }
 
-  /// The value of ``handoverMilliseconds``.
+  /// The time for which a stopping leader waits for its transfer and for pending requests.
   public var transferTimeout: Duration {
     get { .milliseconds(handoverMilliseconds) }
     set { handoverMilliseconds = newValue.wholeMilliseconds }

@@ -4,22 +4,23 @@ import RaftCore
 /// the spelling described in ``JSONParser``. Everything else stays as written, including the digits of
 /// numbers, the order of members, and repeated names inside a value. So every client reads exactly what it
 /// would read from its own text.
-package struct JSONDocument: Hashable, Sendable {
+@_documentation(visibility: package)
+public struct JSONDocument: Hashable, Sendable {
   /// The canonical text, which is never longer than the original.
-  package let text: Bytes
+  public let text: Bytes
   /// The members of the outermost object, in order, repeated names included; empty for any other value.
-  package let members: [Member]
+  public let members: [Member]
 
   /// A member of an object, as ranges in the text.
-  package struct Member: Hashable, Sendable {
+  public struct Member: Hashable, Sendable {
     /// The range of the name, including quotes.
-    package let name: Range<Int>
+    public let name: Range<Int>
     /// The range of the value.
-    package let value: Range<Int>
+    public let value: Range<Int>
   }
 
   /// The type of a value.
-  package enum Kind: Hashable, Sendable {
+  public enum Kind: Hashable, Sendable {
     case null
     case bool
     case number
@@ -34,7 +35,7 @@ package struct JSONDocument: Hashable, Sendable {
   }
 
   /// The type of the whole value.
-  package var kind: Kind { kind(at: 0) }
+  public var kind: Kind { kind(at: 0) }
 
   /// Returns the type of the value at `range`.
   package func kind(of range: Range<Int>) -> Kind { kind(at: range.lowerBound) }

@@ -1,14 +1,15 @@
 /// The limits for a JSON text.
-package struct JSONLimits: Hashable, Sendable {
+@_documentation(visibility: package)
+public struct JSONLimits: Hashable, Sendable {
   /// The maximum size of a text in bytes, including white space inside it.
-  package var bytesMax: Int
+  public var bytesMax: Int
   /// The maximum nesting of arrays and objects, where the outermost one is level 1.
-  package var nestingMax: Int
+  public var nestingMax: Int
   /// The maximum number of members in the outermost object, including repeated names.
-  package var membersMax: Int
+  public var membersMax: Int
 
   /// Creates a set of limits.
-  package init(bytesMax: Int = 4 << 20, nestingMax: Int = 128, membersMax: Int = 256) {
+  public init(bytesMax: Int = 4 << 20, nestingMax: Int = 128, membersMax: Int = 256) {
     self.bytesMax = bytesMax
     self.nestingMax = nestingMax
     self.membersMax = membersMax
@@ -16,9 +17,10 @@ package struct JSONLimits: Hashable, Sendable {
 }
 
 /// An error in a JSON text.
-package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
+@_documentation(visibility: package)
+public struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
   /// The kinds of errors.
-  package enum Kind: Hashable, Sendable {
+  public enum Kind: Hashable, Sendable {
     /// The bytes aren't valid JSON according to RFC 8259.
     case malformed
     /// The text is longer than ``JSONLimits/bytesMax``.
@@ -29,19 +31,19 @@ package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
     case tooManyMembers
   }
 
-  package let kind: Kind
+  public let kind: Kind
   /// The error message for people.
-  package let reason: String
+  public let reason: String
   /// The position of the error, in bytes from the start of the text.
-  package let offset: Int
+  public let offset: Int
 
   /// Creates an error at `offset`.
-  package init(_ kind: Kind, _ reason: String, offset: Int) {
+  public init(_ kind: Kind, _ reason: String, offset: Int) {
     self.kind = kind
     self.reason = reason
     self.offset = offset
   }
 
   /// The reason and the position.
-  package var description: String { "\(reason) at byte \(offset)" }
+  public var description: String { "\(reason) at byte \(offset)" }
 }

@@ -12,7 +12,8 @@ import RaftCore
 /// it. It has no UTF-8 form, and stays an escape with lowercase digits.
 ///
 /// After an error, the parser is no longer usable, because the start of the next text is unknown.
-package struct JSONParser: Sendable {
+@_documentation(visibility: package)
+public struct JSONParser: Sendable {
   enum State: UInt8, Sendable {
     /// Expects a value.
     case value
@@ -45,9 +46,9 @@ package struct JSONParser: Sendable {
   }
 
   /// The limits for the text.
-  package let limits: JSONLimits
+  public let limits: JSONLimits
   /// The number of bytes parsed so far, which is also the offset of the next one in the text.
-  package private(set) var bytesTaken = 0
+  public private(set) var bytesTaken = 0
   /// The number of steps, each of which looks at a byte or at a run of plain bytes in a string. It's at most
   /// twice ``bytesTaken``, plus one.
   private(set) var stepCount = 0
@@ -74,16 +75,16 @@ package struct JSONParser: Sendable {
   private static let textBytesExpected = 256
 
   /// Creates a parser at the start of a text.
-  package init(limits: JSONLimits = JSONLimits()) { self.limits = limits }
+  public init(limits: JSONLimits = JSONLimits()) { self.limits = limits }
 
   /// Whether the text has ended. A top-level number ends only with the byte after it, or with ``finish()``.
-  package var isComplete: Bool { state == .complete }
+  public var isComplete: Bool { state == .complete }
 
   /// Parses `bytes` from `start` on, until the end of the bytes or of the text.
   ///
   /// - Returns: The position of the first byte that was not parsed.
   /// - Throws: ``JSONError``.
-  package mutating func parse(_ bytes: Bytes, from start: Int = 0) throws(JSONError) -> Int {
+  public mutating func parse(_ bytes: Bytes, from start: Int = 0) throws(JSONError) -> Int {
     let room = limits.bytesMax - bytesTaken
     let end = bytes.count - start > room ? start + room : bytes.count
     if text.isEmpty { text.reserveCapacity(min(end - start, Self.textBytesExpected)) }
@@ -126,13 +127,13 @@ package struct JSONParser: Sendable {
   /// Ends the input.
   ///
   /// - Throws: ``JSONError`` if the text is incomplete.
-  package mutating func finish() throws(JSONError) {
+  public mutating func finish() throws(JSONError) {
     if closings.isEmpty, numberMayEnd { state = .complete }
     guard state == .complete else { throw malformed("the text ends too early") }
   }
 
   /// Returns the complete text, and gets ready for the next one.
-  package mutating func takeDocument() -> JSONDocument {
+  public mutating func takeDocument() -> JSONDocument {
     precondition(state == .complete, "only a complete text can be taken")
     let document = JSONDocument(text: text, members: members)
     // Everything else is already reset at the end of a text. `closings` is empty and keeps its storage.

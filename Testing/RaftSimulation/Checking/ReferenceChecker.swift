@@ -33,6 +33,8 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
 
   init(_ program: SimulatedProgram<Machine>, options: ReplicaOptions, seed: UInt64) {
     let machine = ObservedMachine(program.machine, invariants: program.invariants, seed: seed)
+    var options = options
+    options.machineVersion = UInt32(clamping: Machine.version)
     applier = Applier(machine, options: options)
   }
 

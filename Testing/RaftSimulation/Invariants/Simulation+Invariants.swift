@@ -8,6 +8,7 @@ extension Simulation {
   /// - Parameters:
   ///   - name: The rule in words, for the report.
   ///   - holds: Returns whether the rule holds. It must depend only on its arguments.
+  @_disfavoredOverload
   public func invariant(
     _ name: String,
     _ holds: @escaping @Sendable (_ before: Machine, _ command: Machine.Command, _ after: Machine) -> Bool
@@ -16,6 +17,7 @@ extension Simulation {
   }
 
   /// Returns this simulation with a rule that names the expected and the actual value if it is broken.
+  @_disfavoredOverload
   public func invariant(
     _ name: String,
     _ check:
@@ -26,6 +28,7 @@ extension Simulation {
   }
 
   /// Returns this simulation with a rule that also sees the outcome and the context of each command.
+  @_disfavoredOverload
   public func invariant(
     _ name: String,
     _ check:

@@ -266,7 +266,8 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     let isConsensus = trafficClass == .consensus
     switch change {
     case .up(let other):
-      nodes[slot].process?.driver.linkUp(peer, trafficClass, reading: other.identity.level)
+      nodes[slot].process?.driver.linkUp(
+        peer, trafficClass, reading: other.identity.level, running: other.identity.machineVersion)
       if isConsensus { tell(slot) { $0.connected(to: other) } }
     case .down(let address):
       nodes[slot].process?.driver.linkDown(peer, trafficClass)

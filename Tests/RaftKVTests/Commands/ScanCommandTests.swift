@@ -73,7 +73,7 @@ struct ScanCommandTests {
       bench.keyspace.meter = WorkMeter()
       bench.keyspace.meter.leave(1_000 * WorkMeter.visitUnits)
       let reply = CommandInterpreter.execute(
-        [Bytes("SCAN".utf8), cursor], namespace: bench.namespace, on: &bench.keyspace)
+        [Bytes("SCAN".utf8), cursor], namespace: bench.namespace, in: bench.context, on: &bench.keyspace)
       guard case .array(let parts) = reply, case .bulk(let next) = parts[0], case .array(let keys) = parts[1]
       else { return nil }
       return (next, keys)

@@ -1,0 +1,84 @@
+// A queue of jobs behind HTTP, on three servers. Any of them takes a job, and only the leader works.
+//
+//   swift run JobService 8001 data-1 127.0.0.1:5001 127.0.0.1:5002 127.0.0.1:5003   # and likewise the other two
+//   curl -d '{"text":"hello"}' 127.0.0.1:8001/jobs
+//   curl 127.0.0.1:8002/jobs
+
+import Foundation
+import Hummingbird
+import Logging
+import RaftService
+import ServiceLifecycle
+
+struct Job: ResponseCodable {
+  var text: String
+  var result: String?
+}
+
+struct Queue: CodableStateMachine {
+  enum Command: Codable {
+    case submit(text: String)
+    case finish(Int, result: String, token: UInt64)
+  }
+
+  var jobs: [Job] = []
+  var highestToken: UInt64 = 0
+
+  /// Returns the number of the job, or nil if the command is refused.
+  mutating func apply(_ command: Command, at context: ApplyContext) -> Int? {
+    switch command {
+    case .submit(let text):
+      jobs.append(Job(text: text))
+      return jobs.count - 1
+    case .finish(let number, let result, let token):
+      // A replaced leader may still be at work. Its token is lower than its successor's.
+      guard token >= highestToken, jobs.indices.contains(number) else { return nil }
+      (jobs[number].result, highestToken) = (result, token)
+      return number
+    }
+  }
+}
+
+/// Runs a call for an HTTP request. A shutdown ends it at once, even if it waits for a majority.
+func serve<Value: Sendable>(_ call: @escaping @Sendable () async throws -> Value) async throws -> Value {
+  do {
+    return try await cancelWhenGracefulShutdown(call)
+  } catch let error as ReplicaError {
+    throw HTTPError(error.mayHaveRun ? .gatewayTimeout : .serviceUnavailable, message: "\(error)")
+  }
+}
+
+let arguments = CommandLine.arguments
+guard arguments.count >= 4, let port = Int(arguments[1]) else {
+  print("usage: JobService HTTP-PORT FOLDER OWN-ADDRESS [PEER-ADDRESS ...]")
+  exit(64)
+}
+let (folder, me, all) = (arguments[2], arguments[3], Array(arguments[3...]))
+let logger = Logger(label: "jobs")
+
+let replica = try await Replica.start(Queue(), at: me, peers: all, store: .folder(folder), logger: logger)
+
+let worker = replica.whileLeader { [replica] token in
+  while !Task.isCancelled {
+    // The first open job, and every change after that moment.
+    let (open, changes) = try await replica.follow { $0.jobs.enumerated().first { $1.result == nil } }
+    if let (number, job) = open {
+      try await replica.propose(.finish(number, result: job.text.uppercased(), token: token))
+    } else {
+      for try await _ in changes { break }
+    }
+  }
+}
+
+let router = Router()
+router.post("jobs") { [replica] request, context in
+  let job = try await request.decode(as: Job.self, context: context)
+  return try await serve { ["job": try await replica.propose(.submit(text: job.text), timeout: .seconds(5))] }
+}
+router.get("jobs") { [replica] _, _ in
+  try await serve { try await replica.read(timeout: .seconds(5)) { $0.jobs } }
+}
+let app = Application(router: router, configuration: .init(address: .hostname(port: port)), logger: logger)
+
+let services: [any Service] = [replica, worker, app]
+try await ServiceGroup(services: services, gracefulShutdownSignals: [.sigterm, .sigint], logger: logger).run()

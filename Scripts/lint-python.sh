@@ -1,0 +1,17 @@
+#!/bin/bash
+# Runs ruff on the Python files that 0.3.0 didn't have, and mypy on those of them that aren't tests.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+tools=.build/lint/bin
+if [ ! -x $tools/ruff ] || [ ! -x $tools/mypy ]; then
+  python3 -m venv .build/lint
+  $tools/pip install --quiet --disable-pip-version-check ruff mypy
+fi
+
+older=$(git ls-tree -r --name-only cb5f903)
+mapfile -t new < <(git ls-files -co --exclude-standard '*.py' | grep -vxF "$older")
+mapfile -t sources < <(printf '%s\n' "${new[@]}" | grep -vE '^Tests/|/test_[^/]*$')
+$tools/ruff check --quiet --cache-dir .build/lint/ruff --line-length 120 --select E,F,W,I,B,UP "${new[@]}"
+MYPYPATH=Scripts $tools/mypy --strict --cache-dir .build/lint/mypy --explicit-package-bases --follow-imports silent \
+  --ignore-missing-imports --no-error-summary "${sources[@]}"

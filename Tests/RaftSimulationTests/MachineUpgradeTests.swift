@@ -1,0 +1,80 @@
+import RaftCore
+import RaftServer
+import RaftSimulation
+import Testing
+
+private struct FirstCounter: CodableStateMachine {
+  enum Command: Codable { case add(Int) }
+
+  var sum = 0
+
+  mutating func apply(_ command: Command, at context: ApplyContext) -> Int {
+    if case .add(let amount) = command { sum += amount }
+    return sum
+  }
+}
+
+private protocol Mistake: SendableMetatype {
+  static var forgetsVersion: Bool { get }
+  static var factor: Int { get }
+}
+
+private enum NoMistake: Mistake { static let (forgetsVersion, factor) = (false, 1) }
+private enum NotHeldBack: Mistake { static let (forgetsVersion, factor) = (true, 1) }
+private enum ChangedMeaning: Mistake { static let (forgetsVersion, factor) = (false, 2) }
+
+private struct SecondCounter<Flaw: Mistake>: CodableStateMachine {
+  enum Command: Codable {
+    case reset
+    case add(Int)
+  }
+
+  var sum = 0
+  var resets = 0
+
+  static var version: Int { 2 }
+
+  static func version(of command: Command) -> Int {
+    if case .reset = command, !Flaw.forgetsVersion { 2 } else { 1 }
+  }
+
+  mutating func apply(_ command: Command, at context: ApplyContext) -> Int {
+    switch command {
+    case .add(let amount): sum += amount * Flaw.factor
+    case .reset: (sum, resets) = (0, resets + 1)
+    }
+    return sum
+  }
+
+  static func upgrade(seed: UInt64, profile: SimulationProfile) -> SimulationReport {
+    let plan = SimulationPlan(seed: seed, profile: profile, nodes: 3, ticks: 2_000)
+    return Simulation(of: Self(), upgradingFrom: FirstCounter(), plan: plan) { client, random in
+      random.next() % 4 == 0 ? .reset : .add(client + 1)
+    }.run()
+  }
+}
+
+@Suite("Simulated upgrades of a user's machine")
+struct MachineUpgradeTests {
+  @Test(
+    "a new command is held back, and runs after the upgrade", arguments: [SimulationProfile.calm, .hostile])
+  func sound(profile: SimulationProfile) {
+    let report = SecondCounter<NoMistake>.upgrade(seed: 3, profile: profile)
+    #expect(report.violations == [])
+    #expect(report.heldBack > 0 && report.newCommands > 0)
+  }
+
+  @Test("a new command without a new version is found")
+  func notHeldBack() {
+    let broken = SecondCounter<NotHeldBack>.upgrade(seed: 1, profile: .calm).brokenInvariant
+    #expect(broken?.name == "both versions can read every command that isn't held back")
+    #expect(broken?.shortestRun == ["reset -> 0"])
+  }
+
+  @Test("an old command with a new meaning is found")
+  func changedMeaning() {
+    let broken = SecondCounter<ChangedMeaning>.upgrade(seed: 1, profile: .calm).brokenInvariant
+    #expect(broken?.name == "an old command does the same in both versions")
+    #expect(broken?.shortestRun.count == 1)
+  }
+}
