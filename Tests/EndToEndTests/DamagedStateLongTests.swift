@@ -21,7 +21,7 @@ extension EndToEnd {
     /// The number of keys that a scan finds, or nil if it fails.
     private func scannedKeys(of node: NodeProcess) -> Int? {
       var (count, cursor) = (0, "")
-      while let page = try? node.insist(on: #"{"type":"scan","values":false\#(cursor)}"#).fields,
+      while let page = try? node.ask(#"{"type":"scan","values":false\#(cursor)}"#).fields,
         let keys = page["data"] as? [Any]
       {
         count += keys.count
@@ -39,6 +39,14 @@ extension EndToEnd {
       var bytes = try Data(contentsOf: file)
       bytes[20] ^= 1
       try bytes.write(to: file)
+    }
+
+    /// Starts the node, and waits until it serves or has found the damage.
+    private func restart(_ node: NodeProcess) throws {
+      try node.startAgain()
+      try eventually("the node serves or has ended") {
+        !node.isAlive || (try? node.ask(#"{"type":"get","key":"a"}"#))?.isSuccess == true
+      }
     }
 
     private func expectStop(of node: NodeProcess) throws {
@@ -65,17 +73,16 @@ extension EndToEnd {
           let check = try VolumeCommandTests.run(["check", volume])
           #expect(check.end == .exited(1) && check.output.contains(name), "\(check.output)")
 
-          try node.startAgain()
-          _ = try? node.awaitLeader()
+          try restart(node)
           let file = "\(scratch.path)/\(name).snapshot"
           let save = try VolumeCommandTests.run(["snapshot", "save", file, "--ip", node.address])
           try #require(save.end != .exited(0), "with \(name) damaged: \(save.output)")
           #expect(!FileManager.default.fileExists(atPath: file))
+          #expect(save.errors.contains(/stopping|refused|closed/), "\(save.errors)")
           try expectStop(of: node)
 
           try damage(name, of: original, as: volume)
-          try node.startAgain()
-          _ = try? node.awaitLeader()
+          try restart(node)
           if let count = scannedKeys(of: node) {
             #expect(count == Self.keys, "with \(name) damaged")
             try node.end(by: SIGKILL)
