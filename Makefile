@@ -82,8 +82,8 @@ redis-tests: release ## Run the Redis 7.0 tests for its data types against three
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
 	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
 
-apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill the leader halfway; ONLY=NAME runs one
-	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq
+apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill a node halfway; ONLY=NAME runs one
+	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq php=php-cli php-predis php-redis
 	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
 
 ##@ Search for bugs

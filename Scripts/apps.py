@@ -2,7 +2,8 @@
 """Runs libraries that work with Redis against three nodes, and kills the leader halfway: apps.py RAFTNODE [NAME…]
 
 Each one runs three times: with all nodes, while the leader is killed, and with the two nodes that are left.
-Sidekiq comes from Debian. The others come from PyPI, and are installed in .build/apps.
+Then Sentinel and Cluster clients lose the node that they are connected to; see failing_over.py.
+Sidekiq, Predis and phpredis come from Debian. The others come from PyPI, and are installed in .build/apps.
 Prints a line for each, and exits with status 1 if one fails.
 """
 
@@ -19,10 +20,12 @@ import tempfile
 import threading
 import time
 
+import failing_over
+
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LIBRARIES = ["redis", "limits", "dogpile.cache", "aiocache", "django-redis", "redlock-py", "rq", "celery",
              "channels-redis", "python-socketio", "Flask", "Flask-Limiter", "huey", "dramatiq", "pytest<9",
-             "pytest-timeout"]
+             "pytest-timeout", "valkey-glide-sync"]
 # A version of redis-py whose tests were written for Redis 7, and those of them that need no module, cluster or sentinel.
 REDIS_PY = "5.0.8"
 REDIS_PY_UNITS = ["commands", "encoding", "function", "lock", "pipeline", "pubsub", "scripting"]
@@ -418,24 +421,35 @@ def run(application, nodes, moment):
     return f"(at request {nodes.last_request} of {nodes.requests}) {note or ''}"
 
 
+def report(title, work):
+    """Prints the result of a run, and returns the number of failures."""
+    try:
+        print(f"ok      {title}", work() or "", flush=True)
+        return 0
+    except Exception as error:  # Any exception from a library is its result.
+        print(f"FAILED  {title}: {error!r}", flush=True)
+        return 1
+
+
 def main(raftnode, names):
     from django.conf import settings
     settings.configure()
     known = {application.__name__: application for application in APPLICATIONS}
-    if not set(names) <= set(known):
-        sys.exit(f"the names are: {', '.join(known)}")
+    everything = [*known, *failing_over.CLIENTS]
+    if not set(names) <= set(everything):
+        sys.exit(f"the names are: {', '.join(everything)}")
     failures = 0
     for store in ("memory", "database"):
-        for name in names or known:
+        for name in names or everything:
+            if name in failing_over.CLIENTS:
+                failures += report(f"{store:8} its own node dies: {name}",
+                                   lambda: failing_over.fail_over(failing_over.CLIENTS[name], raftnode, store))
+                continue
             with contextlib.closing(Nodes(raftnode, store)) as nodes:
                 nodes.start()
                 for moment in ("before", "during", "after"):
-                    title = f"{store:8} {moment:6} the leader's death: {name}"
-                    try:
-                        print(f"ok      {title}", run(known[name], nodes, moment) or "", flush=True)
-                    except Exception as error:  # Any exception from a library is its result.
-                        failures += 1
-                        print(f"FAILED  {title}: {error!r}", flush=True)
+                    failures += report(f"{store:8} {moment:6} the leader's death: {name}",
+                                       lambda: run(known[name], nodes, moment))
     sys.exit(1 if failures else 0)
 
 

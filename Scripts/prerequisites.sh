@@ -1,12 +1,14 @@
 #!/bin/bash
 # Checks the prerequisites of a build, and installs missing ones with apt-get where possible. Arguments, COMMAND or
-# COMMAND=PACKAGE, name further required commands. `python3-venv` stands for that module.
+# COMMAND=PACKAGE, name further required commands. `python3-venv`, `php-predis` and `php-redis` stand for those modules.
 set -euo pipefail
 
 missing=()
 for need in git "$@"; do
   case $need in
     python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
+    php-predis) php -r 'require "Predis/Autoloader.php";' >/dev/null 2>&1 ;;
+    php-redis) php --ri redis >/dev/null 2>&1 ;;
     *) command -v "${need%%=*}" >/dev/null ;;
   esac || missing+=("${need##*=}")
 done

@@ -14,7 +14,7 @@ LEFT_OUT = ("command-info", "connection", "users", "wire")
 OF_CONNECTIONS = set(
     b"""acl auth client cluster command config discard echo exec hello info latency multi namespaces ping psubscribe
     pubsub punsubscribe quit readonly readwrite replicaof reset select slaveof slowlog subscribe time unsubscribe
-    unwatch wait watch""".split()
+    unwatch wait watch asking monitor role sentinel ssubscribe sunsubscribe""".split()
 )
 DIRECTIONS = re.compile(rb"\s+(@\d )?((any|but-id|shape|fields|sorted|first6|~\d+) )?(send )?((?P<times>\d+) times )?")
 NO_REQUEST = re.compile(rb"(reply|blocked|end|closed|wait|inline|raw|raw-repeat|redis|node|\d+ replies)( |$)")

@@ -26,6 +26,7 @@ struct NodeSettings: Settings, Hashable {
   var clients = JSONProtocolOptions()
   /// The maximum size of a client's request, in bytes. If nil, it is derived from the largest key and value.
   var requestBytesMax: Int?
+  var masterName = "mymaster"
   var leavesOnStop = false
   var logLevel = Logger.Level.info
 
@@ -88,6 +89,7 @@ struct LaunchPlan: Hashable, Sendable {
     if options.noSync { try OptionNeed.database.check("--no-sync", settings) }
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
+    if let name = options.masterName { settings.masterName = try Self.masterName(name) }
     try options.set(&settings)
     try settings.complete()
   }
@@ -112,6 +114,14 @@ struct LaunchPlan: Hashable, Sendable {
           + "--listen \(own)")
     }
     return peers
+  }
+
+  /// Clients split the announcement of a new master at its spaces.
+  private static func masterName(_ name: String) throws(UsageError) -> String {
+    guard (1...128).contains(name.utf8.count), name.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) else {
+      throw UsageError("--master-name is '\(name)'; it must be 1 to 128 ASCII characters without spaces")
+    }
+    return name
   }
 
   private static func store(_ options: Options) throws(UsageError) -> StoreKind {

@@ -51,10 +51,12 @@ struct Launcher {
   }
 
   private func start(_ security: TransportSecurity?) async throws -> Replica<KeyValueMachine> {
-    try await Replica.start(
+    let port = try ClientPort(settings.clients, process: { .current })
+    port.masterName = settings.masterName
+    return try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,
       peers: plan.peers.map(\.description), store: store, options: settings.replica, security: security,
-      clients: try ClientPort(settings.clients, process: { .current }).accept)
+      clients: port.accept)
   }
 
   private var store: ReplicaStore {

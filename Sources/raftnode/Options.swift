@@ -165,6 +165,12 @@ struct Options: ParsableArguments {
   var maxClients: Setting?
 
   @Option(
+    help: ArgumentHelp(
+      "The name under which Sentinel clients ask for the leader. Use the same value on all nodes. "
+        + "(default: \(NodeSettings().masterName))", valueName: "name"))
+  var masterName: String?
+
+  @Option(
     \.replica.logBytesMax, .bytes(64 << 20...1 << 40),
     "The amount of log to keep for members that are behind. A member that needs more receives a snapshot.")
   var logBytesMax: Setting?

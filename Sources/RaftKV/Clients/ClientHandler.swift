@@ -55,7 +55,10 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   func drained(_ connection: StreamConnection) { pump() }
 
-  func giveWay(on connection: StreamConnection) { end(.tooManyClients) }
+  func giveWay(on connection: StreamConnection) {
+    context.statistics.rejectedConnections &+= 1
+    end(.tooManyClients)
+  }
 
   func refusePlainText(on connection: StreamConnection) { end(.plainText) }
 

@@ -17,6 +17,9 @@ package final class ClientStatistics: @unchecked Sendable {
   private(set) var hits: UInt64 = 0
   /// The number of values that they requested but that were absent.
   private(set) var misses: UInt64 = 0
+  /// The number of clients that were turned away because there were too many.
+  var rejectedConnections: UInt64 = 0
+  let byCommand = CommandCounts()
   /// The number of keys that had expired at the last reset.
   private(set) var expiredBefore: UInt64 = 0
 
@@ -58,7 +61,8 @@ package final class ClientStatistics: @unchecked Sendable {
 
   /// Resets the counts, except for the number of connected clients.
   func reset(expired: UInt64) {
-    (connections, commands, hits, misses) = (0, 0, 0, 0)
+    (connections, commands, hits, misses, rejectedConnections) = (0, 0, 0, 0, 0)
+    byCommand.reset()
     expiredBefore = expired
     rate = CommandRate()
   }

@@ -29,6 +29,13 @@ public final class ClientPort: @unchecked Sendable {
     redisClients = RedisClients(options: resp ?? RESPOptions(like: json), feed: context.feed)
   }
 
+  /// The name under which Sentinel clients ask for the leader, without spaces. Default `mymaster`. Set it before
+  /// the replica starts, to the same value on all nodes.
+  public var masterName: String {
+    get { redisClients.masterName }
+    set { redisClients.masterName = newValue }
+  }
+
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   public func accept(
     _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes
@@ -138,7 +145,11 @@ private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sen
     handler.received(received, on: connection)
   }
 
-  func giveWay(on connection: StreamConnection) { turnAway(.tooManyClients) }
+  func giveWay(on connection: StreamConnection) {
+    port.context.statistics.rejectedConnections &+= 1
+    turnAway(.tooManyClients)
+  }
+
   func refusePlainText(on connection: StreamConnection) { turnAway(.plainText) }
   func letGo() { turnAway(.memory) }
 

@@ -2,17 +2,20 @@ import RaftCore
 
 /// A message on its way to subscribers, most of which share one encoding of it.
 struct ChannelMessage {
-  let channel: Bytes
+  let channel: Channel
   private let text: Bytes
   private var latest: (pattern: Bytes?, version: Int, bytes: Bytes)?
 
-  init(_ text: Bytes, on channel: Bytes) { (self.text, self.channel) = (text, channel) }
+  init(_ text: Bytes, on channel: Channel) { (self.text, self.channel) = (text, channel) }
 
   /// Returns the message in a version of the protocol, for a subscription by pattern or by name.
   mutating func encoded(for pattern: Bytes?, version: Int) -> Bytes {
     if let latest, latest.version == version, latest.pattern == pattern { return latest.bytes }
-    let start: [Reply] = pattern.map { [.bulk("pmessage"), .bulk($0)] } ?? [.bulk("message")]
-    let bytes = RESPWriter.encoded(push: start + [.bulk(channel), .bulk(text)], version: version)
+    let start: [Reply] =
+      pattern.map { [.bulk("pmessage"), .bulk($0)] } ?? [
+        .bulk(channel.kind == .shard ? "smessage" : "message")
+      ]
+    let bytes = RESPWriter.encoded(push: start + [.bulk(channel.name), .bulk(text)], version: version)
     latest = (pattern, version, bytes)
     return bytes
   }

@@ -14,8 +14,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   private var laterArrival: UInt64?
   private let connectedAt: UInt64
   private var isPumping = false
-  /// The first request of the last step.
-  private var latest: Words?
+  /// The requests of the last step.
+  private var latest: [KeyValueCall] = []
   private var waiter: WaitingClients.Waiter?
   /// Whether its command counts in ``WaitingClients/askingCount``.
   private var isAsking = false
@@ -39,6 +39,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     client.session.login = context.access.login(of: connection)
     clients.add(self, client.id)
+    clients.watchLeader(of: replica)
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
@@ -46,6 +47,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
+    context.statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
     let now = connection.loop.nanoseconds
     if !client.isUnderway {
       (arrival, laterArrival) = (now, nil)
@@ -92,7 +94,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     if let users = context.access.users(for: client.session.login, at: connection.loop.milliseconds) {
       var meter = WorkMeter.forRights
       guard let rights = users.entry(for: client.session.login)?.rights,
-        (try? rights.checkChannel(pattern ?? message.channel, isPattern: pattern != nil, &meter)) != nil
+        (try? rights.checkChannel(pattern ?? message.channel.name, isPattern: pattern != nil, &meter)) != nil
       else {
         sendMessages()
         return end(telling: [], "its user has lost the right to a channel")
@@ -109,9 +111,32 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   /// Sends the queued messages.
   func sendMessages() {
     guard hasMessages, !isOver else { return }
-    connection.write(exchange(&messages, with: []))
+    send(exchange(&messages, with: []))
     // If a client doesn't read its messages, it loses the connection once they take too much memory.
     countMemory()
+  }
+
+  /// Sends the lines of commands to a monitor.
+  func show(commands lines: Bytes) {
+    guard !isOver else { return }
+    let (login, request): (Login, Words) = (client.session.login, [Bytes("monitor".utf8)])
+    // The user may have changed since the client sent MONITOR.
+    if let users = context.access.users(for: login, at: connection.loop.milliseconds) {
+      var meter = WorkMeter.forRights
+      guard let rights = users.entry(for: login)?.rights, let info = CommandTable.command(of: request),
+        (try? rights.check(request, info, in: client.session.namespace, &meter)) != nil
+      else { return end(telling: [], "its user has lost the right to MONITOR") }
+    }
+    guard connection.pendingBytes < Monitors.unreadBytesMax else {
+      return end(telling: [], "it doesn't keep up with MONITOR")
+    }
+    send(lines)
+    countMemory()
+  }
+
+  private func send(_ bytes: Bytes) {
+    context.statistics.byCommand.sentBytes &+= UInt64(bytes.count)
+    connection.write(bytes)
   }
 
   /// Starts, continues, or ends the wait for an element, depending on the client's state.
@@ -152,7 +177,12 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       client.users = context.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)
       let output = client.takeOutput()
-      connection.write(output)
+      send(output)
+      if clients.channels.monitors.hasEntries {
+        clients.tellMonitors(of: connection.remoteAddress, at: context.wallMicroseconds())
+        // Counting the memory of a monitor can end any client.
+        if isOver { break }
+      }
       guard let step else {
         // Counter-example to continuing here: a client sends INFO nine thousand times at once. The node does
         // nothing else for a second, and the other nodes elect a new leader.
@@ -183,7 +213,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   /// Runs a step. The handler stays alive until the answer arrives, which always happens.
   private func carryOut(_ step: RESPConnection.Step) {
     switch step {
-    case .write(let calls), .read(let calls), .transaction(let calls, _): latest = calls.first?.arguments
+    case .write(let calls), .read(let calls), .transaction(let calls, _): latest = calls
     case .watch, .namespaces, .access: break
     }
     let login = client.session.login
@@ -237,8 +267,10 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     context.statistics.requests.note(.resp, .write, outcome, times: count - reads, nanoseconds: nanoseconds)
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(nanoseconds / 1_000)
+    // A command that waits counts only the first time that it runs.
+    if waiter == nil { countCommands(result, nanoseconds) }
     // The request may be large, and no longer counts as memory of the client.
-    latest = nil
+    latest = []
     client.answerTime = connection.loop.milliseconds
     isServed = false
     if waiter != nil, case .success(.replies(let replies)) = result {
@@ -253,12 +285,21 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     pump()
   }
 
+  private func countCommands(_ result: Result<KeyValueOutcome, ReplicaError>, _ nanoseconds: UInt64) {
+    switch result {
+    case .success(.replies(let replies)):
+      context.statistics.byCommand.note(latest, replies, nanoseconds: nanoseconds)
+    case .failure: context.statistics.byCommand.note(latest, nil, nanoseconds: nanoseconds)
+    case .success: break
+    }
+  }
+
   /// Adds a slow request to the log, unless the client was waiting on purpose.
   private func noteSlow(_ microseconds: UInt64) {
     let settings = clients.settings
     guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
       client.waiting == nil,
-      let latest
+      let latest = latest.first?.arguments
     else { return }
     settings.slow.note(
       latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
@@ -300,6 +341,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     facts.term = status.term.rawValue
     facts.applied = status.appliedIndex.rawValue
     facts.usage = { [self] in usage() }
+    facts.topology = { [self] in clients.topology(status, at: connection.loop.milliseconds) }
+    facts.channels = clients.channels
     facts.waitingClients = clients.waiting.count
     facts.others = { [self] in
       clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }

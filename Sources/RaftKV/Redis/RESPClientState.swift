@@ -27,6 +27,7 @@ struct RESPClientState: Sendable {
     (self.id, self.server) = (id, server)
     subscriptions = Subscriptions(of: id, in: channels)
     gate = AccessGate(statistics: server.statistics)
+    writer.counts = server.statistics.byCommand
   }
 
   private var options: RESPOptions { server.options }
@@ -75,13 +76,27 @@ struct RESPClientState: Sendable {
     lastCommand = info.part(for: request)
     if let fault = fault(of: request, info, discarded: discarded) {
       if let begun = confirmDenial(of: request, info, facts) { return begun }
+      server.statistics.byCommand.reject(info.part(for: request))
       name == "exec" ? abort(fault) : refuse(fault)
       return nil
     }
+    // After the login, HELLO comes here again without its password.
+    let comesAgain = name == "hello" && gate.credentials(inHello: request) != nil
+    if !comesAgain { subscriptions.registry.monitors.note(request, info, in: session.namespace) }
     if transaction.isOpen, !Transaction.isImmediate(name) {
       enqueue(request, name)
       return nil
     }
+    let counts = server.statistics.byCommand
+    let errorCount = counts.errorCount
+    defer {
+      if !comesAgain { counts.note(info.part(for: request), hasFailed: counts.errorCount > errorCount) }
+    }
+    return run(request, name, facts)
+  }
+
+  /// Runs a valid request that isn't queued.
+  private mutating func run(_ request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
     switch name {
     case "multi": beginTransaction()
     case "exec": return endTransaction(facts)
@@ -89,7 +104,7 @@ struct RESPClientState: Sendable {
     case "watch": return watch(request)
     case "namespaces": return (.namespaces, .namespaces)
     case "reset": reset()
-    case "subscribe", "unsubscribe", "psubscribe", "punsubscribe":
+    case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe":
       subscriptions.change(request, name, &writer)
     case "auth", "hello", "acl":
       if let step = gate.step(for: request, name) {
@@ -162,7 +177,8 @@ struct RESPClientState: Sendable {
     guard transaction.hasRoom(options) else {
       return refuse("ERR the transaction is too large")
     }
-    guard name != "namespaces", name != "acl", !gate.needsPassword(request, name, session) else {
+    guard name != "namespaces", name != "acl", name != "monitor", !gate.needsPassword(request, name, session)
+    else {
       return refuse("ERR \(name.uppercased()) is not allowed in transactions")
     }
     transaction.append(request)
@@ -207,7 +223,9 @@ struct RESPClientState: Sendable {
   }
 
   /// The commands that describe the node, and so take far longer than others without data.
-  private static let describing: Set<String> = ["client", "command", "config", "info", "pubsub", "slowlog"]
+  private static let describing: Set<String> = [
+    "client", "cluster", "command", "config", "info", "pubsub", "sentinel", "slowlog",
+  ]
   private static let describingUnits = 256 << 10
 
   /// Answers a command of a transaction. Other clients can't run in between, so the work is limited.
@@ -267,6 +285,7 @@ struct RESPClientState: Sendable {
     case "unwatch":
       transaction.watched = WatchedKeys()
       return .ok
+    case "monitor": return subscriptions.monitor()
     case "pubsub": return subscriptions.registry.reply(to: request)
     default: return server.reply(to: request, name, facts)
     }
@@ -295,11 +314,13 @@ struct RESPClientState: Sendable {
   }
 
   private func line(_ facts: ServerInfo, isWaiting: Bool, bytes: Int) -> String {
-    let flags = isWaiting ? "b" : subscriptions.count > 0 ? "P" : transaction.isOpen ? "x" : "N"
+    let role = subscriptions.isMonitor ? "O" : subscriptions.count > 0 ? "P" : transaction.isOpen ? "x" : "N"
+    let flags = isWaiting ? "b" : role
     return "id=\(id) addr=\(facts.clientAddress) laddr=\(facts.address) fd=0 "
       + "name=\(String(decoding: session.shortName, as: UTF8.self)) age=\(facts.clientSeconds) "
       + "idle=\(facts.idleSeconds) flags=\(flags) "
-      + "db=\(session.database) sub=\(subscriptions.channels.count) psub=\(subscriptions.patterns.count) ssub=0 "
+      + "db=\(session.database) sub=\(subscriptions.count(of: .channel)) psub=\(subscriptions.count(of: .pattern)) "
+      + "ssub=\(subscriptions.count(of: .shardChannel)) "
       + "multi=\(transaction.queue?.count ?? -1) qbuf=0 qbuf-free=0 "
       + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(bytes) events=r cmd=\(lastCommand?.name ?? "NULL") "
       + "user=\(String(decoding: session.login.user, as: UTF8.self)) redir=-1 resp=\(session.version)"

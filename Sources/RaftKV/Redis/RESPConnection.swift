@@ -190,6 +190,7 @@ package struct RESPConnection: Sendable {
         }
         stepBytes += request.memoryBytes
         state.lastCommand = info
+        channels.monitors.note(request, info, in: call.namespace)
         continue
       }
       guard group.calls.isEmpty else {
@@ -332,7 +333,7 @@ package struct RESPConnection: Sendable {
   private func counted(_ replies: [Reply], to queued: [Transaction.Queued]) -> [Reply] {
     let replies = replies.map(\.withoutWaiting)
     guard !channels.isEmpty else { return replies }
-    let names = queued.compactMap { item -> Bytes?? in
+    let names = queued.compactMap { item -> Channel?? in
       if case .call(let channel) = item { .some(channel) } else { nil }
     }
     return zip(replies, names).map { reply, channel -> Reply in

@@ -9,6 +9,8 @@ struct RESPWriter: Sendable {
   var isSilent = false
   /// The number of answers to skip.
   var skipCount = 0
+  /// The statistics that count the errors.
+  var counts: CommandCounts?
 
   /// Returns the output, and clears it.
   mutating func take() -> Bytes {
@@ -77,7 +79,9 @@ struct RESPWriter: Sendable {
     case .null: write(version == 3 ? "_\r\n" : "$-1\r\n")
     case .nullArray: write(version == 3 ? "_\r\n" : "*-1\r\n")
     case .status(let text): writeLine("+", text)
-    case .error(let text): writeLine("-", CommandTable.oneLine(text))
+    case .error(let text):
+      counts?.note(error: text)
+      writeLine("-", CommandTable.oneLine(text))
     case .integer(let value): writeLine(":", String(value))
     case .double(let text): if version == 3 { writeLine(",", text) } else { writeBulk(Bytes(text.utf8)) }
     case .bulk(let content): writeBulk(content)

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 /// The state shared by a node's clients that use the Redis protocol: the list of clients, waiting clients,
 /// and channel subscriptions.
@@ -12,6 +13,9 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// The settings changed by CONFIG SET.
   let settings = RedisSettings()
   let options: RESPOptions
+  var masterName = Topology.defaultMasterName
+  private var leaders = LeaderMemory()
+  private var isWatchingLeader = false
   private var lastID: UInt64 = 0
   private var handlers: [UInt64: RESPClientHandler] = [:]
 
@@ -43,28 +47,75 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// Delivers published messages. Messages that the replica has forgotten are lost.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     let notices = settings.notices
-    var (meter, receivers) = (WorkMeter(), [RESPClientHandler]())
-    func deliver(_ text: Bytes, on channel: Bytes, about event: KeyEvent?) {
-      var message = ChannelMessage(text, on: channel)
-      for (client, pattern) in channels.receivers(of: channel, &meter) {
-        guard let handler = handlers[client] else { continue }
-        let hadMessages = handler.hasMessages
-        handler.deliver(&message, for: pattern, about: event)
-        if handler.hasMessages, !hadMessages { receivers.append(handler) }
-      }
-    }
+    var round = Round()
     for event in events ?? [] {
       if case .published(let message) = event.content {
-        deliver(message, on: event.key, about: nil)
+        guard let channel = Channel(event.key, publishedBy: event.command) else { continue }
+        deliver(message, on: channel, about: nil, &round)
       } else if !notices.isEmpty {
-        for (channel, message) in notices.messages(of: event) { deliver(message, on: channel, about: event) }
+        for (channel, message) in notices.messages(of: event) {
+          deliver(message, on: Channel(channel), about: event, &round)
+        }
       }
     }
-    for handler in receivers { handler.sendMessages() }
+    finish(round)
+  }
+
+  /// The messages that are sent together.
+  private struct Round {
+    var meter = WorkMeter()
+    var receivers: [RESPClientHandler] = []
+  }
+
+  private func deliver(_ text: Bytes, on channel: Channel, about event: KeyEvent?, _ round: inout Round) {
+    var message = ChannelMessage(text, on: channel)
+    for (client, pattern) in channels.receivers(of: channel, &round.meter) {
+      guard let handler = handlers[client] else { continue }
+      let hadMessages = handler.hasMessages
+      handler.deliver(&message, for: pattern, about: event)
+      if handler.hasMessages, !hadMessages { round.receivers.append(handler) }
+    }
+  }
+
+  private func finish(_ round: Round) {
+    for handler in round.receivers { handler.sendMessages() }
     // These clients may have missed messages. Only a lost connection tells them that.
-    guard meter.refusal != nil else { return }
+    guard round.meter.refusal != nil else { return }
     for client in channels.patternClients {
       handlers[client]?.end(telling: [], "patterns take too long to match")
     }
+  }
+
+  /// Shows the monitors the latest commands, which came from one client. The time is in microseconds since 1970.
+  func tellMonitors(of address: String, at time: UInt64) {
+    let lines = channels.monitors.takeEntries().flatMap { $0.line(at: time, from: address) }
+    for client in channels.monitors.clients { handlers[client]?.show(commands: lines) }
+  }
+
+  // MARK: - The leader
+
+  /// Starts to announce new leaders, unless it has started already.
+  func watchLeader(of replica: KeyValueReplica) {
+    guard !isWatchingLeader else { return }
+    isWatchingLeader = true
+    let (events, loop) = (replica.events(), replica.loop)
+    noteLeader(replica.currentStatus.leaderAddress, at: loop.milliseconds)
+    Task { [weak self] in
+      for await case .leaderChanged(let address, _) in events {
+        guard let clients = self else { return }
+        loop.async { clients.noteLeader(address, at: loop.milliseconds) }
+      }
+    }
+  }
+
+  private func noteLeader(_ address: String?, at now: UInt64) {
+    guard let message = leaders.note(address, at: now, masterName: masterName) else { return }
+    var round = Round()
+    deliver(Bytes(message.utf8), on: Channel(LeaderMemory.channel), about: nil, &round)
+    finish(round)
+  }
+
+  func topology(_ status: NodeStatus, at now: UInt64) -> Topology {
+    Topology(status, leader: status.leaderAddress ?? leaders.leader(at: now), masterName: masterName)
   }
 }

@@ -72,7 +72,7 @@ extension Words {
   var memoryBytes: Int { bytes.count + 4 * count + RESPParser.requestOverheadBytes }
 
   /// The channel on which the request publishes a message; nil if it doesn't.
-  var publishedChannel: Bytes? { count == 3 && self[0].lowered == "publish" ? self[1] : nil }
+  var publishedChannel: Channel? { count == 3 ? Channel(self[1], publishedBy: self[0].lowered) : nil }
 }
 
 extension Bytes {

@@ -20,13 +20,14 @@ struct ServerCommands: Sendable {
       let time = facts().wallMicroseconds
       return .array([.bulk("\(time / 1_000_000)"), .bulk("\(time % 1_000_000)")])
     case "wait": return wait(request, facts())
-    case "cluster":
-      return .error(
-        "ERR This instance has cluster support disabled: any node takes any request, and passes it on")
+    case "cluster": return ClusterCommand(topology: facts().topology()).reply(to: request)
+    case "sentinel": return SentinelCommand(topology: facts().topology()).reply(to: request)
+    // Clients ask this to learn whether a node accepts writes, and every node does.
+    case "role": return .array([.bulk("master"), .integer(Int64(clamping: facts().applied)), .array([])])
     case "replicaof", "slaveof":
       return .error(
         "ERR \(name.uppercased()) is not needed: all nodes hold the same; nodes join with raftnode --peers")
-    case "readonly", "readwrite": return .error("ERR This instance has cluster support disabled")
+    case "readonly", "readwrite", "asking": return .ok
     default: return .error(CommandTable.unknownCommand(request))
     }
   }

@@ -44,6 +44,10 @@ package struct ServerInfo: Sendable {
   var end: @Sendable (_ id: UInt64, _ isWaiting: Bool, _ isError: Bool) -> Bool = { _, _, _ in false }
   /// Returns the users that the node knows.
   var users: @Sendable () -> UserTable = { UserTable() }
+  /// Returns the members as Sentinel and Cluster clients see them.
+  var topology: @Sendable () -> Topology = { Topology() }
+  /// The subscriptions of the node's clients.
+  var channels: Channels?
   /// Returns the facts that only `INFO` needs.
   package var usage: @Sendable () -> NodeUsage = { NodeUsage() }
 
@@ -60,7 +64,11 @@ extension ServerInfo {
   /// Returns the reply to `INFO`. It includes the facts that the node knows, and the ones that client
   /// libraries look for at startup.
   func information(_ sections: [String], _ statistics: ClientStatistics) -> String {
-    let wantsAll = sections.isEmpty || sections.contains { ["all", "default", "everything"].contains($0) }
+    let wantsAll = sections.contains { $0 == "all" || $0 == "everything" }
+    let wantsUsual = sections.isEmpty || sections.contains("default")
+    func wants(_ name: String) -> Bool {
+      wantsAll || sections.contains(name) || wantsUsual && name != "commandstats" && name != "latencystats"
+    }
     let usage = usage()
     let all: [(String, Lines)] = [
       ("Server", server(usage)),
@@ -79,11 +87,15 @@ extension ServerInfo {
           ("rdb_bgsave_in_progress", "0"), ("aof_enabled", isDurable ? "1" : "0"),
         ]
       ),
-      ("Stats", Self.counts(statistics, usage)),
+      ("Stats", Self.counts(statistics, usage) + subscriptions),
       // The role is always `master`, because clients use it to find out whether a node accepts writes, and
       // every node does.
       ("Replication", [("role", "master"), ("connected_slaves", "0"), ("master_repl_offset", "\(applied)")]),
       ("CPU", Self.processor(usage)),
+      ("Commandstats", wants("commandstats") ? Self.calls(statistics.byCommand) : []),
+      ("Errorstats", statistics.byCommand.errors.sorted { $0.key < $1.key }.map(Self.line(ofError:))),
+      ("Latencystats", wants("latencystats") ? Self.latencies(statistics.byCommand) : []),
+      // Clients that find their mode by themselves must stay in the one for a single server.
       ("Cluster", [("cluster_enabled", "0")]),
       (
         "Raft",
@@ -94,7 +106,7 @@ extension ServerInfo {
       ),
       ("Keyspace", Self.databases(usage)),
     ]
-    return all.filter { wantsAll || sections.contains($0.0.lowercased()) }
+    return all.filter { wants($0.0.lowercased()) }
       .map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
       .joined(separator: "\r\n")
   }
@@ -123,6 +135,10 @@ extension ServerInfo {
       ("total_connections_received", "\(statistics.connections)"),
       ("total_commands_processed", "\(statistics.commands)"),
       ("instantaneous_ops_per_sec", "\(usage.commandsPerSecond)"),
+      ("total_net_input_bytes", "\(statistics.byCommand.receivedBytes)"),
+      ("total_net_output_bytes", "\(statistics.byCommand.sentBytes)"),
+      ("rejected_connections", "\(statistics.rejectedConnections)"),
+      ("total_error_replies", "\(statistics.byCommand.errorCount)"),
     ]
     if let expired = usage.figures?.expired {
       // After receiving a snapshot, a node counts from zero again.
@@ -132,6 +148,39 @@ extension ServerInfo {
       ("evicted_keys", "0"), ("keyspace_hits", "\(statistics.hits)"),
       ("keyspace_misses", "\(statistics.misses)"),
     ]
+  }
+
+  private var subscriptions: Lines {
+    guard let channels else { return [] }
+    return [
+      ("pubsub_channels", "\(channels.nameCount(.plain))"), ("pubsub_patterns", "\(channels.patternCount)"),
+      ("pubsubshard_channels", "\(channels.nameCount(.shard))"),
+    ]
+  }
+
+  private static func calls(_ counts: CommandCounts) -> Lines {
+    counts.commands.map { command in
+      let nanoseconds = command.durations.nanoseconds
+      let hundredths = nanoseconds / max(command.calls, 1) / 10
+      let each = "\(hundredths / 100).\("\(100 + hundredths % 100)".dropFirst())"
+      return (
+        "cmdstat_\(command.name)",
+        "calls=\(command.calls),usec=\(nanoseconds / 1_000),usec_per_call=\(each),"
+          + "rejected_calls=\(command.rejected),failed_calls=\(command.failed)"
+      )
+    }
+  }
+
+  private static func latencies(_ counts: CommandCounts) -> Lines {
+    let parts = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.999)]
+    return counts.commands.filter { $0.durations.count > 0 }.map { command in
+      let values = parts.map { "\($0.0)=\(command.durations.quantile($0.1) ?? 0).000" }
+      return ("latency_percentiles_usec_\(command.name)", values.joined(separator: ","))
+    }
+  }
+
+  private static func line(ofError error: (key: String, value: UInt64)) -> (String, String) {
+    ("errorstat_\(error.key)", "count=\(error.value)")
   }
 
   private static func processor(_ usage: NodeUsage) -> Lines {

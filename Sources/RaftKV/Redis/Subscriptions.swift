@@ -2,15 +2,25 @@ import RaftCore
 
 /// The subscriptions of a client, in the order in which it made them, and the commands that change them.
 struct Subscriptions: Sendable {
+  /// What a name stands for. The value is the start of its commands.
+  enum Kind: String, CaseIterable {
+    case channel = ""
+    case pattern = "p"
+    case shardChannel = "s"
+  }
+
   private let id: UInt64
   /// The subscriptions of all clients of the node.
   let registry: Channels
   /// The names, each with a number for its order. Searching a list for each name would take quadratic time.
-  private(set) var channels: [Bytes: Int] = [:]
-  private(set) var patterns: [Bytes: Int] = [:]
+  private var numbers: [Kind: [Bytes: Int]] = [:]
   private var lastNumber = 0
+  /// The number of names of all kinds.
+  private(set) var count = 0
   /// The memory use in bytes.
   private(set) var bytes = 0
+  /// Whether the client has sent MONITOR.
+  private(set) var isMonitor = false
 
   /// The maximum number of channels and patterns together.
   static let countMax = 10_000
@@ -19,99 +29,107 @@ struct Subscriptions: Sendable {
 
   init(of id: UInt64, in registry: Channels) { (self.id, self.registry) = (id, registry) }
 
-  var count: Int { channels.count + patterns.count }
+  func count(of kind: Kind) -> Int { numbers[kind]?.count ?? 0 }
 
   /// Returns the memory for a name. Each byte of a pattern takes up to 100 bytes once it's parsed.
-  static func memory(of name: Bytes, isPattern: Bool) -> Int { (isPattern ? 100 : 1) * name.count + 128 }
+  private static func memory(of name: Bytes, _ kind: Kind) -> Int {
+    (kind == .pattern ? 100 : 1) * name.count + 128
+  }
 
-  func names(isPattern: Bool) -> [Bytes] {
-    let numbers = isPattern ? patterns : channels
-    return numbers.sorted { $0.value < $1.value }.map { $0.key }
+  private func names(_ kind: Kind) -> [Bytes] {
+    (numbers[kind] ?? [:]).sorted { $0.value < $1.value }.map { $0.key }
   }
 
   /// Adds a name that is new.
-  private mutating func add(_ name: Bytes, isPattern: Bool) {
+  private mutating func add(_ name: Bytes, _ kind: Kind) {
     lastNumber += 1
-    if isPattern { patterns[name] = lastNumber } else { channels[name] = lastNumber }
-    bytes += Self.memory(of: name, isPattern: isPattern)
+    numbers[kind, default: [:]][name] = lastNumber
+    (count, bytes) = (count + 1, bytes + Self.memory(of: name, kind))
+    switch kind {
+    case .channel: registry.add(id, to: Channel(name))
+    case .pattern: registry.add(id, toAllLike: name)
+    case .shardChannel: registry.add(id, to: Channel(name, .shard))
+    }
   }
 
-  /// Removes a name, or returns false if it isn't there.
-  private mutating func remove(_ name: Bytes, isPattern: Bool) -> Bool {
-    let number = isPattern ? patterns.removeValue(forKey: name) : channels.removeValue(forKey: name)
-    if number != nil { bytes -= Self.memory(of: name, isPattern: isPattern) }
-    return number != nil
+  /// Removes a name, if it's there.
+  private mutating func remove(_ name: Bytes, _ kind: Kind) {
+    guard numbers[kind]?.removeValue(forKey: name) != nil else { return }
+    (count, bytes) = (count - 1, bytes - Self.memory(of: name, kind))
+    switch kind {
+    case .channel: registry.remove(id, from: Channel(name))
+    case .pattern: registry.remove(id, fromAllLike: name)
+    case .shardChannel: registry.remove(id, from: Channel(name, .shard))
+    }
   }
 
   // MARK: - Commands
 
-  /// The commands that a client may send while it has subscriptions. With RESP3 there is no such limit,
-  /// because that protocol distinguishes messages from answers.
-  private static let allowedWhileListening: Set<String> = [
-    "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ping", "quit", "reset",
-  ]
-
   /// Returns the error for a command that the client can't send while it has subscriptions, or nil if it can.
+  /// With RESP3 there is no such limit, because that protocol distinguishes messages from answers.
   func fault(of info: CommandInfo, version: Int) -> String? {
-    guard version == 2, count > 0, !Self.allowedWhileListening.contains(info.name)
-    else {
-      return nil
+    if isMonitor, !info.isConnection || info.name == "multi" {
+      return "ERR Replica can't interact with the keyspace"
     }
+    guard version == 2, count > 0, !info.name.hasSuffix("subscribe"),
+      !["ping", "quit", "reset"].contains(info.name)
+    else { return nil }
     return
       "ERR Can't execute '\(info.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "
       + "allowed in this context"
   }
 
   /// Runs a command that adds or removes subscriptions. Each name gets its own answer.
-  mutating func change(_ request: Words, _ name: String, _ writer: inout RESPWriter) {
-    let names = request.dropFirst()
-    switch name {
-    case "subscribe":
-      for channel in names { listen(to: channel, isPattern: false, &writer) }
-    case "psubscribe":
-      for pattern in names { listen(to: pattern, isPattern: true, &writer) }
-    default:
-      let isPattern = name == "punsubscribe"
-      let meant: [Bytes] = names.isEmpty ? self.names(isPattern: isPattern) : Array(names)
-      for channel in meant { leave(channel, isPattern: isPattern, &writer) }
-      guard meant.isEmpty else { return }
-      writer.write(push: [.bulk(name), .null, .integer(Int64(count))])
-    }
-  }
-
-  private mutating func listen(to channel: Bytes, isPattern: Bool, _ writer: inout RESPWriter) {
-    let isNew = (isPattern ? patterns[channel] : channels[channel]) == nil
-    guard !isNew || count < Self.countMax else {
-      return writer.write(
-        .error("ERR a client can listen to \(Self.countMax) channels and patterns"))
-    }
-    if isNew {
-      let bytes = self.bytes + Self.memory(of: channel, isPattern: isPattern)
-      guard bytes <= Self.bytesMax else {
-        return writer.write(.error("ERR the channels and patterns of this client take too much memory"))
+  mutating func change(_ request: Words, _ command: String, _ writer: inout RESPWriter) {
+    let isLeaving = command.hasSuffix("unsubscribe")
+    let kind = Kind(rawValue: String(command.dropLast(isLeaving ? 11 : 9))) ?? .channel
+    let names = request.count > 1 ? Array(request.dropFirst()) : names(kind)
+    if names.isEmpty { tell(command, .null, kind, &writer) }
+    for name in names {
+      if isLeaving {
+        remove(name, kind)
+      } else if let refusal = listen(to: name, kind) {
+        writer.write(.error(refusal))
+        continue
       }
-      add(channel, isPattern: isPattern)
-      if isPattern { registry.add(id, toAllLike: channel) } else { registry.add(id, to: channel) }
+      tell(command, .bulk(name), kind, &writer)
     }
-    tell(isPattern ? "psubscribe" : "subscribe", channel, &writer)
   }
 
-  private mutating func leave(_ channel: Bytes, isPattern: Bool, _ writer: inout RESPWriter) {
-    if remove(channel, isPattern: isPattern) {
-      if isPattern { registry.remove(id, fromAllLike: channel) } else { registry.remove(id, from: channel) }
+  /// Adds a name, or returns the error if it exceeds a limit.
+  private mutating func listen(to name: Bytes, _ kind: Kind) -> String? {
+    guard numbers[kind]?[name] == nil else { return nil }
+    guard count < Self.countMax else {
+      return "ERR a client can listen to \(Self.countMax) channels and patterns"
     }
-    tell(isPattern ? "punsubscribe" : "unsubscribe", channel, &writer)
+    guard bytes + Self.memory(of: name, kind) <= Self.bytesMax else {
+      return "ERR the channels and patterns of this client take too much memory"
+    }
+    add(name, kind)
+    return nil
   }
 
-  private func tell(_ word: String, _ channel: Bytes, _ writer: inout RESPWriter) {
-    writer.write(push: [.bulk(word), .bulk(channel), .integer(Int64(count))])
+  /// Confirms a change. Shard channels are counted apart from the others.
+  private func tell(_ command: String, _ name: Reply, _ kind: Kind, _ writer: inout RESPWriter) {
+    let shards = count(of: .shardChannel)
+    writer.write(push: [
+      .bulk(command), name, .integer(Int64(kind == .shardChannel ? shards : count - shards)),
+    ])
+  }
+
+  /// Answers MONITOR.
+  mutating func monitor() -> Reply {
+    guard isMonitor || registry.monitors.add(id) else {
+      return .error("ERR this node already has \(Monitors.countMax) monitors")
+    }
+    isMonitor = true
+    return .ok
   }
 
   /// Removes all subscriptions without an answer.
   mutating func removeAll() {
-    for channel in channels.keys { registry.remove(id, from: channel) }
-    for pattern in patterns.keys { registry.remove(id, fromAllLike: pattern) }
+    for kind in Kind.allCases { for name in names(kind) { remove(name, kind) } }
+    if isMonitor { registry.monitors.remove(id) }
     self = Subscriptions(of: id, in: registry)
   }
-
 }

@@ -6,7 +6,7 @@ struct Transaction: Sendable {
   enum Queued: Hashable, Sendable {
     /// A command on data. If it publishes a message, `channel` is set, because the state machine doesn't know
     /// the subscribers.
-    case call(channel: Bytes?)
+    case call(channel: Channel?)
     /// A command without data access. Its answer is already encoded for a version of the protocol.
     case answered(Bytes, version: Int)
   }

@@ -11,6 +11,12 @@ extension FeatureLevel {
       pfadd pfcount pfmerge psetex pttl randomkey rename renamenx scan set setbit setex setnx setrange
       strlen substr touch ttl type unlink
       """
+    // No log contains these, but scripts and the rules of users name them.
+    let connections = """
+      acl auth client cluster command config discard echo exec hello info latency multi namespaces ping
+      psubscribe pubsub punsubscribe quit readonly readwrite replicaof reset select slaveof slowlog
+      subscribe time unsubscribe unwatch wait watch
+      """
     let scripts = "eval eval_ro evalsha evalsha_ro script"
     let collections = """
       bitfield bitfield_ro bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin dump
@@ -24,18 +30,21 @@ extension FeatureLevel {
       zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore
       zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
       """
-    let levels = [(first, lowest), (scripts, 4), (collections, 5)].flatMap { names, level in
+    let levels = [(first, lowest), (connections, lowest), (scripts, 4), (collections, 5)].flatMap {
+      names, level in
       names.split { $0.isWhitespace }.map { (String($0), level) }
     }
     return Dictionary(levels) { level, _ in level }
   }()
 
-  /// Returns the lowest level at which a log may contain a command. A subcommand has the level of its command.
+  /// Returns the lowest level at which a log may contain a command. A subcommand has the level of its command,
+  /// unless it came later.
   ///
   /// A command that isn't listed needs the highest level. Counter-example to a level for each family: `BITOP` is
   /// new, and counts as a string command. During an upgrade, an older node rejects it as unknown while the
   /// others store its result, and the data of the nodes differs from then on.
   static func ofCommand(_ name: String) -> UInt8 {
-    commands[String(name.prefix { $0 != "|" })] ?? highest
+    if name.hasPrefix("cluster|") || name.hasPrefix("pubsub|shard") { return 6 }
+    return commands[String(name.prefix { $0 != "|" })] ?? highest
   }
 }

@@ -33,11 +33,19 @@ enum ConnectionCommands {
     connection("unsubscribe", -1, "pubsub noscript loading stale"),
     connection("psubscribe", -2, "pubsub noscript loading stale"),
     connection("punsubscribe", -1, "pubsub noscript loading stale"),
+    connection("ssubscribe", -2, "pubsub noscript loading stale"),
+    connection("sunsubscribe", -1, "pubsub noscript loading stale"),
     connection(
       "pubsub", -2, "",
-      subcommands: parts(of: "pubsub", "channels numpat numsub", "pubsub loading stale @pubsub")),
+      subcommands: parts(
+        of: "pubsub", "channels numpat numsub shardchannels shardnumsub", "pubsub loading stale @pubsub")),
     connection("wait", 3, "noscript @connection"),
-    connection("cluster", -2, ""),
+    // Libraries send these to find a node, so every user that may connect has the right to them.
+    connection("cluster", -2, "", subcommands: clusterCommands),
+    connection("sentinel", -2, "noscript", subcommands: sentinelCommands),
+    connection("role", 1, "noscript loading stale fast @connection"),
+    connection("asking", 1, "fast @connection"),
+    connection("monitor", 1, "admin noscript loading stale"),
     connection("replicaof", 3, "admin noscript stale no_async_loading"),
     connection("slaveof", 3, "admin noscript stale no_async_loading"),
     connection("namespaces", 1, "readonly @keyspace"),
@@ -50,6 +58,14 @@ enum ConnectionCommands {
       of: "client", "getname getredir id info no-touch reply setinfo setname",
       "noscript loading stale @connection")
     + parts(of: "client", "kill list no-evict unblock", "admin noscript loading stale @connection")
+
+  private static let clusterCommands = parts(
+    of: "cluster", "info keyslot myid myshardid nodes replicas shards slaves slots", "stale @connection")
+
+  private static let sentinelCommands = parts(
+    of: "sentinel",
+    "get-master-addr-by-name get-primary-addr-by-name master masters myid primaries primary replicas sentinels slaves",
+    "noscript loading stale @connection")
 
   private static let userCommands =
     parts(of: "acl", "cat genpass whoami", "noscript loading stale")

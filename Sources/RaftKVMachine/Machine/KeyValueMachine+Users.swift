@@ -13,7 +13,7 @@ extension KeyValueMachine {
   public static func level(of command: KeyValueCommand) -> UInt8 {
     switch command {
     case .by(_, let command): max(2, level(of: command))
-    case .users: 2
+    case .users(let changes): changes.reduce(2) { max($0, $1.user?.level ?? $0) }
     case .backup: 3
     case .run(let calls, _):
       calls.reduce(FeatureLevel.lowest) { max($0, CommandTable.command(of: $1.arguments)?.level ?? $0) }

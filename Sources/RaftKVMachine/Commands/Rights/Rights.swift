@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 extension WorkMeter {
   /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
@@ -39,6 +40,9 @@ package struct Rights: Sendable {
     for rule in rules {
       let named = (CommandTable.commands(named: String(rule.dropFirst())) ?? []).map { ObjectIdentifier($0) }
       if rule.hasPrefix("+") { allowed.formUnion(named) } else { allowed.subtract(named) }
+      // Counter-example to separate rights: stored users with the role `read` have `+@pubsub -publish`, and
+      // would gain the right to publish on shard channels.
+      if rule == "-publish" { allowed.subtract(commands(of: ["+spublish"])) }
     }
     return allowed
   }
@@ -107,6 +111,8 @@ package struct Rights: Sendable {
     }
     if !allowsAllChannels { try checkChannels(request, info, &meter) }
     guard !allowsAllKeys else { return }
+    // A monitor sees the keys and values of all clients.
+    if info.name == "monitor" { try checkRange(from: [], to: nil) }
     var access = part.access(toFirstKey: true, of: request)
     for position in part.keyIndices(of: request) {
       try checkKey(request[position], access, &meter)
@@ -117,8 +123,10 @@ package struct Rights: Sendable {
 
   private func checkChannels(_ request: Words, _ info: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
     let isPattern = info.name == "psubscribe"
-    guard isPattern || info.name == "subscribe" || info.name == "publish" else { return }
-    for index in request.indices.dropFirst() where index == 1 || info.name != "publish" {
+    if info.name == "monitor" { return try checkChannel([UInt8(ascii: "*")], isPattern: true, &meter) }
+    let isPublishing = info.name == "publish" || info.name == "spublish"
+    guard isPattern || isPublishing || info.name == "subscribe" || info.name == "ssubscribe" else { return }
+    for index in request.indices.dropFirst() where index == 1 || !isPublishing {
       try checkChannel(request[index], isPattern: isPattern, &meter)
     }
   }
@@ -174,7 +182,7 @@ package struct Rights: Sendable {
   ) -> [Bytes?] {
     switch info.name {
     case "select": return [request.count > 1 ? Databases.namespace(named: request[1]) : nil]
-    case "flushall", "namespaces": return [nil]
+    case "flushall", "namespaces", "monitor": return [nil]
     case "copy":
       let target = request.indices.dropFirst(3).last { request[$0].keyword.uppercased() == "DB" }
       guard let target, target + 1 < request.count else { return [namespace] }
@@ -183,6 +191,14 @@ package struct Rights: Sendable {
     case "watch": return [namespace]
     default: return info.isConnection ? [] : [namespace]
     }
+  }
+}
+
+extension User {
+  /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
+  var level: UInt8 {
+    let named = commands.map { String($0.dropFirst()) }.filter { !$0.hasPrefix("@") }
+    return named.map(FeatureLevel.ofCommand).filter { $0 > 5 }.max() ?? 2
   }
 }
 

@@ -130,7 +130,7 @@ final class ScriptHost {
   /// an upgrade, a script runs a new command. Only the upgraded replicas store its result.
   func command(of words: Words) -> CommandInfo? {
     CommandTable.command(of: words).flatMap {
-      $0.isConnection || keyspace.rules.letsScriptsCall(commandOf: $0.level) ? $0 : nil
+      keyspace.rules.letsScriptsCall(commandOf: $0.level) ? $0 : nil
     }
   }
 
@@ -194,6 +194,9 @@ final class ScriptHost {
   /// Checks that the script's user has the right to run a command.
   private func checkRights(_ words: Words, _ info: CommandInfo) throws(CommandError) {
     guard let rights = context.rights else { return }
+    // Older replicas check the right to the command itself if they don't know the subcommand.
+    let isKnown = keyspace.rules.letsScriptsCall(commandOf: info.part(for: words).level)
+    let words = isKnown ? words : Words(words.prefix(1))
     do throws(Denial) {
       try rights.check(words, info, in: namespace, &keyspace.meter)
     } catch {

@@ -1,0 +1,103 @@
+"""Kills the node that a Sentinel or Cluster client uses, and measures how long the client takes to carry on.
+
+Each client is a program in `Tests/EndToEndTests/Programs`, with the configuration that the manual gives. For each key
+on its standard input, it has the key set, tries again after errors, and then prints the key.
+"""
+
+import os
+import select
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+from harness.cluster import Cluster, NeverHappened, Node, eventually
+
+PROGRAMS = Path(__file__).resolve().parents[1] / "Tests/EndToEndTests/Programs"
+PAUSE_SECONDS_MAX = 2
+WRITE_COUNT = 100
+
+
+@dataclass(frozen=True)
+class Client:
+    command: Sequence[str | Path]
+    # The program that runs the jobs, if the client only queues them.
+    worker: Sequence[str | Path] = ()
+
+
+def python(name: str) -> list[str | Path]:
+    return [sys.executable, PROGRAMS / "writers.py", name]
+
+
+CLIENTS = {
+    "sentinel_redis_py": Client(python("sentinel")),
+    "sentinel_django": Client(python("django")),
+    "sentinel_celery": Client(python("celery"), worker=python("celery-worker")),
+    "sentinel_sidekiq": Client(
+        ["ruby", PROGRAMS / "writer.rb", "push"], worker=["sidekiq", "-r", PROGRAMS / "writer.rb", "-c", "2"]
+    ),
+    "sentinel_predis": Client(["php", PROGRAMS / "writers.php", "predis"]),
+    "cluster_redis_py": Client(python("cluster")),
+    "cluster_phpredis": Client(["php", PROGRAMS / "writers.php", "phpredis"]),
+    "cluster_glide": Client(python("glide")),
+}
+
+
+def start(command: Sequence[str | Path], nodes: Sequence[Node], stack: ExitStack) -> subprocess.Popen[bytes]:
+    environment = {**os.environ, "PORTS": ",".join(str(node.port) for node in nodes)}
+    process = stack.enter_context(
+        subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    )
+    stack.callback(process.kill)
+    return process
+
+
+def count(node: Node, keys: Sequence[str]) -> int:
+    with node.redis() as client:
+        reply = client.call("EXISTS", *keys)
+        return 0 if reply.is_error else int(reply.text)
+
+
+def has_served_writes(node: Node) -> bool:
+    with node.redis() as client:
+        return b"cmdstat_set:" in client.insist("INFO", "commandstats").text
+
+
+def write(writer: subprocess.Popen[bytes], key: str, witness: Node, victim: Node | None) -> None:
+    """Has a key set, and waits until it's there. The victim dies while the write is under way."""
+    assert writer.stdin and writer.stdout
+    writer.stdin.write(f"{key}\n".encode())
+    if victim:
+        victim.kill()
+    if not select.select([writer.stdout], [], [], 60)[0] or writer.stdout.readline() != f"{key}\n".encode():
+        raise NeverHappened(f"the client has never acknowledged {key}")
+    eventually(f"{key} is set", lambda: count(witness, [key]))
+
+
+def fail_over(client: Client, raftnode: str, store: str) -> str:
+    """Returns a note, or raises an error if the client pauses too long or loses a write."""
+    with Cluster(raftnode, store=store) as cluster, ExitStack() as stack:
+        leader = cluster.await_leader()
+        others = [node for node in cluster.nodes if node is not leader]
+        # The node that dies is also the first one that clients ask for the master.
+        writer = start(client.command, [leader, *others], stack)
+        if client.worker:
+            start(client.worker, [leader, *others], stack)
+        keys = [f"key-{number}" for number in range(WRITE_COUNT)]
+        for key in keys[: WRITE_COUNT // 2]:
+            write(writer, key, others[0], None)
+        assert [node for node in cluster.nodes if has_served_writes(node)] == [leader], "the client uses another node"
+        pauses = []
+        # A queue loses a job that its worker has taken but not received, as with Redis. So none is under way.
+        if client.worker:
+            leader.kill()
+        for key in keys[WRITE_COUNT // 2 :]:
+            began = time.monotonic()
+            write(writer, key, others[0], leader if leader.is_running else None)
+            pauses.append(time.monotonic() - began)
+        assert [count(node, keys) for node in others] == [WRITE_COUNT] * 2, "an acknowledged write is lost"
+        assert max(pauses) <= PAUSE_SECONDS_MAX, f"the client paused for {max(pauses):.2f} s"
+        return f"(paused for {max(pauses):.2f} s)"

@@ -1,0 +1,89 @@
+import RaftCore
+import RaftServer
+
+/// What the Redis clients of a node have asked and got, by command and by error, for `INFO`.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+final class CommandCounts: @unchecked Sendable {
+  struct Command {
+    let name: String
+    var calls: UInt64 = 0
+    /// The number of requests that didn't run, for example because of their arity or missing rights.
+    var rejected: UInt64 = 0
+    /// The number of calls that ended with an error.
+    var failed: UInt64 = 0
+    /// The times from arrival to reply, for commands on data.
+    var durations = DurationHistogram()
+  }
+
+  /// The maximum number of error codes. Scripts can make up any number of them.
+  static let codesMax = 128
+
+  /// The commands that were used, in the order of their first use.
+  private(set) var commands: [Command] = []
+  private var places: [ObjectIdentifier: Int] = [:]
+  /// The number of error replies, in total and by their first word.
+  private(set) var errorCount: UInt64 = 0
+  private(set) var errors: [String: UInt64] = [:]
+  var receivedBytes: UInt64 = 0
+  var sentBytes: UInt64 = 0
+
+  func reset() { (commands, places, errorCount, errors, receivedBytes, sentBytes) = ([], [:], 0, [:], 0, 0) }
+
+  private func place(of info: CommandInfo) -> Int {
+    if let place = places[ObjectIdentifier(info)] { return place }
+    places[ObjectIdentifier(info)] = commands.count
+    commands.append(Command(name: info.name))
+    return commands.count - 1
+  }
+
+  func reject(_ info: CommandInfo) { commands[place(of: info)].rejected &+= 1 }
+
+  /// Counts a command that needs no data.
+  func note(_ info: CommandInfo, hasFailed: Bool) {
+    let place = place(of: info)
+    commands[place].calls &+= 1
+    if hasFailed { commands[place].failed &+= 1 }
+  }
+
+  /// Counts commands that ran together. A run of the same command is recorded at once, so a pipeline costs little.
+  ///
+  /// - Parameter replies: Their replies; nil if all of them failed.
+  func note(_ calls: [KeyValueCall], _ replies: [Reply]?, nanoseconds: UInt64) {
+    var (current, count, failed) = (CommandInfo?.none, UInt64(0), UInt64(0))
+    func record() {
+      guard let current else { return }
+      let place = place(of: current)
+      commands[place].calls &+= count
+      commands[place].failed &+= failed
+      commands[place].durations.record(nanoseconds, times: count)
+      (count, failed) = (0, 0)
+    }
+    for index in 0..<min(calls.count, replies?.count ?? .max) {
+      var hasFailed = replies == nil
+      if let replies, case .error = replies[index] {
+        // The connection sends these commands again.
+        if index > 0, replies[index].isOverBudget { break }
+        hasFailed = !replies[index].isWaiting
+      }
+      let request = calls[index].arguments
+      let info = CommandTable.command(of: request)?.part(for: request)
+      if info !== current {
+        record()
+        current = info
+      }
+      count += 1
+      if hasFailed { failed += 1 }
+    }
+    record()
+  }
+
+  /// Counts an error reply. A first word that isn't a code counts as `ERR`.
+  func note(error text: String) {
+    errorCount &+= 1
+    let word = text.utf8.prefix(33).prefix { $0 != 0x20 }
+    let isCode = (1...32).contains(word.count) && word.allSatisfy { (0x41...0x5A).contains($0) || $0 == 0x5F }
+    let code = isCode ? String(decoding: word, as: UTF8.self) : "ERR"
+    errors[errors[code] != nil || errors.count < Self.codesMax ? code : "ERR", default: 0] &+= 1
+  }
+}

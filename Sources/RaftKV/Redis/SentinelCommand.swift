@@ -1,0 +1,59 @@
+import RaftCore
+
+/// SENTINEL. Every node is a sentinel that watches one master, which is the leader.
+struct SentinelCommand {
+  let topology: Topology
+
+  func reply(to request: Words) -> Reply {
+    let master = request.count == 3 && request[2] == Bytes(topology.masterName.utf8) ? topology.master : nil
+    switch (request[1].lowered, request.count) {
+    case ("myid", 2): return .bulk(topology.ownID)
+    case ("masters", 2), ("primaries", 2): return .array(topology.master.map { [entry(ofMaster: $0)] } ?? [])
+    case ("get-master-addr-by-name", 3), ("get-primary-addr-by-name", 3):
+      return master.map { .array([.bulk($0.host), .bulk("\($0.port)")]) } ?? .nullArray
+    case ("master", 3), ("primary", 3): return master.map(entry(ofMaster:)) ?? noMaster(request)
+    case ("sentinels", 3): return master == nil ? noMaster(request) : .array(others.map(entry(ofSentinel:)))
+    // Counter-example to listing the followers: Predis asks each of them for its ROLE, and gives up when it says
+    // `master`. Other clients wouldn't write to a node that says anything else.
+    case ("replicas", 3), ("slaves", 3): return master == nil ? noMaster(request) : .array([])
+    case ("failover", _), ("monitor", _), ("remove", _), ("reset", _), ("set", _):
+      return .error("ERR the nodes choose their leader themselves; to change it, use raftnode transfer")
+    default:
+      let isKnown = CommandTable.command(of: request).map { $0.part(for: request) !== $0 } ?? false
+      return isKnown ? .wrongArity(ofSubcommand: request) : .unknownSubcommand(request)
+    }
+  }
+
+  private var others: [Topology.Node] { topology.nodes.filter { $0.id != topology.ownID } }
+
+  /// Clients recognize this error by its start.
+  private func noMaster(_ request: Words) -> Reply {
+    let cause =
+      request[2] == Bytes(topology.masterName.utf8)
+      ? "this node knows no leader" : "this node's --master-name is \(topology.masterName)"
+    return .error("ERR No such master with that name: \(cause)")
+  }
+
+  private func entry(ofMaster node: Topology.Node) -> Reply {
+    entry(
+      of: node, named: topology.masterName, flags: "master",
+      more: [
+        ("num-slaves", "0"), ("num-other-sentinels", "\(others.count)"), ("quorum", "\(topology.quorum)"),
+        ("role-reported", "master"), ("config-epoch", "\(topology.epoch)"),
+      ])
+  }
+
+  private func entry(ofSentinel node: Topology.Node) -> Reply {
+    entry(of: node, named: node.id, flags: node.isReachable ? "sentinel" : "s_down,sentinel,disconnected")
+  }
+
+  /// Predis reads the first five fields by their position.
+  private func entry(of node: Topology.Node, named name: String, flags: String, more: [(String, String)] = [])
+    -> Reply
+  {
+    let first = [
+      ("name", name), ("ip", node.host), ("port", "\(node.port)"), ("runid", node.id), ("flags", flags),
+    ]
+    return .map((first + more).map { .init(.bulk($0.0), .bulk($0.1)) })
+  }
+}
