@@ -122,7 +122,7 @@ let package = Package(
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftJSON", "RaftCore"),
     library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
-    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftSystem RaftCOpenSSL"),
+    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
     library(
       "Sources/Support/RaftProcess",

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// A change to the ``BackupState``.
 public enum BackupChange: ByteCodable, Hashable, Sendable {
@@ -126,6 +127,21 @@ extension BackupState {
 // MARK: - Storage
 
 extension BackupState {
+  /// Whether the schedule waits for ``BackupChange/now``. Its next backup is then due at the end of time, which
+  /// older versions understand too.
+  package var isPaused: Bool { next == .max }
+
+  /// Pauses the schedule in the state of a new cluster, and returns it.
+  ///
+  /// Counter-example to continuing: every backup contains its own unfinished run. A trial restore finishes that run
+  /// within seconds, and writes into the bucket of the cluster that is still in use.
+  package static func pause(in state: MachineState) -> Schedule? {
+    var reader = ByteReader(state.get(StoredTable.backups.prefix) ?? [])
+    guard var backups = try? BackupState(from: &reader), let schedule = backups.schedule else { return nil }
+    (backups.next, backups.run, backups.failure) = (.max, nil, nil)
+    state.put(backups.encoded(), for: StoredTable.backups.prefix)
+    return schedule
+  }
 
   /// Whether a pair of a snapshot is a backup state that this version can read.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {

@@ -8,9 +8,11 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
   package let isPassing: Bool
   /// The S3 error code, such as `NoSuchKey`, or an empty string if there is none.
   package let code: String
+  /// The HTTP status with which a server has refused the request, or 0.
+  package let status: Int
 
-  package init(_ description: String, isPassing: Bool = false, code: String = "") {
-    (self.description, self.isPassing, self.code) = (description, isPassing, code)
+  package init(_ description: String, isPassing: Bool = false, code: String = "", status: Int = 0) {
+    (self.description, self.isPassing, self.code, self.status) = (description, isPassing, code, status)
   }
 }
 

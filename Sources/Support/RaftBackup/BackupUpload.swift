@@ -116,10 +116,14 @@ package struct BackupUpload {
       for old in BackupName.surplus(of: names, after: name, keeping: keep) {
         try store.delete(old.description)
       }
+    } catch {
+      return "old backups are not deleted: \(error)"
+    }
+    do throws(BackupError) {
       try store.removeRemains(in: name.cluster, at: CalendarTime.now.seconds)
       return nil
     } catch {
-      return "old backups are not deleted: \(error)"
+      return "the parts of interrupted uploads are not removed: \(error)"
     }
   }
 
@@ -128,7 +132,7 @@ package struct BackupUpload {
     let content = Bytes("raftnode writes this to see whether it can.\n".utf8)
     try content.withRawBytes { bytes throws(BackupError) in try store.put(bytes, as: name) }
     var found: Bytes = []
-    try store.read(name) { bytes throws(BackupError) in found += bytes }
+    try store.read(name) { bytes, _ throws(BackupError) in found += bytes }
     guard found == content else { throw BackupError("\(name) reads differently from what was written") }
     _ = try store.names(below: "raftnode-test")
     try store.delete(name)

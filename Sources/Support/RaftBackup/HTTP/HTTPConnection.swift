@@ -13,28 +13,70 @@ final class HTTPConnection {
 
   private let endpoint: HTTPEndpoint
   private let descriptor: Int32
-  private var encryption: TLSClient?
+  /// The proxy, unless there is none or it only passes on encrypted bytes.
+  private let forwarder: HTTPProxy?
+  /// The encryption with the proxy and with the server, as far as they use it, in this order.
+  private var layers: [TLSClient] = []
   /// Whether another request can be sent.
   private(set) var isUsable = true
 
   /// Connects to a server.
   ///
   /// - Throws: ``BackupError`` if the server cannot be reached or cannot prove its identity.
-  init(to endpoint: HTTPEndpoint, trusting authorities: String?, _ patience: Patience = Patience())
-    throws(BackupError)
-  {
+  init(
+    to endpoint: HTTPEndpoint, through proxy: HTTPProxy? = nil, trusting authorities: String?,
+    _ patience: Patience = Patience()
+  ) throws(BackupError) {
     self.endpoint = endpoint
-    descriptor = try Self.connect(to: endpoint, patience)
+    forwarder = endpoint.isEncrypted ? nil : proxy
+    do throws(BackupError) {
+      descriptor = try Self.connect(to: proxy?.endpoint ?? endpoint, patience)
+    } catch {
+      throw proxy == nil ? error : BackupError("the proxy \(error)", isPassing: true)
+    }
+    if let proxy, proxy.endpoint.isEncrypted { try encrypt(with: proxy.endpoint.host, trusting: authorities) }
     guard endpoint.isEncrypted else { return }
-    let client = try TLSClient(host: endpoint.host, trusting: authorities)
-    encryption = client
+    if let proxy { try tunnel(through: proxy) }
+    try encrypt(with: endpoint.host, trusting: authorities)
+  }
+
+  private func encrypt(with host: String, trusting authorities: String?) throws(BackupError) {
+    let client = try TLSClient(host: host, trusting: authorities)
     while try !client.shakeHands() {
-      try send(client.takeOutput())
-      let answer = try receive()
+      try write(client.takeOutput())
+      let answer = try read(layers[...])
       guard !answer.isEmpty else { throw broken("it closed the connection during the handshake") }
       client.feed(answer)
     }
-    try send(client.takeOutput())
+    try write(client.takeOutput())
+    layers.append(client)
+  }
+
+  /// Asks a proxy to pass on all further bytes.
+  private func tunnel(through proxy: HTTPProxy) throws(BackupError) {
+    try write(Self.head("CONNECT", endpoint.hostAndPort, [("host", endpoint.hostAndPort)], for: proxy))
+    var parser = HTTPAnswerParser(isHeadRequest: true)
+    while !parser.isComplete {
+      let bytes = try read(layers[...])
+      guard !bytes.isEmpty else { throw broken("the proxy \(proxy.endpoint) closed the connection") }
+      _ = try parser.take(bytes)
+    }
+    let status = parser.head.status
+    guard (200...299).contains(status) else {
+      throw BackupError(
+        "the proxy \(proxy.endpoint) answered \(status) when asked for \(endpoint)"
+          + (status == 407 ? ". It needs a login: HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT" : ""),
+        isPassing: status >= 500, status: status)
+    }
+  }
+
+  private static func head(
+    _ method: String, _ target: String, _ fields: [(String, String)], for proxy: HTTPProxy?
+  ) -> Bytes {
+    let lines = (fields + (proxy?.login.map { [("proxy-authorization", $0)] } ?? [])).map {
+      "\($0): \($1)\r\n"
+    }
+    return Bytes("\(method) \(target) HTTP/1.1\r\n\(lines.joined())\r\n".utf8)
   }
 
   deinit { close(descriptor) }
@@ -48,17 +90,21 @@ final class HTTPConnection {
   /// Sends a request and reads the complete response.
   ///
   /// - Parameters:
-  ///   - head: Everything before the body.
-  ///   - isHeadRequest: Whether the response has no body.
+  ///   - target: The encoded path and query.
+  ///   - fields: The header fields besides the host and the length.
   ///   - take: Receives the body of the response piece by piece.
   func exchange(
-    _ head: Bytes, _ body: UnsafeRawBufferPointer, isHeadRequest: Bool,
+    _ method: String, _ target: String, _ fields: [(String, String)], _ body: UnsafeRawBufferPointer,
     _ take: (HTTPAnswerHead, Bytes) throws(BackupError) -> Void
   ) throws(BackupError) -> HTTPAnswerHead {
     isUsable = false
     var failure: BackupError?
     do throws(BackupError) {
-      try write(head)
+      let length = ["GET", "HEAD", "DELETE"].contains(method) ? [] : [("content-length", "\(body.count)")]
+      try write(
+        Self.head(
+          method, forwarder == nil ? target : "\(endpoint)\(target)",
+          [("host", endpoint.authority)] + fields + length, for: forwarder))
       var start = 0
       while start < body.count {
         let end = min(start + Self.pieceBytes, body.count)
@@ -69,10 +115,10 @@ final class HTTPConnection {
       // A server that rejects a body sends its response before it closes the connection.
       failure = error
     }
-    var parser = HTTPAnswerParser(isHeadRequest: isHeadRequest)
+    var parser = HTTPAnswerParser(isHeadRequest: method == "HEAD")
     while !parser.isComplete {
       let bytes: Bytes
-      do throws(BackupError) { bytes = try read() } catch { throw failure ?? error }
+      do throws(BackupError) { bytes = try read(layers[...]) } catch { throw failure ?? error }
       guard !bytes.isEmpty else {
         if let failure, !parser.hasHead { throw failure }
         try parser.inputEnded()
@@ -90,18 +136,21 @@ final class HTTPConnection {
   private static let pieceBytes = 64 << 10
 
   private func write(_ bytes: Bytes) throws(BackupError) {
-    guard let encryption else { return try send(bytes) }
-    try encryption.write(bytes)
-    try send(encryption.takeOutput())
+    var bytes = bytes
+    for layer in layers.reversed() {
+      try layer.write(bytes)
+      bytes = layer.takeOutput()
+    }
+    try send(bytes)
   }
 
   /// Returns the next bytes from the server, or none at the end.
-  private func read() throws(BackupError) -> Bytes {
-    guard let encryption else { return try receive() }
+  private func read(_ layers: ArraySlice<TLSClient>) throws(BackupError) -> Bytes {
+    guard let encryption = layers.last else { return try receive() }
     while true {
       let plain = try encryption.read()
       if !plain.isEmpty || encryption.hasEnded { return plain }
-      let sealed = try receive()
+      let sealed = try read(layers.dropLast())
       // Without the message that ends the encryption, an attacker may have truncated the response.
       guard !sealed.isEmpty else { throw broken("the connection was cut") }
       encryption.feed(sealed)

@@ -1,3 +1,6 @@
+import RaftCore
+import RaftSystem
+
 /// The address of an HTTP server, such as `https://storage.example.com:9000`.
 package struct HTTPEndpoint: Hashable, Sendable, CustomStringConvertible {
   package var isEncrypted: Bool
@@ -20,8 +23,8 @@ package struct HTTPEndpoint: Hashable, Sendable, CustomStringConvertible {
     // The message leaves out the URL, because that may contain a password and anyone who looks at the backups
     // can see the message.
     let error = BackupError("\(name) must be http://HOST:PORT or https://HOST:PORT, without user or query")
-    let isEncrypted = text.hasPrefix("https://")
-    guard isEncrypted || text.hasPrefix("http://") else { throw error }
+    let isEncrypted = text.lowercased().hasPrefix("https://")
+    guard isEncrypted || text.lowercased().hasPrefix("http://") else { throw error }
     let rest = text.dropFirst(isEncrypted ? 8 : 7)
     let place = rest.prefix { $0 != "/" }
     guard !place.contains("@"), !rest.contains("?"), !rest.contains(where: \.isWhitespace) else {
@@ -43,6 +46,18 @@ package struct HTTPEndpoint: Hashable, Sendable, CustomStringConvertible {
       port: port)
     path = rest.dropFirst(place.count).split(separator: "/").map { "/" + $0 }.joined()
   }
+
+  /// The bytes of the host if it is an IP address, or nil if it is a name.
+  var address: Bytes? { Self.address(host) }
+
+  static func address(_ text: String) -> Bytes? {
+    var bytes = Bytes(repeating: 0, count: 16)
+    if inet_pton(AF_INET, text, &bytes) == 1 { return Bytes(bytes.prefix(4)) }
+    return inet_pton(AF_INET6, text, &bytes) == 1 ? bytes : nil
+  }
+
+  /// The host with its port, even if that is the default.
+  var hostAndPort: String { "\(host.contains(":") ? "[\(host)]" : host):\(port)" }
 
   /// The value of the `Host` header field.
   var authority: String {

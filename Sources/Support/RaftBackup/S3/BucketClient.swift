@@ -1,3 +1,4 @@
+import RaftCOpenSSL
 import RaftCore
 import RaftDigest
 import RaftSystem
@@ -12,6 +13,8 @@ final class BucketClient {
     /// The root element expected in the response, or nil if anything is allowed. A truncated response does
     /// not count.
     var answer: String?
+    /// Further header fields, with names in lower case.
+    var fields: [(String, String)] = []
 
     init(
       _ method: String, _ key: String = "", _ query: [(name: String, value: String)] = [],
@@ -33,20 +36,14 @@ final class BucketClient {
   private let source: CredentialSource
   private var endpoint: HTTPEndpoint
   /// Whether the bucket name is in the path instead of the host name.
-  private let hasBucketInPath: Bool
+  private var hasBucketInPath: Bool
   private var region: String
   private var connection: HTTPConnection?
 
   init(_ bucket: String, _ settings: StorageSettings) throws(BackupError) {
     (self.bucket, self.settings, source) = (bucket, settings, CredentialSource(settings))
     region = settings.region ?? "us-east-1"
-    if let (name, text) = settings.endpoint {
-      endpoint = try HTTPEndpoint(text, of: name)
-      hasBucketInPath = true
-    } else {
-      hasBucketInPath = bucket.contains(".")
-      endpoint = Self.endpoint(of: bucket, in: region)
-    }
+    (endpoint, hasBucketInPath) = try settings.endpoint(ofBucket: bucket, in: region)
   }
 
   /// Sends a request, retrying until it succeeds or can't succeed.
@@ -57,6 +54,10 @@ final class BucketClient {
   /// Sends a request, retrying until it succeeds or can't succeed.
   func send(_ request: Request, _ body: UnsafeRawBufferPointer) throws(BackupError) -> Answer {
     let digest = SHA256Digest.hexadecimal(of: body)
+    var request = request
+    if request.method == "PUT", let sum = Self.checksum(of: body) {
+      request.fields.append(("content-md5", sum))
+    }
     return try repeated { () throws(BackupError) in
       var content: Bytes = []
       let head = try exchange(request, body, digest) { _, bytes throws(BackupError) in
@@ -77,28 +78,53 @@ final class BucketClient {
     }
   }
 
-  /// Reads an object piece by piece. If the connection breaks after the first piece, this throws without a
-  /// retry.
-  func read(_ key: String, _ take: (Bytes) throws(BackupError) -> Void) throws(BackupError) {
-    var hasBegun = false
-    try repeated { () throws(BackupError) in
-      var refusal: Bytes = []
-      let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
-      do throws(BackupError) {
-        let head = try exchange(Request("GET", key), nothing, SHA256Digest.ofNothing) {
-          head, bytes throws(BackupError) in
-          if head.status == 200 {
-            hasBegun = true
-            try take(bytes)
-          } else if refusal.count < Self.answerBytesMax {
-            refusal += bytes
-          }
+  /// Returns the checksum that buckets with Object Lock require, or nil if OpenSSL forbids MD5. Many servers
+  /// reject the newer ones.
+  private static func checksum(of body: UnsafeRawBufferPointer) -> String? {
+    var digest = Bytes(repeating: 0, count: 16)
+    return EVP_Digest(body.baseAddress, body.count, &digest, nil, EVP_md5(), nil) == 1
+      ? digest.base64Text : nil
+  }
+
+  /// Reads an object piece by piece. If the connection breaks, it continues at the next byte, for as long as the
+  /// attempts bring new ones.
+  func read(_ key: String, _ take: (Bytes, _ total: UInt64?) throws(BackupError) -> Void) throws(BackupError)
+  {
+    var download = Download(of: key)
+    while true {
+      let start = download.count
+      let isComplete = try repeated { () throws(BackupError) in
+        do throws(BackupError) {
+          try attempt(&download, take)
+          return true
+        } catch {
+          guard error.isPassing, download.count > start else { throw error }
+          return download.count == download.total
         }
-        guard head.status != 200 else { return }
-        if let error = BackupError.ofAnswer(head, refusal, to: "\(endpoint)") { throw note(error, head) }
-      } catch {
-        throw hasBegun ? BackupError(error.description, code: error.code) : error
       }
+      if isComplete { return }
+    }
+  }
+
+  private func attempt(
+    _ download: inout Download, _ take: (Bytes, UInt64?) throws(BackupError) -> Void
+  ) throws(BackupError) {
+    var request = Request("GET", download.key)
+    request.fields = download.begin()
+    var refusal: Bytes = []
+    let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
+    let head = try exchange(request, nothing, SHA256Digest.ofNothing) { head, bytes throws(BackupError) in
+      if head.status == 200 || head.status == 206 {
+        let new = try download.take(bytes, after: head)
+        if !new.isEmpty { try take(new, download.total) }
+      } else if refusal.count < Self.answerBytesMax {
+        refusal += bytes
+      }
+    }
+    if head.status == 412 { throw download.replaced }
+    if let error = BackupError.ofAnswer(head, refusal, to: "\(endpoint)") { throw note(error, head) }
+    guard download.count >= download.total ?? 0 else {
+      throw BackupError("\(endpoint) ends \(download.key) after \(download.count) bytes", isPassing: true)
     }
   }
 
@@ -126,18 +152,11 @@ final class BucketClient {
   /// Updates the settings after an error that reveals a different region or expired credentials.
   private func note(_ error: BackupError, _ head: HTTPAnswerHead) -> BackupError {
     if error.code == "ExpiredToken" { source.forget() }
-    guard let other = head["x-amz-bucket-region"], other != region else { return error }
-    region = other
-    if settings.endpoint == nil { endpoint = Self.endpoint(of: bucket, in: other) }
-    connection = nil
-    return BackupError(error.description, isPassing: true, code: error.code)
-  }
-
-  /// Returns Amazon's server for a bucket. The host name begins with the bucket name if a certificate covers
-  /// that.
-  private static func endpoint(of bucket: String, in region: String) -> HTTPEndpoint {
-    let host = "s3.\(region).amazonaws.com"
-    return HTTPEndpoint(isEncrypted: true, host: bucket.contains(".") ? host : "\(bucket).\(host)")
+    guard let other = head["x-amz-bucket-region"], other != region,
+      let place = try? settings.endpoint(ofBucket: bucket, in: other)
+    else { return error }
+    (region, endpoint, hasBucketInPath, connection) = (other, place.endpoint, place.isInPath, nil)
+    return BackupError(error.description, isPassing: true, code: error.code, status: error.status)
   }
 
   private func exchange(
@@ -147,26 +166,20 @@ final class BucketClient {
     let now = CalendarTime.now
     let signer = RequestSigner(credentials: try source.credentials(at: now.seconds), region: region)
     let path = endpoint.path + (hasBucketInPath ? "/\(bucket)" : "") + "/" + request.key
-    let signed = RequestSigner.Request(
+    var signed = RequestSigner.Request(
       request.method, host: endpoint.authority,
       path: hasBucketInPath && request.key.isEmpty ? String(path.dropLast()) : path,
       query: request.query, bodyDigest: digest)
-    var fields = [("host", endpoint.authority)] + signer.fields(for: signed, at: now)
-    if !["GET", "HEAD", "DELETE"].contains(request.method) {
-      fields.append(("content-length", "\(body.count)"))
-    }
-    let head =
-      "\(request.method) \(signed.target) HTTP/1.1\r\n" + fields.map { "\($0.0): \($0.1)\r\n" }.joined()
-      + "\r\n"
+    signed.fields = request.fields
+    let fields = signer.fields(for: signed, at: now).map { ($0.name, $0.value) }
     // `??` would lose the type of the error.
     let connection =
       if let current = self.connection { current } else {
-        try HTTPConnection(to: endpoint, trusting: settings.authorities)
+        try settings.connect(to: endpoint)
       }
     // The connection is kept only if the request succeeds.
     self.connection = nil
-    let answer = try connection.exchange(
-      Bytes(head.utf8), body, isHeadRequest: request.method == "HEAD", take)
+    let answer = try connection.exchange(request.method, signed.target, fields, body, take)
     if connection.isUsable { self.connection = connection }
     return answer
   }

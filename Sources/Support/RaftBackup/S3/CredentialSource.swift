@@ -1,4 +1,6 @@
 import RaftCore
+import RaftDigest
+import RaftJSON
 import RaftSystem
 
 /// Finds the credentials for requests, and renews temporary ones before they expire.
@@ -24,7 +26,11 @@ final class CredentialSource {
       return current
     }
     do throws(BackupError) {
-      let found = try find()
+      let found = try find(try settings.origin())
+      let texts = [found.accessKey, found.sessionToken ?? ""]
+      guard texts.allSatisfy({ $0.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F } }) else {
+        throw BackupError("the access key or the session token contains a line break, or is not ASCII")
+      }
       current = found
       return found
     } catch {
@@ -39,45 +45,61 @@ final class CredentialSource {
   /// Discards the credentials, because the server no longer accepts them.
   func forget() { current = nil }
 
-  private func find() throws(BackupError) -> Credentials {
-    if let stored = try settings.storedCredentials() { return stored }
-    if let file = settings["AWS_WEB_IDENTITY_TOKEN_FILE"] { return try exchange(tokenIn: file) }
-    if let container = try ofContainer() { return container }
-    if settings["AWS_EC2_METADATA_DISABLED"]?.lowercased() != "true", let machine = try ofMachine() {
-      return machine
+  private func find(_ origin: CredentialOrigin) throws(BackupError) -> Credentials {
+    switch origin {
+    case .keys(let keys): return keys
+    case .process(let words):
+      return try Self.credentials(
+        try CredentialProcess.output(of: words), of: "the credential_process \(words[0])")
+    case .webIdentity(let role, let file):
+      guard let token = settings.word(in: file) else {
+        throw BackupError("the web identity token in \(file) is empty, or cannot be read")
+      }
+      return try assume(role, "AssumeRoleWithWebIdentity", [("WebIdentityToken", token)], as: nil)
+    case .role(let role, let source):
+      let fields = role.externalID.map { [("ExternalId", $0)] } ?? []
+      return try assume(role, "AssumeRole", fields, as: try find(source))
+    case .surroundings:
+      if let container = try ofContainer() { return container }
+      if settings["AWS_EC2_METADATA_DISABLED"]?.lowercased() != "true", let machine = try ofMachine() {
+        return machine
+      }
+      throw BackupError(
+        "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, in the environment "
+          + "of this process, or give its machine a role")
     }
-    throw BackupError(
-      "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, in the environment "
-        + "of this process, or give its machine a role")
   }
 
   // MARK: - Credentials from a service
 
-  /// Exchanges a workload's token for credentials.
-  private func exchange(tokenIn file: String) throws(BackupError) -> Credentials {
-    guard let token = settings.word(in: file), let role = settings["AWS_ROLE_ARN"] else {
-      throw BackupError("AWS_WEB_IDENTITY_TOKEN_FILE needs a readable file, and AWS_ROLE_ARN")
-    }
-    var endpoint = HTTPEndpoint(
-      isEncrypted: true, host: "sts.\(settings.region ?? "us-east-1").amazonaws.com")
-    if let text = settings["AWS_ENDPOINT_URL_STS"] {
-      endpoint = try HTTPEndpoint(text, of: "AWS_ENDPOINT_URL_STS")
-    }
-    let fields = [
-      ("Action", "AssumeRoleWithWebIdentity"), ("Version", "2011-06-15"), ("RoleArn", role),
-      ("RoleSessionName", settings["AWS_ROLE_SESSION_NAME"] ?? "raftnode"), ("WebIdentityToken", token),
+  /// Asks STS for the credentials of a role, in exchange for a token or a signature.
+  private func assume(
+    _ role: CredentialOrigin.Role, _ action: String, _ proof: [(String, String)], as caller: Credentials?
+  ) throws(BackupError) -> Credentials {
+    let region = settings.region ?? "us-east-1"
+    let endpoint = try settings.endpoint(of: "sts", in: region)
+    let values = [
+      ("Action", action), ("Version", "2011-06-15"), ("RoleArn", role.arn), ("RoleSessionName", role.session),
     ]
-    let form = fields.map { "\($0.0)=\(RequestSigner.Request.encoded($0.1))" }.joined(separator: "&")
-    let answer = try ask(
-      endpoint, "POST", endpoint.path + "/", [("content-type", "application/x-www-form-urlencoded")], form)
-    let path = ["AssumeRoleWithWebIdentityResult", "Credentials"]
-    let xml = XMLText(answer)
-    guard let accessKey = xml[path[0], path[1], "AccessKeyId"],
-      let secretKey = xml[path[0], path[1], "SecretAccessKey"]
-    else { throw BackupError("\(endpoint) gives no keys for the role \(role)") }
+    let form = (values + proof).map { "\($0.0)=\(RequestSigner.Request.encoded($0.1))" }.joined(
+      separator: "&")
+    var fields = [("content-type", "application/x-www-form-urlencoded")]
+    if let caller {
+      let request = RequestSigner.Request(
+        "POST", host: endpoint.authority, path: endpoint.path + "/",
+        bodyDigest: SHA256Digest.hexadecimal(of: Bytes(form.utf8)))
+      let signer = RequestSigner(credentials: caller, region: region, service: "sts")
+      fields += signer.fields(for: request, at: .now).map { ($0.name, $0.value) }
+    }
+    let xml = XMLText(
+      try ask(endpoint, "POST", endpoint.path + "/", fields, form, on: try settings.connect(to: endpoint)))
+    func text(_ name: String) -> String? { xml[action + "Result", "Credentials", name] }
+    guard let accessKey = text("AccessKeyId"), let secretKey = text("SecretAccessKey") else {
+      throw BackupError("\(endpoint) gives no keys for the role \(role.arn)")
+    }
     return Credentials(
-      accessKey: accessKey, secretKey: secretKey, sessionToken: xml[path[0], path[1], "SessionToken"],
-      expiry: xml[path[0], path[1], "Expiration"].flatMap { CalendarTime(spelled: $0)?.seconds })
+      accessKey: accessKey, secretKey: secretKey, sessionToken: text("SessionToken"),
+      expiry: text("Expiration").flatMap { CalendarTime(spelled: $0)?.seconds })
   }
 
   private func ofContainer() throws(BackupError) -> Credentials? {
@@ -137,23 +159,25 @@ final class CredentialSource {
       throw BackupError("\(source) gives no credentials" + (reason.isEmpty ? "" : ": \(reason.prefix(200))"))
     }
     return Credentials(
-      accessKey: accessKey, secretKey: secretKey, sessionToken: fields["Token"],
+      accessKey: accessKey, secretKey: secretKey, sessionToken: fields["Token"] ?? fields["SessionToken"],
       expiry: fields["Expiration"].flatMap { CalendarTime(spelled: $0)?.seconds })
   }
 
   private func ask(
     _ endpoint: HTTPEndpoint, _ method: String, _ path: String, _ fields: [(String, String)],
-    _ body: String = ""
+    _ body: String = "", on given: HTTPConnection? = nil
   ) throws(BackupError) -> Bytes {
-    // The services of a machine or container are either nearby or missing, so the timeouts are short.
-    let connection = try HTTPConnection(
-      to: endpoint, trusting: settings.authorities,
-      endpoint.isEncrypted ? .init() : .init(connecting: 1, silence: 5))
-    let lines = fields + [("host", endpoint.authority), ("content-length", "\(body.utf8.count)")]
-    let head = "\(method) \(path) HTTP/1.1\r\n" + lines.map { "\($0.0): \($0.1)\r\n" }.joined() + "\r\n"
+    // The services of a machine or container are either nearby or missing, so the timeouts are short. A proxy
+    // would reach those of its own machine.
+    let connection =
+      if let given { given } else {
+        try HTTPConnection(
+          to: endpoint, trusting: settings.authorities,
+          endpoint.isEncrypted ? .init() : .init(connecting: 1, silence: 5))
+      }
     var answer: Bytes = []
     let result = try Bytes(body.utf8).withRawBytes { body throws(BackupError) in
-      try connection.exchange(Bytes(head.utf8), body, isHeadRequest: false) { _, bytes throws(BackupError) in
+      try connection.exchange(method, path, fields, body) { _, bytes throws(BackupError) in
         answer += bytes
         guard answer.count <= 1 << 20 else { throw BackupError("the answer of \(endpoint) does not end") }
       }
@@ -163,7 +187,8 @@ final class CredentialSource {
       let reason = [xml["Error", "Code"], xml["Error", "Message"]].compactMap { $0 }.joined(separator: ": ")
       throw BackupError(
         "\(endpoint) gives no credentials: status \(result.status) \(reason.prefix(200))",
-        isPassing: result.status >= 500 || result.status == 429, code: "\(result.status)")
+        isPassing: result.status >= 500 || result.status == 429, code: "\(result.status)",
+        status: result.status)
     }
     return answer
   }
@@ -179,43 +204,33 @@ extension BackupError {
 }
 
 extension CalendarTime {
-  /// Parses a time such as `2026-01-31T08:00:00Z`, with or without fractional seconds.
+  /// Parses a time such as `2026-01-31T08:00:00Z`, with or without fractional seconds. Instead of the `Z`, it
+  /// may have an offset such as `+01:00`.
   init?(spelled text: String) {
-    let plain = text.prefix { $0 != "." && $0 != "Z" }.filter { $0 != "-" && $0 != ":" }
-    self.init(compact: plain + "Z")
+    let plain = text.prefix(19).filter { $0 != "-" && $0 != ":" }.map { $0 == " " ? "T" : $0 }
+    guard let local = CalendarTime(compact: String(plain) + "Z") else { return nil }
+    let zone = text.dropFirst(19).drop { $0 != "+" && $0 != "-" }
+    let digits = zone.filter(\.isNumber)
+    let offset = (UInt64(digits.prefix(2)) ?? 0) * 3_600 + (UInt64(digits.dropFirst(2).prefix(2)) ?? 0) * 60
+    self.init(
+      seconds: zone.first == "-" ? local.seconds + offset : local.seconds - min(offset, local.seconds))
   }
 }
 
-/// The strings of a JSON object that contains no other objects.
+/// The strings of a JSON object.
 struct FlatJSON {
-  private var strings: [String] = []
+  private var document: JSONDocument?
 
   init(_ text: Bytes) {
-    var string: Bytes?
-    var isEscaped = false
-    for byte in text {
-      guard let current = string else {
-        if byte == UInt8(ascii: "\"") { string = [] }
-        continue
-      }
-      if isEscaped {
-        // The only escape needed in keys and dates is that of the slash.
-        string = current + [byte]
-        isEscaped = false
-      } else if byte == UInt8(ascii: "\\") {
-        isEscaped = true
-      } else if byte == UInt8(ascii: "\"") {
-        strings.append(String(decoding: current, as: UTF8.self))
-        string = nil
-      } else {
-        string = current + [byte]
-      }
-    }
+    var parser = JSONParser()
+    if (try? parser.parse(text)) != nil, parser.isComplete { document = parser.takeDocument() }
   }
 
-  /// The string for a name, or nil if there is none.
+  /// The string for a name, or nil if there is none or it is empty.
   subscript(_ name: String) -> String? {
-    guard let place = strings.firstIndex(of: name), place + 1 < strings.count else { return nil }
-    return strings[place + 1]
+    guard let document, let range = document.value(of: Bytes("\"\(name)\"".utf8)),
+      document.kind(of: range) == .string, let bytes = document.decodedString(at: range), !bytes.isEmpty
+    else { return nil }
+    return String(decoding: bytes, as: UTF8.self)
   }
 }

@@ -21,12 +21,15 @@ extension BackupError {
       if text.hasSuffix(".") { text.removeLast() }
     }
     if let advice = advice(on: code, head.status) { text += ". \(advice)" }
-    return BackupError(text, isPassing: isPassing, code: code)
+    return BackupError(text, isPassing: isPassing, code: code, status: head.status)
   }
 
   private static func advice(on code: String, _ status: Int) -> String? {
     switch code {
     case "RequestTimeTooSkewed": "The clock of this machine is wrong"
+    case "SecondLevelDomainForbidden", "PathStyleDomainForbidden":
+      "Set addressing_style = virtual below s3 = in the profile"
+    case "" where status == 407: "The proxy needs a login: http://USER:PASSWORD@HOST:PORT"
     case "NoSuchBucket": "Make the bucket first"
     case "InvalidAccessKeyId", "SignatureDoesNotMatch": "The credentials are wrong"
     case "AccessDenied": "The credentials need the rights to put, get, list and delete objects"

@@ -41,6 +41,8 @@ package struct RequestSigner: Sendable {
     package var query: [(name: String, value: String)] = []
     /// The SHA-256 digest of the body, in hexadecimal.
     package var bodyDigest: String
+    /// Further header fields, with names in lower case.
+    var fields: [(String, String)] = []
 
     package init(
       _ method: String, host: String, path: String, query: [(name: String, value: String)] = [],
@@ -85,6 +87,7 @@ package struct RequestSigner: Sendable {
       ("host", request.host), ("x-amz-content-sha256", request.bodyDigest), ("x-amz-date", time.compact),
     ]
     if let token = credentials.sessionToken { fields.append(("x-amz-security-token", token)) }
+    fields = (fields + request.fields).sorted { $0.0 < $1.0 }
     let names = fields.map(\.0).joined(separator: ";")
     let canonical = [
       request.method, RequestSigner.Request.encoded(request.path, keepingSlashes: true), request.encodedQuery,
@@ -100,7 +103,7 @@ package struct RequestSigner: Sendable {
     let authorization =
       "AWS4-HMAC-SHA256 Credential=\(credentials.accessKey)/\(scope), SignedHeaders=\(names), "
       + "Signature=\(SHA256Digest.hexadecimal(key))"
-    return fields.dropFirst().map { (name: $0.0, value: $0.1) } + [
+    return fields.filter { $0.0 != "host" }.map { (name: $0.0, value: $0.1) } + [
       (name: "authorization", value: authorization)
     ]
   }

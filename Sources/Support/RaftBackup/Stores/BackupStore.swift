@@ -13,8 +13,8 @@ package protocol BackupStore: AnyObject {
   func names(below folder: String) throws(BackupError) -> [String]
   /// Deletes an object if it exists.
   func delete(_ name: String) throws(BackupError)
-  /// Reads an object piece by piece.
-  func read(_ name: String, _ take: (Bytes) throws(BackupError) -> Void) throws(BackupError)
+  /// Reads an object piece by piece. `take` also receives the size of the object, if that is known.
+  func read(_ name: String, _ take: (Bytes, _ total: UInt64?) throws(BackupError) -> Void) throws(BackupError)
   /// Removes leftovers from unfinished runs if they are older than a day.
   ///
   /// - Parameters:

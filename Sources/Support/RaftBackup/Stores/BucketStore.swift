@@ -25,7 +25,7 @@ final class BucketStore: BackupStore {
       return length
     } catch {
       // The response to HEAD has no body, and therefore no error code.
-      guard error.description.contains("answered 404") else { throw error }
+      guard error.status == 404 else { throw error }
       return nil
     }
   }
@@ -52,14 +52,20 @@ final class BucketStore: BackupStore {
     }
   }
 
-  func read(_ name: String, _ take: (Bytes) throws(BackupError) -> Void) throws(BackupError) {
+  func read(_ name: String, _ take: (Bytes, _ total: UInt64?) throws(BackupError) -> Void) throws(BackupError)
+  {
     try client.read(prefix + name, take)
   }
 
   /// Removes the parts of unfinished objects. They cost money, and do not appear in any list of objects.
   func removeRemains(in folder: String, at now: UInt64) throws(BackupError) {
     let query = [("uploads", ""), ("prefix", prefix + folder)]
-    let answer = XMLText(try client.send(.init("GET", "", query)).body)
+    let answer: XMLText
+    do throws(BackupError) { answer = XMLText(try client.send(.init("GET", "", query)).body) } catch {
+      // The right to list them is optional, because a lifecycle rule of the bucket can do the same.
+      guard [403, 405, 501].contains(error.status) else { throw error }
+      return
+    }
     // Some object stores do not support multipart uploads, and list objects instead.
     guard answer.root == "ListMultipartUploadsResult" else { return }
     let keys = answer.all("Upload", "Key")

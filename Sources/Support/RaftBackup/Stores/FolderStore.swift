@@ -90,10 +90,12 @@ final class FolderStore: BackupStore {
     guard unlink(file(name)) == 0 || errno == ENOENT else { throw Self.failure("deleted", file(name)) }
   }
 
-  func read(_ name: String, _ take: (Bytes) throws(BackupError) -> Void) throws(BackupError) {
+  func read(_ name: String, _ take: (Bytes, _ total: UInt64?) throws(BackupError) -> Void) throws(BackupError)
+  {
     let descriptor = open(file(name), O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw Self.failure("read", file(name)) }
     defer { close(descriptor) }
+    let total = try length(of: name)
     while true {
       var count = 0
       let bytes = Bytes(unsafeUninitializedCapacity: 1 << 20) { buffer, filled in
@@ -103,7 +105,7 @@ final class FolderStore: BackupStore {
       if count < 0, errno == EINTR { continue }
       guard count >= 0 else { throw Self.failure("read", file(name)) }
       guard count > 0 else { return }
-      try take(bytes)
+      try take(bytes, total)
     }
   }
 

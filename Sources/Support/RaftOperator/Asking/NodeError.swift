@@ -15,6 +15,10 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
   case notInTime(String)
   /// The request makes no sense in the current situation.
   case senseless(String)
+  /// The server with the backups can't be reached, or keeps failing.
+  case placeUnreachable(String)
+  /// The server with the backups rejects the request.
+  case placeRefused(String)
 
   /// The reason why a node doesn't answer.
   enum Obstacle: Error, Hashable, CustomStringConvertible {
@@ -80,7 +84,9 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
       "the cluster accepts only encrypted connections: add --key FILE with its key, or set \(NodeSecurity.variable)"
     case .refused(let failure): "\(failure.message) (\(failure.code), \(failure.outcome))"
     case .unreadable(let address): "\(address) does not answer like a node of raftnode"
-    case .notInTime(let reason), .senseless(let reason): reason
+    case .notInTime(let reason), .senseless(let reason), .placeUnreachable(let reason),
+      .placeRefused(let reason):
+      reason
     }
   }
 
@@ -93,8 +99,8 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
 
   var status: ExitStatus {
     switch self {
-    case .unreachable, .nobody, .unreadable: .unavailable
-    case .refused, .notInTime: .refused
+    case .unreachable, .nobody, .unreadable, .placeUnreachable: .unavailable
+    case .refused, .notInTime, .placeRefused: .refused
     case .senseless: .usage
     }
   }

@@ -38,6 +38,8 @@ struct BackupView: Sendable, Hashable {
   /// Whether the last failure came after the last good backup.
   var isFailing: Bool
   var running: Running?
+  /// Whether the schedule waits for `backup now`, as after a restore.
+  var isPaused: Bool
 
   /// Parses an answer; nil if it isn't that of a node.
   init?(_ reply: NodeReply) {
@@ -52,6 +54,7 @@ struct BackupView: Sendable, Hashable {
     copies = number("copies") ?? 0
     next = number("next")
     failures = number("failures") ?? 0
+    isPaused = reply.text(at: ["data", "paused"]) == Bytes("true".utf8)
     isFailing = reply.text(at: ["data", "failing"]) == Bytes("true".utf8)
     if let name = text("last", "name"), let time = number("last", "time"), let bytes = number("last", "bytes")
     {
@@ -89,6 +92,8 @@ struct BackupView: Sendable, Hashable {
     if let running {
       lines.append(
         "running    at \(running.node) for \(Words.time(now > running.begin ? now - running.begin : 0))")
+    } else if isPaused {
+      lines.append("next       none, paused since the restore; to resume: raftnode backup now")
     } else if let next {
       // After a failure, the next attempt comes before the next scheduled backup.
       let time = isFailing ? min(next, (failure?.time ?? 0) + BackupState.retryMilliseconds) : next
@@ -106,12 +111,16 @@ extension ClusterReport {
 
   var notesOfBackups: [String] {
     guard let backup, backup.place != nil else { return [] }
+    if backup.isPaused {
+      let resume = Words.command("raftnode", "backup", "now", "--ip", askedAt)
+      return ["Backups are paused since the restore. To resume them: \(resume)"]
+    }
     guard let age = backup.age else { return ["There is no complete backup yet."] }
     return ["The last good backup is \(Words.time(age)) old."]
   }
 
   var troublesOfBackups: [Trouble] {
-    guard let backup, let place = backup.place else { return [] }
+    guard let backup, let place = backup.place, !backup.isPaused else { return [] }
     let test = [Words.command("raftnode", "backup", "test", "--ip", askedAt)]
     if backup.isFailing, let failure = backup.failure {
       return [

@@ -2,21 +2,24 @@ import RaftProcess
 import RaftSystem
 
 /// Shows the progress of a command on a terminal, in a line on standard error that it overwrites. It writes
-/// nothing within the first second, or if standard error isn't a terminal.
+/// nothing within the first second, and usually nothing if standard error isn't a terminal.
 final class ProgressLine {
   private let isSeen: Bool
+  private let isLogged: Bool
   private var tellsAt: UInt64
   private var width = 0
 
-  init() {
+  /// - Parameter isLogged: Whether to write a line every ten seconds if standard error isn't a terminal.
+  init(isLogged: Bool = false) {
+    self.isLogged = isLogged
     isSeen = isatty(STDERR_FILENO) == 1
     tellsAt = Self.milliseconds + 1_000
   }
 
   func tell(_ text: String) {
-    guard isSeen, Self.milliseconds >= tellsAt else { return }
-    tellsAt = Self.milliseconds + 200
-    write(text)
+    guard isSeen || isLogged, Self.milliseconds >= tellsAt else { return }
+    tellsAt = Self.milliseconds + (isSeen ? 200 : 10_000)
+    if isSeen { write(text) } else { put("raftnode: \(text)\n") }
   }
 
   /// Clears the line before other output.

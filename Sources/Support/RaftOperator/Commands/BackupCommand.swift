@@ -89,7 +89,10 @@ struct BackupCommand: ParsableCommand {
   struct Now: OperatorCommand {
     static let configuration = CommandConfiguration(
       abstract: "Make a backup now, in addition to the scheduled ones.",
-      discussion: "Waits until the backup is complete or has failed. Exits with status 75 if it has failed.")
+      discussion: """
+        Waits until the backup is complete or has failed. Exits with status 75 if it has failed. It also resumes the paused \
+        schedule of a restored cluster.
+        """)
 
     @OptionGroup var node: NodeOptions
     @Flag(help: "Do not wait for the backup to finish.") var noWait = false
@@ -129,15 +132,18 @@ struct BackupCommand: ParsableCommand {
 
     @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER.") var place: String
     @Flag(help: "Print a JSON object.") var json = false
+    @Flag(help: "Print the time of each backup before its address.") var times = false
 
     func perform() throws {
       do throws(BackupError) {
         let address = try BackupAddress(place)
-        let backups = try address.backups().map { "\(address)/\($0.name)" }
-        guard !json else { return print(JSONLine.text(["backups": backups])) }
-        for backup in backups { print(backup) }
+        let backups = try address.backups().map { (address: "\(address)/\($0.name)", time: $0.backup.time) }
+        guard !json else {
+          return print(JSONLine.text(["backups": backups.map(\.address), "times": backups.map(\.time)]))
+        }
+        for backup in backups { print(times ? "\(backup.time)  \(backup.address)" : backup.address) }
       } catch {
-        throw NodeError.senseless("\(place): \(error)")
+        throw NodeError(error, at: place)
       }
     }
   }

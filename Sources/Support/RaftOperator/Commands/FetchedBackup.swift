@@ -15,26 +15,40 @@ struct FetchedBackup {
   /// - Parameters:
   ///   - source: A file, the address of a backup, or a bucket or folder, for its newest backup.
   ///   - volume: The directory that the command will create. The download is next to it in the meantime,
-  ///     or inside it if only that is writable, as at a mount point.
-  /// - Throws: ``NodeError`` if the backup doesn't exist, or can't be read.
-  init(_ source: String, beside volume: String) throws(NodeError) {
+  ///     or inside it if only that is writable, as at a mount point. Without one, it is a temporary file.
+  /// - Throws: ``NodeError`` if the backup doesn't exist or can't be read, and `VolumeRefusal` if it can't be
+  ///   stored.
+  init(_ source: String, beside volume: String?) throws {
     guard source.contains("://") else {
       (file, isFetched) = (source, false)
       return
     }
-    var folder = volume[...]
-    while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
-    let isInside = access("\(folder)", W_OK) == 0 && access("\(folder)/..", W_OK) != 0
-    (file, isFetched) = (isInside ? "\(folder)/\(VolumeFolder.download)" : "\(folder).fetched", true)
+    (file, isFetched) = (Self.path(beside: volume), true)
     do throws(BackupError) {
       let address = try BackupAddress(source)
       let (place, name) =
         if let single = address.splitName { single } else { (address, try Self.newest(in: address)) }
-      try Self.fetch(name, from: try place.open(), as: file)
-      StandardError.write("raftnode: restoring \(place)/\(name)")
+      let store = try place.open()
+      StandardError.write("raftnode: \(volume == nil ? "reading" : "restoring") \(place)/\(name)")
+      try Self.fetch(name, from: store, as: file)
     } catch {
-      throw .senseless("\(source): \(error)")
+      if error.code == Self.localFailure { throw VolumeRefusal.failed("\(error)") }
+      throw NodeError(error, at: source)
     }
+  }
+
+  /// The code of an error of this machine's disk.
+  private static let localFailure = "local"
+
+  private static func path(beside volume: String?) -> String {
+    guard var folder = volume?[...] else {
+      // `/tmp` is often in memory.
+      let folder = Environment.value(of: "TMPDIR") ?? (access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp")
+      return "\(folder)/raftnode-\(String(UInt64.random(in: 0 ... .max), radix: 36)).fetched"
+    }
+    while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
+    let isInside = access("\(folder)", W_OK) == 0 && access("\(folder)/..", W_OK) != 0
+    return isInside ? "\(folder)/\(VolumeFolder.download)" : "\(folder).fetched"
   }
 
   /// Removes the downloaded file.
@@ -45,11 +59,12 @@ struct FetchedBackup {
   private static func newest(in place: BackupAddress) throws(BackupError) -> String {
     let found = try place.backups()
     guard let newest = found.last else { throw BackupError("there is no backup") }
-    let clusters = Set(found.map(\.backup.cluster)).sorted()
+    let clusters = Dictionary(grouping: found.map(\.backup), by: \.cluster).values.compactMap(\.last)
     guard clusters.count == 1 else {
-      throw BackupError(
-        "there are backups of several clusters; add one of them to the address: /\(clusters.joined(separator: ", /"))"
-      )
+      let lines = clusters.sorted { ($0.seconds, $0.index) < ($1.seconds, $1.index) }.map {
+        "\n  \(place)/\($0.cluster)  last backup \($0.time)"
+      }
+      throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
     }
     return newest.name
   }
@@ -57,19 +72,38 @@ struct FetchedBackup {
   private static func fetch(
     _ name: String, from store: any BackupStore, as file: String
   ) throws(BackupError) {
-    let copy = try BackupError.wrapping { () throws(StoreError) in try WrittenFile(draft: file) }
-    let line = ProgressLine()
+    func locally<Value>(_ body: () throws(StoreError) -> Value) throws(BackupError) -> Value {
+      do throws(StoreError) { return try body() } catch { throw BackupError("\(error)", code: localFailure) }
+    }
+    let copy = try locally { () throws(StoreError) in try WrittenFile(draft: file) }
+    let line = ProgressLine(isLogged: true)
     defer { line.end() }
-    var count = 0
+    var count: UInt64 = 0
     do throws(BackupError) {
-      try store.read(name) { bytes throws(BackupError) in
-        try BackupError.wrapping { () throws(StoreError) in try copy.append(bytes[...]) }
-        count += bytes.count
-        line.tell("downloading \(name): \(count) bytes")
+      try store.read(name) { bytes, total throws(BackupError) in
+        try locally { () throws(StoreError) in try copy.append(bytes[...]) }
+        count += UInt64(bytes.count)
+        let share = total.map { " of \($0) bytes (\(count * 100 / max($0, 1))%)" } ?? " bytes"
+        line.tell("downloading: \(count)\(share)")
       }
     } catch {
       unlink(file)
       throw error
     }
+  }
+}
+
+extension BackupName {
+  /// The start of the backup, in the format of logs.
+  var time: String { Timestamp(seconds: Int(seconds)).text }
+}
+
+extension NodeError {
+  /// Creates the error for a place of backups. Its status tells a script whether trying again can help.
+  init(_ error: BackupError, at place: String) {
+    let text = "\(place): \(error)"
+    self =
+      error.isPassing
+      ? .placeUnreachable(text) : [0, 404].contains(error.status) ? .senseless(text) : .placeRefused(text)
   }
 }

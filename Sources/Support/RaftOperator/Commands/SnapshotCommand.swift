@@ -15,13 +15,15 @@ struct SnapshotCommand: ParsableCommand {
   struct Inspect: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Verify and describe a snapshot file.")
 
-    @Argument(help: "The file.") var file: String
+    @Argument(help: "The file, or a backup as for snapshot restore.") var file: String
 
     @Flag(help: "Print the result as JSON.")
     var json = false
 
     func perform() throws {
-      let head = try SnapshotCommand.verified(file)
+      let copy = try FetchedBackup(file, beside: nil)
+      defer { copy.remove() }
+      let head = try SnapshotCommand.verified(copy.file)
       print(json ? head.json() : head.text)
     }
   }
@@ -56,7 +58,10 @@ struct SnapshotCommand: ParsableCommand {
         node: NodeID(.random(in: 1 ... .max)), cluster: ClusterID(.random(in: 1 ... .max)), address: address)
       // This detects a damaged file before there is a directory.
       let head = try SnapshotCommand.verified(file)
-      try fill(from: head, identity, file)
+      if let place = try fill(from: head, identity, file) {
+        let resume = Words.command("raftnode", "backup", "now", "--ip", address)
+        StandardError.write("raftnode: backups to \(place) are paused; to resume them: \(resume)")
+      }
       let report = try VolumeReport.looking(at: volume)
       guard report.isSound else {
         throw VolumeRefusal.failed(
@@ -79,20 +84,26 @@ struct SnapshotCommand: ParsableCommand {
         """)
     }
 
-    private func fill(from head: SnapshotFile.Head, _ identity: NodeIdentity, _ file: String) throws {
+    /// Creates the directory, and returns the place of the backups that are paused in it.
+    private func fill(from head: SnapshotFile.Head, _ identity: NodeIdentity, _ file: String) throws
+      -> String?
+    {
       typealias NodeApplier = Applier<KeyValueMachine>
       let reader = try SnapshotFileReader(file)
       let blank = NodeApplier(KeyValueMachine(), options: ReplicaOptions())
+      var paused: String?
       try RestoredVolume.make(at: volume, last: head.last, identity) { state throws(StoreError) in
         try NodeApplier.restore(reader, into: state, blank: blank)
+        paused = BackupState.pause(in: state)?.place
       }
+      return paused
     }
   }
 
   /// Verifies a snapshot file, and returns its head. Correct checksums don't prove who made the file, so this
   /// also checks that a node can start from the contents.
   private static func verified(_ file: String) throws(VolumeRefusal) -> SnapshotFile.Head {
-    let line = ProgressLine()
+    let line = ProgressLine(isLogged: true)
     defer { line.end() }
     let head = try SnapshotFile.verify(file) { line.tell("reading \(file): \($0) of \($1) bytes") }
     line.tell("checking the values in \(file)")
