@@ -77,6 +77,15 @@ public final class CommandInfo: Sendable {
 
   /// Returns the positions of the keys in a request.
   package func keyIndices(of request: Words) -> KeyIndices {
+    if keys.optionsStart > 0 {
+      var (word, target) = (keys.optionsStart, 0)
+      while word + 1 < request.count {
+        let isStoring = ["STORE", "STOREDIST"].contains(request.slice(word).keyword.uppercased())
+        if isStoring { target = word + 1 }
+        word += isStoring ? 2 : 1
+      }
+      return KeyIndices(lone: keys.first, position: max(target, 1), last: target, step: 1)
+    }
     if keys.count < 0 {
       // The keys follow that word, and then the same number of IDs.
       var word = 1
@@ -135,6 +144,8 @@ package struct KeyPositions: Hashable, Sendable {
   /// The position of the argument with the number of keys, which follow it. The value is 0 if there is none,
   /// and -1 if the keys follow the word `STREAMS`.
   package var count = 0
+  /// The position of the first option, if the option `STORE` or `STOREDIST` names another key; otherwise 0.
+  var optionsStart = 0
 
   static let none = Self()
   static let counted = Self(count: 2)

@@ -14,6 +14,7 @@ public enum CommandTable {
     SortCommands.all, PublishCommands.all, BitOperationCommands.all, SequenceCommands.all, DumpCommands.all,
     StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
     StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
+    GeoCommands.all,
   ]
 
   /// All commands in alphabetical order.
@@ -42,19 +43,21 @@ public enum CommandTable {
     return nil
   }
 
-  /// A lowercase name packed into two numbers, so that the lookup for each request allocates no memory.
+  /// A lowercase name packed into three numbers, so that the lookup for each request allocates no memory.
   private struct PackedName: Equatable {
     private var low: UInt64 = 0
     private var high: UInt64 = 0
+    private var highest: UInt64 = 0
 
     static var hashBits: Int { 10 }
     var hash: Int { Int(((low ^ high) &* 0x9E37_79B9_7F4A_7C15) >> (64 - Self.hashBits)) }
 
     /// Returns nil if the name is too long or contains a byte 0, because no command has such a name.
     init?(_ name: ArraySlice<UInt8>) {
-      guard name.count <= 16 else { return nil }
+      guard name.count <= 24 else { return nil }
       for byte in name {
         guard byte != 0 else { return nil }
+        highest = highest << 8 | high >> 56
         high = high << 8 | low >> 56
         low = low << 8 | UInt64((0x41...0x5A).contains(byte) ? byte + 0x20 : byte)
       }

@@ -28,6 +28,16 @@ struct ExtendedNumber: Hashable, Sendable {
 
   private init() {}
 
+  /// Creates the exact value of a finite number.
+  init(_ value: Double) {
+    guard value != 0 else {
+      self.init()
+      return
+    }
+    let digits = Magnitude(UInt64(value.significand * 0x1p52))
+    self.init(isNegative: value < 0, digits, exponent: Int(value.exponent) - 52, isInexact: false)
+  }
+
   static let zero = ExtendedNumber()
 
   private static let largestExponent = 16383 - 63

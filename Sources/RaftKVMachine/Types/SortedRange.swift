@@ -18,6 +18,8 @@ enum SortedRange {
       self.score = score
     }
 
+    init(_ score: Double, isIncluded: Bool) { (self.score, self.isIncluded) = (score, isIncluded) }
+
     /// Returns the bound as the inclusive start of a range if `isLower` is true, and otherwise as its
     /// exclusive end.
     func place(isLower: Bool) -> Bytes? {

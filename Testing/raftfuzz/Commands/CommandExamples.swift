@@ -10,6 +10,7 @@ enum CommandExamples {
       set text abcdef; set counter 1; hset hash f 1 g x; sadd set 1 2 3; zadd zset 1 a 2 b 3 c; rpush list 3 1 2 1
       xadd stream 1-1 f v; xadd stream 2-1 f w; xadd stream * f x; xgroup create stream group 0
       xreadgroup GROUP group reader COUNT 2 STREAMS stream >; bf.add bloom a; pfadd log a; script load return(1)
+      geoadd places 13.4 38.1 a 15.1 37.5 b
       """)
     + [
       [
@@ -42,6 +43,10 @@ enum CommandExamples {
     zrange zset +inf (1 BYSCORE REV LIMIT 1 2; zrangestore d zset 0 -1; zmpop 1 zset MIN COUNT 2; bzmpop 0.01 1 zset MAX
     zunion|zinter 2 zset set WEIGHTS 1 2 AGGREGATE MAX WITHSCORES; zdiff 2 zset set; zintercard 1 zset LIMIT 1
     zunionstore|zinterstore d 2 zset zset WEIGHTS 1 -1; zdiffstore d 2 zset set
+    geoadd places CH 180 -85 c; geodist places a b km; geohash|geopos places a b; georadius places 15 37 200 km STORE d
+    georadius_ro places 15 37 200 mi WITHCOORD WITHDIST WITHHASH; geosearch places FROMMEMBER a BYBOX 400 400 km DESC
+    georadiusbymember|georadiusbymember_ro places a 9 ft COUNT 1 ANY; spublish c m
+    geosearchstore d places FROMLONLAT 15 37 BYRADIUS 200 km STOREDIST
     xadd stream MAXLEN ~ 2 LIMIT 5 * f v; xtrim stream MINID = 2; xdel stream 1-1; xlen stream
     xrange stream (1 + COUNT 2; xrevrange stream + - COUNT 2; xsetid stream 9999999999999 ENTRIESADDED 900 MAXDELETEDID 1
     xread COUNT 1 BLOCK 1 STREAMS stream 0; xreadgroup GROUP group other COUNT 1 NOACK STREAMS stream >

@@ -92,7 +92,7 @@ enum SortedSetCommands {
 
   private static var noNumber: CommandError { CommandError("ERR resulting score is not a number (NaN)") }
 
-  private static func addScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+  static func addScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let options = try AddingOptions(call)
     var members: [ScoredMember] = []
     for index in stride(from: options.first, to: call.count, by: 2) {

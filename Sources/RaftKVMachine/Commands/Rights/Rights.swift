@@ -219,7 +219,8 @@ extension CommandInfo {
       "pexpire", "expireat", "pexpireat", "persist", "pfadd", "bf.reserve":
       .write
     case "rename", "renamenx": isFirst ? .all : .write
-    case "copy": isFirst ? .read : .write
+    case "copy", "georadius", "georadiusbymember": isFirst ? .read : .write
+    case "geosearchstore": isFirst ? .write : .read
     case "pfmerge": isFirst ? .all : .read
     default: isWrite ? .all : .read
     }

@@ -3,7 +3,7 @@
 /// Functions that C leaves to its library are computed here, using only sums and products. Counter-example to
 /// calling C: `exp` takes a different path on processors that multiply and add in one step, and rounds some
 /// results differently.
-enum LuaMath {
+package enum LuaMath {
   static var functions: LuaLibrary.Functions {
     let simple: [(String, (Double) -> Double)] = [
       ("abs", { abs($0) }), ("acos", { .pi / 2 - arcsine($0) }), ("asin", arcsine), ("atan", arctangent),
@@ -77,7 +77,7 @@ enum LuaMath {
   // MARK: - Angles
 
   /// Returns the sine of an angle plus a number of quarter turns.
-  static func sine(_ x: Double, quarter: Int) -> Double {
+  package static func sine(_ x: Double, quarter: Int) -> Double {
     guard x.isFinite else { return .nan }
     let quarters = (x.truncatingRemainder(dividingBy: 2 * .pi) / (.pi / 2)).rounded()
     let rest = x.truncatingRemainder(dividingBy: 2 * .pi) - quarters * (.pi / 2)
@@ -103,7 +103,7 @@ enum LuaMath {
     return 4 * small * sum
   }
 
-  private static func arcsine(_ x: Double) -> Double {
+  package static func arcsine(_ x: Double) -> Double {
     abs(x) == 1 ? x * .pi / 2 : arctangent(x / (1 - x * x).squareRoot())
   }
 

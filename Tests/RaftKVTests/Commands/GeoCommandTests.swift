@@ -1,0 +1,71 @@
+import RaftCore
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+
+@Suite("Places")
+struct GeoCommandTests {
+  @Test(
+    "a search finds exactly the places in its area, also at the edges of the map",
+    arguments: 1...40 as ClosedRange<UInt64>)
+  func complete(seed: UInt64) {
+    var count: UInt8 = 0
+    /// Returns a number from -1 to 1.
+    func draw() -> Double {
+      count &+= 1
+      return Double(ByteHash.hash([count], seed: seed) >> 11) / 0x1p52 - 1
+    }
+    func clamped(_ longitude: Double, _ latitude: Double) -> GeoPoint {
+      GeoPoint(
+        longitude: abs(longitude) <= 180 ? longitude : longitude - (longitude < 0 ? -360 : 360),
+        latitude: max(min(latitude, GeoPoint.latitudeMax), -GeoPoint.latitudeMax))
+    }
+    let center = clamped(seed % 4 == 0 ? 180 : 180 * draw(), 100 * draw())
+    let degrees = 180 / Double(1 << (seed % 14))
+    let bench = CommandBench()
+    let points = (0..<100).map { _ in
+      clamped(center.longitude + degrees * draw(), center.latitude + degrees * draw())
+    }
+    let places = points.enumerated().map { "\($1.longitude) \($1.latitude) \($0)" }
+    #expect(bench.run("GEOADD g " + places.joined(separator: " ")) == .integer(100))
+    let meters = degrees * 60_000
+    let shapes: [(String, GeoArea.Shape)] = [
+      ("BYRADIUS \(meters)", .circle(radius: meters)),
+      ("BYBOX \(2 * meters) \(meters)", .box(width: 2 * meters, height: meters)),
+    ]
+    for (option, shape) in shapes {
+      let area = GeoArea(center: center, shape: shape)
+      let inside = points.indices.filter { area.distance(to: GeoPoint(score: points[$0].score)) != nil }
+      let reply = bench.run("GEOSEARCH g FROMLONLAT \(center.longitude) \(center.latitude) \(option) m")
+      guard case .array(let found) = reply else { return #expect(reply == .array([])) }
+      #expect(!inside.isEmpty && found.count == inside.count)
+      #expect(Set(found) == Set(inside.map { Reply.bulk("\($0)") }))
+    }
+  }
+
+  @Test("any score stands for a place", arguments: ["-inf", "-1", "0.5", "1e19", "1e300", "inf"])
+  func scores(score: String) {
+    let bench = CommandBench()
+    #expect(bench.run("ZADD g \(score) a") == .integer(1))
+    #expect(bench.run("GEODIST g a a") == .bulk("0.0000"))
+    for line in ["GEOPOS g a", "GEOHASH g a", "GEORADIUSBYMEMBER g a inf m WITHHASH WITHCOORD WITHDIST"] {
+      if case .error(let text) = bench.run(line) { Issue.record("\(line): \(text)") }
+    }
+  }
+
+  @Test(
+    "storing a result needs the right to its key",
+    arguments: [
+      ("GEORADIUS own 1 2 3 m STORE own2", true), ("GEORADIUS own 1 2 3 m STORE own2 STOREDIST other", false),
+      ("GEORADIUSBYMEMBER own a 3 m STORE store", false),
+      ("GEOSEARCHSTORE own other FROMMEMBER a BYRADIUS 1 m", false),
+    ])
+  func rights(line: String, isAllowed: Bool) throws {
+    var (user, meter) = (User(name: [0x75]), WorkMeter())
+    try user.apply(["~own*", "+@geo"].map { Bytes($0.utf8) })
+    let words = Words(line.split(separator: " ").map { Bytes($0.utf8) })
+    let info = try #require(CommandTable.command(of: words))
+    #expect(((try? Rights(user).check(words, info, in: [], &meter)) != nil) == isAllowed)
+  }
+}
