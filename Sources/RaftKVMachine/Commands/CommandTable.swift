@@ -14,7 +14,7 @@ public enum CommandTable {
     SortCommands.all, PublishCommands.all, BitOperationCommands.all, SequenceCommands.all, DumpCommands.all,
     StreamCommands.all, StreamGroupCommands.all, StreamReadCommands.all, StreamPendingCommands.all,
     StreamInfoCommands.all, MemoryCommands.all, FunctionCommands.all, ConnectionCommands.all,
-    GeoCommands.all,
+    GeoCommands.all, FieldExpiryCommands.all,
   ]
 
   /// All commands in alphabetical order.

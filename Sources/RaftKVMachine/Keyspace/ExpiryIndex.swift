@@ -6,10 +6,20 @@ import struct RaftSystem.ByteFiller
 /// The keys that expire, with the earliest expiry first. It's derived from the values.
 ///
 /// A key in ``StoredTable/expiries`` is the expiry (8 bytes, big-endian), followed by the stored key of the value
-/// without its group and table. The values are empty.
+/// without its group and table. The values are empty. If a field of a hash expires before its key, the index has
+/// that time instead.
 struct ExpiryIndex: Sendable {
   /// A lower bound for the next expiry. It only avoids scans, and doesn't affect when keys are removed.
   private var nothingExpiresBefore: UInt64 = 0
+
+  /// Returns the time under which the index lists a stored value, given its start; nil if it isn't listed.
+  static func time(of record: Bytes) -> UInt64? {
+    guard let header = StoredValue.Header(record) else { return nil }
+    guard header.kind == .hash, record.count >= header.length + 24 else { return header.expiry }
+    // This is `fieldExpiry` of the collection, which is too slow to create for each write.
+    let field = record.littleEndian(at: header.length + 16)
+    return Int64(bitPattern: field) > 0 ? min(field, header.expiry ?? .max) : header.expiry
+  }
 
   /// Returns the key in the index for the stored key of a value.
   static func key(at expiry: UInt64, of stored: Bytes) -> Bytes {
@@ -86,7 +96,7 @@ struct ExpiryIndex: Sendable {
     if visited > count {
       keys = []
       backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) { stored, value in
-        if let expiry = StoredValue.Header(value.bytes)?.expiry { keys.append(key(at: expiry, of: stored)) }
+        if let expiry = time(of: value.bytes) { keys.append(key(at: expiry, of: stored)) }
         return true
       }
     }

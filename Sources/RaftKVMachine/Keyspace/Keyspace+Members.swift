@@ -151,7 +151,7 @@ extension Keyspace {
     (copy.isLarge, copy.isOfIntegers, copy.hasBlocks) = (
       source.isLarge, source.isOfIntegers, source.hasBlocks
     )
-    for section in StoredCollection.Section.allCases {
+    for section in source.sections {
       var records: [(rest: Bytes, value: Bytes)] = []
       try visit(section, of: source) { rest, value in
         records.append((Bytes(rest), value))

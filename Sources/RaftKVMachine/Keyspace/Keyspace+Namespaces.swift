@@ -20,7 +20,7 @@ extension Keyspace {
   /// The earliest expiry of any key, even if it has already passed.
   package var nextExpiry: UInt64? { expiries.earliest(in: backend) }
 
-  /// Removes expired keys, starting with the earliest expiry.
+  /// Removes expired keys and fields, starting with the earliest expiry.
   ///
   /// - Returns: The number of entries removed from the expiry table, at most `limit`.
   @discardableResult
@@ -28,12 +28,18 @@ extension Keyspace {
     guard limit > 0, expiries.mayHaveExpired(at: time) else { return 0 }
     let expired = expiries.takeExpired(at: time, limit: limit, in: backend)
     for (expiry, stored) in expired {
-      let found = backend.part(StoredValue.headRange, of: stored).flatMap { StoredValue.Header($0.bytes) }
-      if found?.expiry == expiry, let (namespace, key) = KeyLayout.split(stored) {
-        erase(namespace, key)
-      } else {
+      let found = backend.part(StoredValue.headRange, of: stored)?.bytes ?? []
+      guard ExpiryIndex.time(of: found) == expiry, let (namespace, key) = KeyLayout.split(stored) else {
         // The key is absent, or has a different expiry.
         ExpiryIndex.remove(stored, at: expiry, in: &backend)
+        continue
+      }
+      if live(found) == nil {
+        erase(namespace, key)
+      } else {
+        // If fields with the same expiry are left, the key stays where it is in the index, and must be found again.
+        expiries.add(stored, at: expiry, in: &backend)
+        reclaimFields(of: key, in: namespace, limit: limit / expired.count)
       }
     }
     return expired.count
@@ -64,7 +70,7 @@ extension Keyspace {
       backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) { stored, value in
         keys.append(stored)
         bytes += stored.count + value.total
-        if let expiry = StoredValue.Header(value.bytes)?.expiry {
+        if let expiry = ExpiryIndex.time(of: value.bytes) {
           keys.append(ExpiryIndex.key(at: expiry, of: stored))
         }
         return true

@@ -287,9 +287,10 @@ extension Keyspace {
       garbage.add(id, of: namespace, in: &backend)
     }
     if let oldHeader, oldHeader.isExpired(at: time) { note(.expired, namespace, key) }
-    if oldExpiry != expiry {
-      if let oldExpiry { ExpiryIndex.remove(stored, at: oldExpiry, in: &backend) }
-      if let expiry { expiries.add(stored, at: expiry, in: &backend) }
+    let (oldDue, due) = (old.flatMap { ExpiryIndex.time(of: $0.bytes) }, ExpiryIndex.time(of: record))
+    if oldDue != due {
+      if let oldDue { ExpiryIndex.remove(stored, at: oldDue, in: &backend) }
+      if let due { expiries.add(stored, at: due, in: &backend) }
     }
     if old == nil { NamespaceCounts.add(1, to: namespace, in: &backend) }
     note(.put(record: record), namespace, key, isNew: oldHeader?.isExpired(at: time) ?? true)
@@ -300,7 +301,7 @@ extension Keyspace {
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
     guard let old = backend.part(StoredValue.headRange, of: stored) else { return }
     let header = StoredValue.Header(old.bytes)
-    if let expiry = header?.expiry { ExpiryIndex.remove(stored, at: expiry, in: &backend) }
+    if let due = ExpiryIndex.time(of: old.bytes) { ExpiryIndex.remove(stored, at: due, in: &backend) }
     backend.delete(stored)
     if !keepsMembers, let id = StoredCollection.id(ofRecord: old.bytes) {
       garbage.add(id, of: namespace, in: &backend)

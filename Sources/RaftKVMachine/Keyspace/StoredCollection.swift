@@ -23,6 +23,11 @@ struct StoredCollection: Hashable, Sendable {
     get { Int(first) }
     set { first = Int64(newValue) }
   }
+  /// The earliest expiry of a hash's fields; nil if none expires. The record stores it in place of ``first``.
+  var fieldExpiry: UInt64? {
+    get { kind == .hash && first > 0 ? UInt64(first) : nil }
+    set { first = Int64(clamping: newValue ?? 0) }
+  }
   /// Whether the collection has ever exceeded the size that Redis stores in a compact format. This affects
   /// only `OBJECT ENCODING` and scans.
   var isLarge = false
@@ -120,6 +125,16 @@ struct StoredCollection: Hashable, Sendable {
     case consumers = 5
     /// The entries that consumers have received but not acknowledged.
     case pending = 6
+    /// The expiry of each field of a hash that has one (8 bytes, big-endian), by field.
+    case fieldExpiries = 7
+    /// The same fields, each after its expiry. The values are empty.
+    case expiringFields = 8
+  }
+
+  /// The sections that may have records. Looking into a section has a charge, which must stay the same for the
+  /// collections that older versions know.
+  var sections: [Section] {
+    Section.allCases.filter { fieldExpiry != nil || $0 != .fieldExpiries && $0 != .expiringFields }
   }
 
   /// Returns the prefix of the members' keys for a collection.

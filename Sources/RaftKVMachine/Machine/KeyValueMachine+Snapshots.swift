@@ -91,7 +91,7 @@ private struct RestoredPairs {
       self.namespace = namespace
     }
     count += 1
-    if let expiry = StoredValue.Header(value)?.expiry {
+    if let expiry = ExpiryIndex.time(of: value) {
       backend.put([], for: ExpiryIndex.key(at: expiry, of: key))
     }
     return true

@@ -25,6 +25,9 @@ struct Rules: Hashable, Sendable {
   /// Whether a script can call a command.
   func letsScriptsCall(commandOf needed: UInt8) -> Bool { needed <= level }
 
+  /// Whether the fields of hashes can expire, so that RESTORE accepts the dump of such a hash.
+  var expiresFields: Bool { level >= 6 }
+
   // MARK: - Since version 0.3
 
   /// Whether ``WorkMeter`` limits work and answers. Before, ``ByteBudget`` did.

@@ -119,8 +119,8 @@ struct GeoArea {
     }
   }
 
-  /// Up to nine cells that cover the area. Their size and order are those of Redis wherever its cells cover the
-  /// area, because they decide the order of an unsorted reply.
+  /// Up to nine cells that cover the area. They decide the order of an unsorted reply, so away from the edges of
+  /// the map, their size and order are those of Redis.
   var cells: [GeoCell] {
     let (low, high) = bounds
     var middle = GeoCell(containing: center, depth: firstDepth)

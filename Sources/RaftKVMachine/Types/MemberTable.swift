@@ -31,7 +31,7 @@ struct MemberTable {
       found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
       return true
     }
-    return (found, next)
+    return (try store.unexpired(found, of: record), next)
   }
 
   /// Returns all members with their values. The members of a set have an empty value.
@@ -45,7 +45,7 @@ struct MemberTable {
       found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
       return true
     }
-    return found
+    return try store.unexpired(found, of: record)
   }
 
   /// The maximum size of a collection for which random members are always picked from the full list.
@@ -84,7 +84,7 @@ struct MemberTable {
       if isFinalDraw { break }
       if found.count == before { misses += 1 }
     }
-    return found
+    return try store.unexpired(found, of: record)
   }
 
   /// Visits the members from a position on, until `visit` returns false. After the last member, it continues with

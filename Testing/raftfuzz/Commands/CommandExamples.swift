@@ -47,6 +47,8 @@ enum CommandExamples {
     georadius_ro places 15 37 200 mi WITHCOORD WITHDIST WITHHASH; geosearch places FROMMEMBER a BYBOX 400 400 km DESC
     georadiusbymember|georadiusbymember_ro places a 9 ft COUNT 1 ANY; spublish c m
     geosearchstore d places FROMLONLAT 15 37 BYRADIUS 200 km STOREDIST
+    hexpire|hpexpire|hexpireat|hpexpireat hash 5 LT FIELDS 2 f g; hpexpire hash 50000 FIELDS 1 f
+    httl|hpttl|hexpiretime|hpexpiretime|hpersist hash FIELDS 2 f g
     xadd stream MAXLEN ~ 2 LIMIT 5 * f v; xtrim stream MINID = 2; xdel stream 1-1; xlen stream
     xrange stream (1 + COUNT 2; xrevrange stream + - COUNT 2; xsetid stream 9999999999999 ENTRIESADDED 900 MAXDELETEDID 1
     xread COUNT 1 BLOCK 1 STREAMS stream 0; xreadgroup GROUP group other COUNT 1 NOACK STREAMS stream >

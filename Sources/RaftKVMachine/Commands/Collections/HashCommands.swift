@@ -130,7 +130,7 @@ enum HashCommands {
     let (sum, overflow) = number.addingReportingOverflow(addend)
     guard !overflow else { throw .overflow }
     var hash = try StoredHash.findOrCreate(call.key, in: call.namespace, &store)
-    try hash.set(field, to: NumberText.text(sum), &store)
+    try hash.set(field, to: NumberText.text(sum), keepsExpiry: true, &store)
     try hash.save(&store)
     return .integer(sum)
   }
@@ -147,7 +147,7 @@ enum HashCommands {
     }
     let sum = try StringCommands.sum(of: number, and: addend, &store)
     var hash = try StoredHash.findOrCreate(call.key, in: call.namespace, &store)
-    try hash.set(field, to: sum, &store)
+    try hash.set(field, to: sum, keepsExpiry: true, &store)
     try hash.save(&store)
     return .bulk(sum)
   }

@@ -13,6 +13,7 @@ package enum DumpCommands {
 
   private static func dump(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     guard let value = try store.value(namespace: call.namespace, key: call.key) else { return .null }
+    if let dump = try ExpiringHashDump.dump(value, call, &store) { return dump }
     var writer = ByteWriter()
     writer.writeRaw(dumpMark[...])
     writer.write(value.kind.rawValue)
@@ -90,6 +91,7 @@ package enum DumpCommands {
     guard milliseconds >= 0 else { throw CommandError("ERR Invalid TTL value, must be >= 0") }
     let (sum, overflow) = UInt64(milliseconds).addingReportingOverflow(isAbsolute ? 0 : store.time)
     let expiry = milliseconds == 0 ? nil : overflow ? UInt64.max : sum
+    if try ExpiringHashDump.restore(call, expiry: expiry, &store) { return .ok }
     let (kind, parts) = try content(of: call[3], &store)
     guard let collection = try filled(kind, with: parts, call, &store) else {
       let value = StoredValue(kind: kind, payload: parts.first ?? [], expiry: expiry)

@@ -1,0 +1,56 @@
+import RaftCore
+
+/// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
+/// each field with its value and its expiry (0 for none), and a checksum.
+enum ExpiringHashDump {
+  private static let mark = Bytes("RNH1".utf8)
+
+  /// Returns the reply to DUMP, or nil if the value isn't such a hash.
+  static func dump(_ value: StoredValue, _ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> Reply?
+  {
+    guard let record = StoredCollection(value, namespace: call.namespace, key: call.key),
+      record.fieldExpiry != nil
+    else { return nil }
+    let fields = try StoredHash(record).fields(&store)
+    guard !fields.isEmpty else { return .null }
+    var writer = ByteWriter()
+    writer.writeRaw(mark[...])
+    for (field, value) in fields {
+      writer.write(field)
+      writer.write(value)
+      writer.write(try store.expiry(ofField: field[...], in: record) ?? 0)
+    }
+    var bytes = writer.bytes
+    guard bytes.count < AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+    try store.meter.charge(2 * bytes.count)
+    bytes.append(littleEndian: ByteHash.hash(bytes, seed: 0))
+    return .bulk(bytes)
+  }
+
+  /// Stores the dump of RESTORE, or returns false if it has another format.
+  static func restore(_ call: CommandCall, expiry: UInt64?, _ store: inout Keyspace) throws(CommandError)
+    -> Bool
+  {
+    guard store.rules.expiresFields, call.arguments.slice(3).starts(with: mark) else { return false }
+    let damaged = CommandError("ERR DUMP payload version or checksum are wrong")
+    let bytes = call[3]
+    let end = bytes.count - 8
+    try store.meter.charge(2 * bytes.count)
+    guard end > mark.count, bytes.littleEndian(at: end) == ByteHash.hash(Bytes(bytes[..<end]), seed: 0) else {
+      throw damaged
+    }
+    var record = try store.newCollection(.hash, call.key, in: call.namespace)
+    record.expiry = expiry
+    var (hash, reader) = (StoredHash(record), ByteReader(bytes, in: mark.count..<end))
+    while reader.remaining > 0 {
+      guard let field = try? reader.readBytes(), let value = try? reader.readBytes(),
+        let time = try? reader.readUInt64(), time <= Keyspace.fieldExpiryMax
+      else { throw damaged }
+      try hash.set(field[...], to: value, &store)
+      if time > 0 { try hash.setExpiry(time, of: field[...], &store) }
+    }
+    try hash.save(&store)
+    return true
+  }
+}

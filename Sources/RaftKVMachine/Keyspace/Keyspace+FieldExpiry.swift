@@ -1,0 +1,111 @@
+import RaftCore
+
+// The expiry of the fields of hashes. The record of a hash has the earliest one, and ``ExpiryIndex`` lists the key
+// under that time. So whatever moves, copies or restores the record also takes care of its fields.
+//
+// Like an expired key, an expired field is treated as absent until it's reclaimed. Only the count includes it.
+
+extension Keyspace {
+  /// The latest expiry of a field, as in Redis.
+  static var fieldExpiryMax: UInt64 { 1 << 46 - 1 }
+
+  /// Returns the expiry of a field, even if it has passed; nil if there is none.
+  mutating func expiry(ofField field: ArraySlice<UInt8>, in hash: StoredCollection) throws(CommandError)
+    -> UInt64?
+  {
+    guard hash.fieldExpiry != nil else { return nil }
+    return try member(hash.stored(.fieldExpiries, field)).flatMap(Self.expiry(in:))
+  }
+
+  /// Whether a hash has fields that have expired and are not reclaimed yet.
+  func hasExpiredFields(_ hash: StoredCollection) -> Bool { hash.fieldExpiry.map { $0 <= time } ?? false }
+
+  mutating func isExpired(field: ArraySlice<UInt8>, in hash: StoredCollection) throws(CommandError) -> Bool {
+    guard hasExpiredFields(hash) else { return false }
+    return try expiry(ofField: field, in: hash).map { $0 <= time } ?? false
+  }
+
+  /// Returns members of a collection without those that have expired.
+  mutating func unexpired(_ members: [(Bytes, Bytes)], of hash: StoredCollection) throws(CommandError)
+    -> [(Bytes, Bytes)]
+  {
+    guard hasExpiredFields(hash) else { return members }
+    var kept: [(Bytes, Bytes)] = []
+    for member in members where try !isExpired(field: member.0[...], in: hash) { kept.append(member) }
+    return kept
+  }
+
+  /// Sets or removes the expiry of a field, and returns the former one. The earliest expiry in `hash` may then be
+  /// too early, until ``updateFieldExpiry(of:)``.
+  @discardableResult
+  mutating func setExpiry(
+    _ expiry: UInt64?, ofField field: ArraySlice<UInt8>, in hash: inout StoredCollection
+  )
+    throws(CommandError) -> UInt64?
+  {
+    let former = try self.expiry(ofField: field, in: hash)
+    guard expiry != former else { return former }
+    if let former { try removeMember(hash.stored(.expiringFields, Self.bytes(of: former) + field)) }
+    guard let expiry else {
+      try removeMember(hash.stored(.fieldExpiries, field))
+      return former
+    }
+    try setMember(hash.stored(.fieldExpiries, field), to: Self.bytes(of: expiry))
+    try setMember(hash.stored(.expiringFields, Self.bytes(of: expiry) + field), to: [])
+    hash.fieldExpiry = min(expiry, hash.fieldExpiry ?? .max)
+    return former
+  }
+
+  /// Finds the earliest expiry of the fields again.
+  mutating func updateFieldExpiry(of hash: inout StoredCollection) throws(CommandError) {
+    guard let bound = hash.fieldExpiry else { return }
+    var earliest: UInt64?
+    try visit(.expiringFields, of: hash, from: Self.bytes(of: bound)) { rest, _ in
+      earliest = Self.expiry(in: Bytes(rest.prefix(8)))
+      return false
+    }
+    hash.fieldExpiry = earliest
+  }
+
+  /// Removes up to `limit` expired fields of a key, but at least one. Like all reclaiming, it has no charge.
+  mutating func reclaimFields(of key: Bytes, in namespace: Bytes, limit: Int) {
+    let (meter, command) = (exchange(&meter, with: .unlimited), exchange(&command, with: "hexpired"))
+    defer { (self.meter, self.command) = (meter, command) }
+    do throws(CommandError) {
+      guard var hash = try collection(.hash, key, in: namespace) else { return }
+      var (places, left) = ([Bytes](), limit)
+      let (lower, upper) = (Self.bytes(of: hash.fieldExpiry ?? 0), Self.bytes(of: time &+ 1))
+      try visit(.expiringFields, of: hash, from: lower, to: upper) { rest, _ in
+        places.append(Bytes(rest))
+        left -= 1 + rest.count / 1_024
+        return left > 0
+      }
+      left = limit
+      for place in places where left > 0 {
+        let field = place.dropFirst(8)
+        try removeMember(hash.stored(.expiringFields, place))
+        try removeMember(hash.stored(.fieldExpiries, field))
+        let value = try removeMember(hash.stored(member: field))
+        if value != nil { hash.count -= 1 }
+        // A long value counts as many fields.
+        left -= 1 + (value?.count ?? 0) / 4_096
+      }
+      try updateFieldExpiry(of: &hash)
+      try save(hash)
+      commit()
+    } catch {
+      rollBack()
+    }
+  }
+
+  private static func bytes(of expiry: UInt64) -> Bytes {
+    var bytes: Bytes = []
+    bytes.append(bigEndian: expiry)
+    return bytes
+  }
+
+  /// A snapshot from an untrusted source can have any bytes in place of a time.
+  private static func expiry(in bytes: Bytes) -> UInt64? {
+    bytes.count == 8 && (1...fieldExpiryMax).contains(bytes.bigEndian(at: 0)) ? bytes.bigEndian(at: 0) : nil
+  }
+}
