@@ -1,7 +1,7 @@
 import RaftCore
 import RaftServer
 
-/// What the Redis clients of a node have asked and got, by command and by error, for `INFO`.
+/// The requests of a node's Redis clients and their replies, by command and by error, for `INFO`.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class CommandCounts: @unchecked Sendable {

@@ -2,7 +2,7 @@ import RaftCore
 
 /// The subscriptions of a client, in the order in which it made them, and the commands that change them.
 struct Subscriptions: Sendable {
-  /// What a name stands for. The value is the start of its commands.
+  /// The meaning of a name. The value is the start of its commands.
   enum Kind: String, CaseIterable {
     case channel = ""
     case pattern = "p"

@@ -64,11 +64,11 @@ extension Topology {
   }
 }
 
-/// What a node tells clients about the leader, even while it knows none.
+/// The leader that a node names to clients, even while it knows none.
 struct LeaderMemory: Sendable {
   /// The channel on which sentinels announce a new master.
   static let channel = Bytes("+switch-master".utf8)
-  /// How long a node names a leader that it has lost, in milliseconds. That bridges an election.
+  /// The time for which a node names a lost leader, in milliseconds. That bridges an election.
   ///
   /// Counter-example to no limit: a leader is cut off from the other nodes. It names itself for ever, and the
   /// clients that ask it first never find the new leader.

@@ -2,7 +2,7 @@ import RaftCore
 
 /// The arguments of GEOSEARCH, GEORADIUS and their variants.
 struct GeoRequest {
-  /// How a command gives its area.
+  /// The way in which a command gives its area.
   enum Form {
     case aroundPoint
     case aroundMember
