@@ -1,5 +1,4 @@
 import RaftCore
-import RaftServer
 
 extension WorkMeter {
   /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
@@ -191,14 +190,6 @@ package struct Rights: Sendable {
     case "watch": return [namespace]
     default: return info.isConnection ? [] : [namespace]
     }
-  }
-}
-
-extension User {
-  /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
-  var level: UInt8 {
-    let named = commands.map { String($0.dropFirst()) }.filter { !$0.hasPrefix("@") }
-    return named.map(FeatureLevel.ofCommand).filter { $0 > 5 }.max() ?? 2
   }
 }
 

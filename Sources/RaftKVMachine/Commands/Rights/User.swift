@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// A user's stored passwords and rules.
 ///
@@ -156,5 +157,13 @@ public struct UserChange: ByteCodable, Hashable {
     name = try reader.readBytes()
     expected = try reader.readUInt64()
     user = try reader.readBool() ? try User(from: &reader) : nil
+  }
+}
+
+extension User {
+  /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
+  var level: UInt8 {
+    let named = commands.map { String($0.dropFirst()) }.filter { !$0.hasPrefix("@") }
+    return named.map(FeatureLevel.ofCommand).filter { $0 > 5 }.max() ?? 2
   }
 }
