@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup apps redis-tests docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify apps redis-tests docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -157,3 +157,6 @@ bench-sketches: ## Measure the errors of PFCOUNT and Bloom filters, in a release
 
 bench-backup: release ## Measure the cost of 1 GiB backups for clients and memory; ARGUMENTS for the program: --to s3, --rounds COUNT
 	@Scripts/bench-backup.py $(ARGUMENTS)
+
+bench-verify: release ## Measure the cost of checking 1 GiB for clients and memory; ARGUMENTS for the program: --megabytes COUNT, --raftnode FILE
+	@Scripts/bench-verify.py $(ARGUMENTS)

@@ -175,7 +175,7 @@ let package = Package(
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.
     tests(
-      "EndToEndTests", "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation",
+      "EndToEndTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation",
       exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"]),
     tests("StyleTests", ""),
   ]

@@ -43,6 +43,17 @@ groups:
         for: 5m
         annotations:
           summary: The last good backup is older than two intervals of its schedule. raftnode backup says why.
+      - alert: RaftnodeDataDiffers
+        expr: max by (job) (raftnode_data_differs) == 1
+        annotations:
+          summary: The nodes have different data. raftnode verify names the node and the keys.
+      - alert: RaftnodeDataUnverified
+        expr: >-
+          time() - max by (job) (raftnode_verify_last_complete_timestamp_seconds)
+          > 3 * max by (job) (raftnode_verify_interval_seconds)
+        for: 1h
+        annotations:
+          summary: The data of all nodes has not been compared for three intervals. raftnode status says who took no part.
       - alert: RaftnodeCertificateEnds
         expr: raftnode_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         annotations:

@@ -40,6 +40,7 @@ extension Replica {
   public func report(to logger: Logger, metrics: any MetricsFactory = MetricsSystem.factory) {
     let events = recentAndNewEvents()
     // Off the loop, because a logger may block.
+    Task { await logger.follow(checkNotices, metadata: ["raft.address": "\(address)"]) }
     Task {
       let measuring = Task { await measure(into: metrics) }
       defer { measuring.cancel() }

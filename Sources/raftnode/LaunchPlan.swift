@@ -15,6 +15,12 @@ struct NodeSettings: Settings, Hashable {
     case open
   }
 
+  /// The choice of whether the node takes part in checks of the data.
+  enum Verification: String, CaseIterable {
+    case on
+    case off
+  }
+
   /// The files that protect connections; nil if there are none.
   var security: SecurityFiles?
   var plainClients = TransportSecurity.PlainClients.none
@@ -27,6 +33,8 @@ struct NodeSettings: Settings, Hashable {
   /// The maximum size of a client's request, in bytes. If nil, it is derived from the largest key and value.
   var requestBytesMax: Int?
   var masterName = "mymaster"
+  var verification = Verification.on
+  var checks = StateCheckOptions()
   var leavesOnStop = false
   var logLevel = Logger.Level.info
 
@@ -43,6 +51,7 @@ struct NodeSettings: Settings, Hashable {
       replica.featureLevel = max(level, FeatureLevel.lowest)
     }
     replica.joiningNeedsPermission = admission == .ask
+    replica.checks = verification == .on ? checks : nil
     if store == .memory, replica.dataBytesMax == nil { replica.dataBytesMax = MemoryLimit().dataShare }
     replica.transport.unreadMillisecondsMax = replica.requestMilliseconds
     clients.receiveMillisecondsMax = replica.requestMilliseconds

@@ -192,6 +192,21 @@ struct Options: ParsableArguments {
   )
   var holdLevel: Setting?
 
+  @Option(
+    \.verification,
+    "Whether the nodes compare their data, regularly and around upgrades. Use the same value on all nodes.")
+  var verify: Setting?
+
+  @Option(
+    \.checks.intervalMilliseconds, .milliseconds(1_000...31_536_000_000),
+    "The time from one comparison of the nodes' data to the next.")
+  var verifyEvery: Setting?
+
+  @Option(
+    \.checks.bytesPerSecond, .bytes(64 << 10...1 << 40),
+    "The maximum rate at which this node reads its data for a comparison, in bytes per second.")
+  var verifyBandwidth: Setting?
+
   @Option(\.logLevel, "Minimum log level. The log goes to standard error.")
   var logLevel: Setting?
 }

@@ -21,6 +21,9 @@ public struct SimulationPlan: Hashable, Sendable {
   public var isOverloaded = false
   /// The size in bytes above which the commands of sessions travel in parts of that size; nil if none do.
   package var partBytes: Int?
+  /// Whether the replicas compare their states every two seconds, as `ReplicaOptions.checks` makes them. A
+  /// difference is then a violation. ``RegisterSimulation`` also plants differences, and repairs them.
+  public var checksStates = false
   /// The number of ticks within which the healed part of the cluster must elect a leader, answer clients, and
   /// agree.
   public var recoveryTicks: UInt64 = 3_000
@@ -66,6 +69,10 @@ public struct SimulationReport: Hashable, Sendable {
   public var heldBack = 0
   /// The number of acknowledged commands that the machine before an upgrade doesn't know.
   public var newCommands = 0
+  /// The number of times that a check outvoted a node.
+  public var outvoted = 0
+  /// The number of states that were replaced because they differed.
+  public var repaired = 0
   /// The number of histories for which the linearizability checker gave up.
   public var undecided = 0
   /// The number of times each kind of event occurred.

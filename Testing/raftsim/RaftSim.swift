@@ -25,6 +25,8 @@ struct WorldOptions: ParsableArguments {
   var ticks: UInt64 = 20_000
   @Option(help: "How many clients there are.")
   var clients = 6
+  @Flag(help: "Let the replicas compare their states, plant differences, and repair them.")
+  var checks = false
 
   func validate() throws {
     guard SimulationProfile.all.contains(where: { $0.name == profile }) else {
@@ -46,6 +48,7 @@ struct WorldOptions: ParsableArguments {
     var plan = SimulationPlan(
       seed: seed, profile: known ?? SimulationProfile.hostile, nodes: nodes, ticks: ticks)
     plan.clients = clients
+    plan.checksStates = checks
     return plan
   }
 }

@@ -104,6 +104,20 @@ extension EndToEnd {
       }
     }
 
+    @Test("failing backups turn the banner red")
+    func failingBackups() async throws {
+      try await withNode { node in
+        try node.insist(
+          on: #"{"type":"backup","action":"schedule","to":"file:///dev/null/x","every":60,"copies":3}"#)
+        _ = try eventually("the backup has failed") { try BackupFacts(of: node).failure }
+        let document = try browse("http://\(node.address)/")
+        #expect(document.contains(#"<p id="state" role="status" class="bad">"#), "\(document.suffix(300))")
+        #expect(try text(of: document).contains("The last backup failed at \(node.address)"))
+        #expect(
+          try text(of: document).contains("|The cluster cannot lose a node now: there is only one voter.|"))
+      }
+    }
+
     @Test("every other member shows a missing member as such")
     func memberGone() async throws {
       try await withSteadyCluster { cluster in

@@ -89,6 +89,7 @@ struct TestClient {
     case .logIn: connection.answer(number, with: .loggedIn)
     case .users: connection.answer(number, with: .users(.failure(error)))
     case .backup: connection.answer(number, with: .backup(.failure(error)))
+    case .verify: connection.answer(number, with: .verify(.failure(.failed(error))))
     case .authenticated(_, let operation):
       held.insert((number, operation), at: position)
       return fail(error, at: position)
@@ -145,6 +146,7 @@ struct TestClient {
     case .logIn: connection.answer(number, with: .loggedIn)
     case .users: connection.answer(number, with: .users(.success(nil)))
     case .backup: connection.answer(number, with: .backup(.success(.done)))
+    case .verify: connection.answer(number, with: .verify(.success(.bool(true))))
     case .authenticated(_, let operation): carryOut(operation, number)
     case .snapshot(.take):
       connection.answer(number, with: .snapshot(.failure(.notExecuted(.busy))))

@@ -13,6 +13,8 @@ struct StateCheckTests {
   @Test("equal states pass, and every member knows it and the age of the check")
   func passes() throws {
     var cluster = try CheckedNetwork()
+    // The level has risen after a first check.
+    for position in 0..<3 { _ = cluster.network.drivers[position].effects.takeNotices() }
     let index = try cluster.check()
     try cluster.run(100)
     for position in 0..<3 {
@@ -36,6 +38,21 @@ struct StateCheckTests {
     var other = payload
     other.nameBatch(BatchSource(node: NodeID(7), run: 1), number: 1)
     #expect(CheckRequest(other) == nil)
+  }
+
+  @Test("the revision that version 0.2 left in a state doesn't make a node differ")
+  func revisionOfFirstFormat() throws {
+    let cluster = try CheckedNetwork()
+    let driver = cluster.network.drivers[0]
+    let (bytes, last) = (driver.applier.snapshot(), driver.applier.last)
+    let configuration = try #require(driver.node.configuration(at: last.index))
+    let digests = try [last.index.rawValue - 1, last.index.rawValue, 1 << 50].map { revision in
+      // The revision follows the level, the last entry and the time.
+      let state = Bytes(bytes[..<25] + revision.encoded() + bytes[33...])
+      let applier = try Applier(Register(), options: ReplicaOptions()).restored(from: state, last: last)
+      return try FrozenState(applier, configuration)?.digest()
+    }
+    #expect(digests[0] == digests[1] && digests[1] != digests[2])
   }
 
   @Test("checks are off unless they are asked for")
@@ -106,12 +123,12 @@ struct StateCheckTests {
     let index = try cluster.check()
     try cluster.run(100)
     let status = try cluster.status(roles[0])
-    #expect(status.latest?.index == index && status.complete == nil && !status.isRunning)
+    #expect(status.latest?.index == index && status.complete?.index ?? .zero < index && !status.isRunning)
     #expect(cluster.values == [4, 4, 4])
     cluster.network.options[roles[1]].checks = settings
     try cluster.restart(roles[1])
     try cluster.run(150)
-    #expect(try cluster.status(roles[0]).complete != nil)
+    #expect(try cluster.status(roles[0]).complete?.index ?? .zero >= index)
   }
 
   @Test("a member that a snapshot took past the request causes another check")
@@ -125,7 +142,7 @@ struct StateCheckTests {
     }
     try cluster.run(200)
     #expect(cluster.values == [24, 24, 24])
-    #expect(try cluster.status(roles[0]).complete == nil)
+    #expect(try cluster.status(roles[0]).complete?.index ?? .zero < index)
     try cluster.run(3_000)
     #expect(try cluster.status(roles[0]).complete?.index ?? .zero > index)
   }
@@ -135,7 +152,7 @@ struct StateCheckTests {
   func schedule() throws {
     var cluster = try CheckedNetwork {
       $0.tickMilliseconds = 1_000
-      $0.checks?.intervalMilliseconds = 20_000
+      $0.checks?.intervalMilliseconds = 300_000
     }
     let roles = try cluster.roles
     let first = try cluster.check()
@@ -147,8 +164,7 @@ struct StateCheckTests {
     try cluster.run(100)
     let second = try #require(try cluster.status(roles[0]).complete?.index)
     #expect(second > first)
-    // The network's time of day advances by 10 ms per tick.
-    try cluster.run(2_100)
+    try cluster.run(400)
     #expect(try cluster.status(roles[0]).complete?.index ?? .zero > second)
   }
 

@@ -10,6 +10,14 @@ struct VitalsTests {
     traffic: ClientTraffic(writes: 1, reads: 2, writeMicroseconds: 3, readMicroseconds: nil),
     space: VolumeSpace(freeBytes: 4, bytes: 9), lags: [.init(member: NodeID(2), entries: 8)])
 
+  @Test("a leader appends the members that have caught up")
+  func caughtUp() throws {
+    var vitals = Self.vitals
+    vitals.caughtUp = [NodeID(2)]
+    #expect(vitals.encoded().starts(with: Self.vitals.encoded()))
+    #expect(try Vitals(decoding: vitals.encoded()) == vitals)
+  }
+
   @Test("survive encoding, and truncated ones are rejected")
   func coding() throws {
     let bytes = Self.vitals.encoded()

@@ -20,13 +20,14 @@ public struct KeyValueStore: Sendable {
     /// The time for which a node may leave a request unanswered before the store turns to the next one. While
     /// all nodes are slow, the store waits up to 16 times as long. Default 1 second.
     public var failoverTimeout = Duration.seconds(1)
-    /// The options of an embedded node.
+    /// The options of an embedded node. Unlike those of a bare replica, they turn on `checks`, so the nodes compare
+    /// their data every hour and around upgrades. To turn that off, set `replica.checks` to nil.
     public var replica = ReplicaOptions()
     /// The limits of an embedded node for keys, values and clients. They apply to the store's own calls too.
     public var limits = JSONProtocolOptions()
 
     /// Creates the default options.
-    public init() {}
+    public init() { replica.checks = StateCheckOptions() }
 
     fileprivate func validate() throws(KeyValueError) {
       for (name, value) in [("timeout", timeout), ("failoverTimeout", failoverTimeout)] where value <= .zero {

@@ -22,7 +22,7 @@ extension BackupState {
       return isDue ? Self.runner(of: status, avoiding: run.runner) : nil
     }
     let isAlive = status.members.contains { member in
-      member.id == run.runner
+      member.id == run.runner && member.isWithdrawn != true
         && (member.id == status.id || member.silenceMilliseconds ?? 0 < Self.silenceMillisecondsMax)
     }
     let isStuck = time >= run.reported &+ Self.reportMillisecondsMax
@@ -33,7 +33,7 @@ extension BackupState {
   private static func runner(of status: NodeStatus, avoiding failed: NodeID?) -> NodeID? {
     let others = status.members.filter { member in
       member.id != status.id && member.isReachable && member.isCaughtUp ?? false
-        && member.silenceMilliseconds ?? .max < silenceMillisecondsMax
+        && member.isWithdrawn != true && member.silenceMilliseconds ?? .max < silenceMillisecondsMax
     }
     let rested = others.filter { $0.id != failed }
     // If the only other node has just failed, the leader makes the backup itself.

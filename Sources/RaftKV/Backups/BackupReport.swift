@@ -26,12 +26,35 @@ extension KeyValueReplica {
     return BackupReport(state: state, time: proposalTime, runner: runner)
   }
 
+  /// The verdict on the cluster and its backups.
+  var verdict: ClusterVerdict {
+    var verdict = ClusterVerdict(currentStatus)
+    if let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
+    return verdict
+  }
+
   /// Takes and holds a snapshot that includes everything committed before the call.
   func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
     read(.clock, .linearizable, within: nil) { [self] result in
       if case .failure(let error) = result { return handler(.failure(error)) }
       holdSnapshot { handler($0) }
     }
+  }
+}
+
+extension BackupState {
+  /// Returns the problem with the scheduled backups at a time of the log; nil if there is none.
+  func problem(at now: UInt64) -> ClusterVerdict.Problem? {
+    guard let schedule else { return nil }
+    if isFailing, let failure {
+      return .init(
+        "backup_failed", at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")
+    }
+    guard let success, now > success.time + ClusterVerdict.backupIntervalsMax * schedule.seconds * 1_000
+    else {
+      return nil
+    }
+    return .init("backup_late", at: nil, "The last backup is older than two intervals of its schedule.")
   }
 }
 

@@ -40,7 +40,9 @@ final class BackupWork: @unchecked Sendable {
       last: copy.last, cluster: copy.cluster, bytes: copy.bytes, fingerprint: copy.id, takenAt: run.begin)
     do throws(BackupError) {
       let store = try BackupAddress(schedule.place).open()
-      let result = try BackupUpload(name, head, keep: Int(schedule.keep)).perform(
+      var upload = BackupUpload(name, head, keep: Int(schedule.keep))
+      upload.obstacleToDeleting = obstacleToDeleting
+      let result = try upload.perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
         confirm: { () throws(BackupError) in try confirm() })
       return .succeed(
@@ -61,6 +63,15 @@ final class BackupWork: @unchecked Sendable {
       throw BackupError("the node does not hold the copy of its data any more")
     }
     return piece
+  }
+
+  /// Returns the reason to keep old backups. While the nodes differ, they may be the only ones with the right data.
+  private func obstacleToDeleting() -> String? {
+    guard case .success(let differs) = ask({ $1(.success($0.currentStatus.checks?.difference != nil)) })
+    else {
+      return "the node is stopping"
+    }
+    return differs ? "the nodes have different data; see raftnode verify" : nil
   }
 
   /// Confirms that no other node has taken over, so that a slow upload doesn't complete after a newer one.

@@ -16,10 +16,15 @@ protocol ChangeFollower: AnyObject, Sendable {
   ///   - first: The first revision that they can have.
   ///   - last: The revision up to which they go.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64)
+
+  /// Closes the connections of the clients that wait for changes, so that they turn to another node. By default,
+  /// it does nothing.
+  func dismissClients()
 }
 
 extension ChangeFollower {
   var wantsMessages: Bool { false }
+  func dismissClients() {}
 }
 
 /// Passes the changes that the replica has applied to the followers. While there are none, it ignores
@@ -45,6 +50,12 @@ final class ChangeFeed: @unchecked Sendable {
       guard let self, let replica else { return }
       guard followers.contains(where: \.isFollowing) else {
         next = nil
+        return
+      }
+      // Otherwise, they would wait forever, and take the silence for a lack of changes.
+      guard !replica.isWithdrawn else {
+        next = nil
+        for follower in followers { follower.dismissClients() }
         return
       }
       replica.read(.changed(from: next ?? 0), .stale, within: nil) { [self] result in

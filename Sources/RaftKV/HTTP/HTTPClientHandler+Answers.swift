@@ -34,6 +34,8 @@ extension HTTPClientHandler {
       } else {
         writer.write(raw: "null")
       }
+      writer.write(raw: #","verdict":"#)
+      writer.write(replica.verdict.json)
       writer.write(raw: "}\n")
       return HTTPResponse(
         reason == nil ? .ok : .unavailable, type: "application/json", body: writer.bytes)
@@ -51,6 +53,7 @@ extension HTTPClientHandler {
     }
     var text = MetricsText()
     text.write(replica.currentStatus)
+    if let checks = replica.currentStatus.checks { text.write(checks) }
     text.write(replica.currentMetrics)
     if let backups = replica.latestBackups { text.write(backups) }
     text.write(context, keys: figures?.keys)

@@ -139,6 +139,22 @@ struct MetricsText {
         .compactMap { use, seconds in seconds.map { (use, $0) } })
   }
 
+  /// Writes the results of the checks that compare the members' data.
+  mutating func write(_ checks: StateCheckStatus) {
+    write(
+      "raftnode_data_differs", .gauge, "Whether a check has found members with different data.",
+      checks.difference == nil ? 0 : 1)
+    write(
+      "raftnode_outvoted", .gauge, "Whether the data of the node differs from the majority's.",
+      checks.isOutvoted ? 1 : 0)
+    write(
+      "raftnode_verify_last_complete_timestamp_seconds", .gauge,
+      "Time of the last check in which every member took part.", (checks.complete?.time ?? 0) / 1_000)
+    write(
+      "raftnode_verify_interval_seconds", .gauge, "Time between two checks.",
+      checks.intervalMilliseconds / 1_000)
+  }
+
   /// Writes the results of backups. Before the first backup has started, there are none.
   mutating func write(_ backups: BackupState) {
     guard backups.schedule != nil || backups.success != nil else { return }

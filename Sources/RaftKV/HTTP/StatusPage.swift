@@ -15,6 +15,7 @@ enum StatusPage {
       <main>
       <h1 id="title">raftnode</h1>
       <p id="state" role="status">Loading…</p>
+      <p id="spare"></p>
       <dl id="facts"></dl>
       <figure>
       <svg viewBox="0 0 119 40" preserveAspectRatio="none" aria-hidden="true">
@@ -114,6 +115,7 @@ enum StatusPage {
           `${120 - history.length + place},${39 - 38 * sample[name] / top}`).join(" "));
     }
     function state(member, status) {
+      if (member.withdrawn) return "serves no clients";
       if (member.addr === status.leader) return "leader";
       if (member.stopped) return `stopped: ${member.stopped.reason}`;
       return member.reachable ? member.role === "voter" ? "follower" : "learner" : "not reachable";
@@ -133,7 +135,7 @@ enum StatusPage {
         for (const [head, text] of Object.entries(row)) {
           const cell = make("td", text);
           cell.dataset.head = head;
-          if (head === "State" && !members[place].reachable) cell.className = "bad";
+          if (head === "State" && (!members[place].reachable || members[place].withdrawn)) cell.className = "bad";
           line.append(cell);
         }
         return line;
@@ -144,12 +146,16 @@ enum StatusPage {
     const backupText = backup => !backup || !backup.to && !backup.last ? null
       : (backup.last ? ago(Math.max(0, backup.now - backup.last.time)) : "none yet")
         + (backup.failing ? `; the last one FAILED: ${backup.failure.reason}` : backup.to ? "" : "; no schedule");
-    function show({ ready, reason, status, backup }) {
+    const checkText = checks => !checks ? null : checks.difference ? "DIFFERS"
+      : checks.complete ? ago(checks.complete.ago_ms) : "not yet";
+    function show({ ready, reason, status, backup, verdict }) {
       document.title = `${status.addr} · raftnode`;
       find("title").textContent = `The cluster, as ${status.addr} knows it`;
-      const missing = status.members.filter(member => !member.reachable).map(member => member.addr).join(", ");
-      tell(ready && !missing, !ready ? `${status.addr} is not ready: ${reason}.`
-        : `${status.addr} is ready to serve requests${missing && `, but does not hear from ${missing}`}.`);
+      tell(ready && verdict.healthy, [
+        ready ? `${status.addr} is ready to serve requests.` : `${status.addr} is not ready: ${reason}.`,
+        ...verdict.problems.map(problem => problem.what),
+      ].join(" "));
+      find("spare").textContent = verdict.summary;
       const members = status.members.toSorted((one, other) => one.addr < other.addr ? -1 : 1).map(member => ({
         ...member, ...(member.id === status.id ? { traffic: status.traffic, disk: status.disk } : {}),
         lag: member.addr === status.leader ? 0 : member.lag,
@@ -161,7 +167,8 @@ enum StatusPage {
         Leader: status.leader ?? "unknown", Term: status.term,
         "Writes/s": count(sum("writes")), "Reads/s": count(sum("reads")),
         "Write p99": latency("write_us"), "Read p99": latency("read_us"),
-        "Last backup": backupText(backup), Data: size(status.data_bytes), Version: status.version,
+        "Last backup": backupText(backup), "Data compared": checkText(status.checks),
+        Data: size(status.data_bytes), Version: status.version,
       };
       find("facts").replaceChildren(...Object.entries(facts).filter(fact => fact[1] != null).map(([name, value]) => {
         const fact = make("div", "");

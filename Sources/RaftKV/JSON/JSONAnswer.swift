@@ -31,6 +31,8 @@ package enum ClientAnswer: Sendable {
   case users(Result<[User]?, ReplicaError>)
   /// The result of a ``ClientOperation/backup(_:)``.
   case backup(Result<BackupReply, ReplicaError>)
+  /// The result of a ``ClientOperation/verify(_:)``, with the `data` of the reply.
+  case verify(Result<JSONValue, MembershipError>)
 }
 
 extension ClientAnswer {
@@ -107,6 +109,9 @@ extension JSONWriter {
     case (.user, .users(.failure(let error))): write(error, for: template)
     case (.backup, .backup(.success(let reply))): write(reply)
     case (.backup, .backup(.failure(let error))): write(error, for: template)
+    case (_, .verify(.success(let data))):
+      write(JSONValue.object([.init("type", template.kind.rawValue.json), .init("data", data)]))
+    case (_, .verify(.failure(let error))): write(Result<Void, MembershipError>.failure(error), for: template)
     case (.unwatch, .unwatched): writeDone(template.kind)
     case (.lease, .leases(let isOn)): writeLease(isOn)
     case (.session, .session(let result)):
@@ -277,7 +282,7 @@ extension ClientAnswer {
     case .users(let result): (.other, RequestOutcome(result))
     case .snapshot(let result): (.other, RequestOutcome(result))
     case .backup(let result): (.other, RequestOutcome(result))
-    case .status, .administered, .unwatched, .leases, .loggedIn: (.other, .ok)
+    case .status, .administered, .unwatched, .leases, .loggedIn, .verify: (.other, .ok)
     }
   }
 }

@@ -136,7 +136,7 @@ extension ClientOperation {
   fileprivate var isAdministrative: Bool {
     switch self {
     case .backup(.show): false
-    case .administer, .snapshot, .users, .backup: true
+    case .administer, .snapshot, .users, .backup, .verify: true
     default: false
     }
   }
@@ -151,6 +151,7 @@ extension ClientOperation {
     case .snapshot: "snapshot"
     case .users: "user"
     case .backup: "backup"
+    case .verify: "verify"
     case .session, .unwatch, .leases, .status, .ping, .logIn, .authenticated: "other"
     }
   }
@@ -182,7 +183,7 @@ extension UserTable {
         try entry.rights.check(
           .changes(ChangeQuery(filter: request.filter, position: position, bytesMax: 0)), &meter)
       case .backup(.show): break
-      case .administer, .snapshot, .backup:
+      case .administer, .snapshot, .backup, .verify:
         guard entry.rights.isAdministrator, !entry.user.hasNoPassword else { return .command("admin") }
       case .users:
         // If no administrator can log in, any client with all rights can create the first one.

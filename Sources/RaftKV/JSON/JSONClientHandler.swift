@@ -61,7 +61,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
     client = JSONConnection(options: client.options)
   }
 
-  private func end(_ refusal: RequestRefusal) { end(telling: refusal.line, refusal.message) }
+  func end(_ refusal: RequestRefusal) { end(telling: refusal.line, refusal.message) }
 
   /// The number of the client's watches, and the origin that they count towards.
   var watchShare: (origin: UInt64, count: Int) { (connection.origin, client.watches.count) }
@@ -137,6 +137,9 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
   /// Runs an operation that the connection's user has the right to request.
   func carryOut(_ operation: ClientOperation, _ number: UInt64) {
     context.statistics.countCommand()
+    if replica.isWithdrawn, operation.usesData {
+      return client.refuse(number, .withdrawn, insteadOf: operation)
+    }
     if replica.isDataFull, let refusal = operation.refusalWhenFull {
       return answer(number, .written(.failure(refusal)))
     }
@@ -176,6 +179,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
       answer(number, .status(replica.currentStatus))
     case .users(let request): carryOut(request, number)
     case .backup(let request): carryOut(request, number)
+    case .verify(let request): carryOut(request, number)
     case .logIn, .authenticated: admit(operation, number)
     case .snapshot(let request):
       request.carryOut(on: replica) { [weak self] in self?.answer(number, .snapshot($0)) }
@@ -223,7 +227,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
     replica.changeMembers(changes, within: nil, then: handler)
   }
 
-  private func id(of name: String) -> NodeID? {
+  func id(of name: String) -> NodeID? {
     let members = replica.currentStatus.members.filter { $0.address == name || $0.id.description == name }
     return (members.first(where: \.isReachable) ?? members.first)?.id
   }

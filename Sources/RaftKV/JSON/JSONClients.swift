@@ -29,6 +29,8 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
 
   var isFollowing: Bool { watches > 0 }
 
+  func dismissClients() { for handler in Array(followers.values) { handler.end(.withdrawn) } }
+
   /// Makes room for one more watch. If necessary, it closes the connection with the most watches, from the
   /// origin with the most watches.
   ///

@@ -263,7 +263,7 @@ package struct JSONConnection: Sendable {
 
   private func mayStart(_ operation: ClientOperation) -> Bool {
     switch operation {
-    case .write, .writeOnce, .session, .administer, .logIn, .users, .backup:
+    case .write, .writeOnce, .session, .administer, .logIn, .users, .backup, .verify:
       readsRunning == 0 && (writesRunning == 0 || startedBytes < options.pipelinedBytesMax)
     case .read, .readStale, .watch, .snapshot:
       writesRunning == 0 && readsRunning < Self.readsRunningMax && answeredBytes < options.outputBytesMax
@@ -274,7 +274,7 @@ package struct JSONConnection: Sendable {
 
   private mutating func count(_ operation: ClientOperation, by change: Int) {
     switch operation {
-    case .write, .writeOnce, .session, .administer, .logIn, .users, .backup: writesRunning += change
+    case .write, .writeOnce, .session, .administer, .logIn, .users, .backup, .verify: writesRunning += change
     case .read, .readStale, .watch, .snapshot: readsRunning += change
     case .status, .ping, .unwatch, .leases: break
     case .authenticated(_, let operation): count(operation, by: change)
@@ -300,7 +300,7 @@ package struct JSONConnection: Sendable {
     slots[position] = .answered(template, answer)
     answeredBytes += answer.bytes
     switch answer {
-    case .written, .session, .administered, .loggedIn, .users, .backup: writesRunning -= 1
+    case .written, .session, .administered, .loggedIn, .users, .backup, .verify: writesRunning -= 1
     case .read, .readStale, .watching, .snapshot: readsRunning -= 1
     case .status, .unwatched, .leases: break
     }

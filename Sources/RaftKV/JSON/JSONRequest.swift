@@ -37,6 +37,8 @@ package enum ClientOperation: Hashable, Sendable {
   case users(UserRequest)
   /// Lists, changes, or tests backups. The answer is ``ClientAnswer/backup(_:)``.
   case backup(BackupRequest)
+  /// Compares the members' data, or repairs this node's. The answer is ``ClientAnswer/verify(_:)``.
+  case verify(VerifyRequest)
 }
 
 extension ClientOperation {
@@ -97,6 +99,8 @@ struct JSONRequest: Hashable, Sendable {
     case login
     case user
     case backup
+    case verify
+    case repair
   }
 
   let operation: ClientOperation
@@ -144,7 +148,8 @@ struct JSONRequest: Hashable, Sendable {
       throw fields.refusal(
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
-          + "transfer, session, snapshot, incr, batch, scan, namespaces, watch, unwatch, lease, login, user and backup"
+          + "transfer, session, snapshot, incr, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
+          + "verify and repair"
       )
     }
     operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -199,6 +204,8 @@ struct FieldReader {
       return .users(try userRequest())
     case .backup:
       return .backup(try backupRequest())
+    case .verify: return .verify(try verifyRequest())
+    case .repair: return .verify(try repairRequest())
     case .member:
       return .administer(try administration())
     case .transfer:

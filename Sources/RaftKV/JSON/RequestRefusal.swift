@@ -71,7 +71,13 @@ struct RequestRefusal: Error, Hashable, Sendable {
     /// The schedule is invalid, a change refers to a missing schedule, or a backup to this location would
     /// fail.
     case badBackup = "bad_backup"
-    /// The node doesn't know the users yet.
+    /// A field of a request to verify or repair is invalid.
+    case badVerify = "bad_verify"
+    /// The node no longer has its data as of a check.
+    case noCheck = "no_check"
+    /// The node can't verify or repair its data now.
+    case refused
+    /// The node doesn't know the users yet, or its data is in doubt.
     case notReady = "not_ready"
     /// This version doesn't support the request.
     case notSupported = "not_supported"

@@ -108,6 +108,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
 
   var hasMessages: Bool { !messages.isEmpty }
 
+  /// Whether the client is subscribed to channels, or blocked until a key changes.
+  var awaitsChanges: Bool { client.subscriptions.count > 0 || waiter != nil }
+
   /// Sends the queued messages.
   func sendMessages() {
     guard hasMessages, !isOver else { return }

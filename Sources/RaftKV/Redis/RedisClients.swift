@@ -44,6 +44,12 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   var isFollowing: Bool { !channels.isEmpty }
   var wantsMessages: Bool { true }
 
+  func dismissClients() {
+    for handler in all where handler.awaitsChanges {
+      handler.end(telling: [], "the node's data needs repair")
+    }
+  }
+
   /// Delivers published messages. Messages that the replica has forgotten are lost.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     let notices = settings.notices

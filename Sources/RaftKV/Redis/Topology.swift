@@ -54,7 +54,7 @@ extension Topology {
     self.masterName = masterName
     (ownID, shardID) = (Self.name(of: status.id.rawValue), Self.name(of: status.clusterID?.rawValue ?? 0))
     for member in status.members {
-      let isReachable = member.isReachable || member.id == status.id
+      let isReachable = (member.isReachable || member.id == status.id) && member.isWithdrawn != true
       guard let node = Node(member.id, at: member.address, isReachable: isReachable) else { continue }
       nodes.append(node)
       if member.address == leader, master == nil || member.isVoter { master = node }

@@ -90,11 +90,9 @@ final class AccessControl: @unchecked Sendable {
     source = Source(
       loop: replica.loop, isProtected: { [weak replica] in replica?.isProtected ?? true },
       users: { [weak replica] in
-        var users: UserTable?
-        replica?.read(.users, .stale, within: nil) {
-          if case .success(.users(let table)) = $0 { users = table }
-        }
-        return users
+        // An outvoted node must still tell its operator from strangers.
+        guard case .users(let table)? = replica?.readOwnState(.users) else { return nil }
+        return table
       },
       currentUsers: { [weak replica] handler in
         guard let replica else { return handler(.failure(.notExecuted(.stopping))) }

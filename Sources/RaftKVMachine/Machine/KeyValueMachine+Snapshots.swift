@@ -9,7 +9,7 @@ extension KeyValueMachine {
       writer.write(true)
       writer.write(key)
       writer.write(value)
-      return true
+      return !writer.isAbandoned
     }
   }
 

@@ -82,7 +82,7 @@ extension Bytes {
   }
 
   /// Reads pairs of hexadecimal digits. Returns nil if the text has anything else.
-  fileprivate init?(hexadecimal text: Substring) {
+  package init?(hexadecimal text: Substring) {
     let digits = text.utf8.compactMap { $0 < 128 ? Character(Unicode.Scalar($0)).hexDigitValue : nil }
     guard digits.count == text.utf8.count, digits.count % 2 == 0 else { return nil }
     self = stride(from: 0, to: digits.count, by: 2).map { UInt8(16 * digits[$0] + digits[$0 + 1]) }

@@ -12,6 +12,8 @@ package struct FrozenState: Sendable {
   let view: MachineStateView?
   /// Writes the state as a snapshot.
   let write: @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot
+  /// Writes the state as it is hashed.
+  private let writeComparable: @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot
 
   /// Freezes an applier that is between two entries. Returns nil if its state can't be read.
   init?<Machine>(_ applier: Applier<Machine>, _ configuration: IndexedConfiguration) {
@@ -20,6 +22,9 @@ package struct FrozenState: Sendable {
     machine = frozen.machine
     self.view = view
     write = { draft throws(StoreError) in try frozen.write(to: draft, configuration, reading: view) }
+    writeComparable = { draft throws(StoreError) in
+      try frozen.comparable.write(to: draft, configuration, reading: view)
+    }
   }
 
   /// Returns the SHA-256 digest of the state's snapshot.
@@ -30,7 +35,7 @@ package struct FrozenState: Sendable {
   /// - Parameter pace: Receives the number of bytes hashed so far, after each chunk. It may wait, or throw.
   func digest(pace: @escaping (UInt64) throws(StoreError) -> Void = { _ in }) throws(StoreError) -> Bytes {
     let running = RunningDigest()
-    _ = try write(
+    _ = try writeComparable(
       SnapshotDraft { offset, bytes throws(StoreError) in
         running.add(bytes)
         try pace(offset + UInt64(bytes.count))

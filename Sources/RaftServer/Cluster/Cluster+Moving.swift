@@ -98,9 +98,10 @@ extension Cluster {
     let configuration = standing.configuration
     var changes: [ConfigurationChange] = []
     var moves: [ReplicaEvent] = []
-    for member in configuration.members {
+    let places = recordableAddresses(in: configuration)
+    for (member, recordable) in zip(configuration.members, places) {
       guard let place = provenAddress(of: member), place != member.address else { continue }
-      guard !configuration.members.contains(where: { $0.address == place }) else {
+      guard place == recordable else {
         around.forgetMove(of: member.id)
         report(
           .newcomerRefused(
@@ -112,6 +113,31 @@ extension Cluster {
         .update(Member(id: member.id, address: place, store: member.store, priority: member.priority)))
     }
     if !changes.isEmpty { propose(changes, for: .news(moves)) }
+  }
+
+  /// Returns the address of each member after all moves that leave no two members at one address.
+  ///
+  /// Counter-example to refusing every move to another member's address: two nodes restart at each other's
+  /// address. Each waits for the other, and clients are sent to the wrong node forever.
+  private func recordableAddresses(in configuration: Configuration) -> [String] {
+    let members = configuration.members
+    var places = members.map { provenAddress(of: $0) ?? $0.address }
+    while let blocked = places.indices.first(where: { position in
+      places[position] != members[position].address && places.count { $0 == places[position] } > 1
+    }) {
+      places[blocked] = members[blocked].address
+    }
+    return places
+  }
+
+  /// Whether this node is connected to a member at an address that can be recorded instead of the known one.
+  var hasRecordableMove: Bool {
+    guard let configuration = standing?.configuration,
+      around.linked.contains(where: { peer in
+        configuration.member(peer.node).map { $0.address != peer.address } ?? false
+      })
+    else { return false }
+    return recordableAddresses(in: configuration) != configuration.members.map(\.address)
   }
 
   /// Returns a member's address, if this node has proof of it.

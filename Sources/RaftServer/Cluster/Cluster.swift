@@ -194,7 +194,8 @@ package struct Cluster: Sendable {
   }
 
   private var isMoveDue: Bool {
-    standing?.isLeader == true && (around.isMoving || around.moved.contains { $0.until > now })
+    standing?.isLeader == true
+      && (around.isMoving || around.moved.contains { $0.until > now } || hasRecordableMove)
   }
   private var isWatching: Bool { options.removeAbsentMilliseconds != nil && standing != nil }
 

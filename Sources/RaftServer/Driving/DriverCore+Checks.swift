@@ -229,6 +229,9 @@ extension Driver {
   /// The state of the checks; nil if they are off.
   package var checkStatus: StateCheckStatus? { mutating get { core.checkStatus } }
 
+  /// Changes the machine behind the back of the log, so that a simulation can test checks.
+  package mutating func tamper(_ change: (inout Machine) -> Void) { applier.tamper(change) }
+
   /// Starts a check if the entry that was just applied asks for one.
   mutating func checkState(after payload: Bytes) {
     guard core.options.checks != nil, let request = CheckRequest(payload), let state = frozenState() else {

@@ -80,23 +80,23 @@ extension ReplicaHost {
       guard let self, !isStopped else { return }
       switch result {
       case .failure(let error): fail(error)
-      case .success(let keepsLog): run(beginning.state, keepsLogBehindSnapshot: keepsLog)
+      case .success(let keepsLog): run(beginning, keepsLogBehindSnapshot: keepsLog)
       }
     }
   }
 
-  private func run(_ state: RecoveredState<Bytes>, keepsLogBehindSnapshot: Bool) {
+  private func run(_ beginning: Cluster.Beginning, keepsLogBehindSnapshot: Bool) {
     do {
       running = Running(
         try Driver(
           id: identity.node, boot: identity.boot, address: address, blank: blank, applier: first,
-          recovered: state, keepsLogBehindSnapshot: keepsLogBehindSnapshot, options: options,
+          recovered: beginning.state, keepsLogBehindSnapshot: keepsLogBehindSnapshot, options: options,
           seed: random.next(), now: moment))
     } catch {
       return fail(.corrupt("\(error)"))
     }
     first = nil
-    resumeChecks()
+    resumeChecks(in: beginning.identity.cluster)
     withCluster { $0.entered() }
     scheduleFlush()
   }

@@ -7,6 +7,7 @@ struct Observers<Machine: StateMachine>: Sendable {
   let events = Broadcast<ReplicaEvent>(keeping: 64)
   /// The term in which this node leads, or nil if it doesn't.
   let leadership = Broadcast<Term?>(keeping: 1)
+  let checks = Broadcast<CheckNotice>(keeping: 64)
 
   func report(_ event: ReplicaEvent) {
     events.send(event)
@@ -14,6 +15,7 @@ struct Observers<Machine: StateMachine>: Sendable {
     changes.end()
     events.end()
     leadership.end()
+    checks.end()
   }
 }
 

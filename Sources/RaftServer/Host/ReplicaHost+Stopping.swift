@@ -66,7 +66,6 @@ extension ReplicaHost {
     let isKept = !isFailing && running?.driver.isStorable == true
     let state = isKept ? running?.driver.applier.state : nil
     endDriver()
-    checkNotices.continuation.finish()
     first = nil
     if let left = whenLeft.take() { awaitingStop?.append(left) }
     // The store is closed before any caller learns that the node has stopped, because callers may then reopen

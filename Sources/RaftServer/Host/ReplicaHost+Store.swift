@@ -83,7 +83,7 @@ extension ReplicaHost {
       return fail(.corrupt("\(error)"))
     }
     first = nil
-    resumeChecks()
+    resumeChecks(in: cluster)
     let applied = opened.applier.last.index
     let through = max(recovered.commitIndex, applied)
     replay = Replay(
@@ -165,10 +165,11 @@ extension ReplicaHost {
 }
 
 extension ReplicaHost {
-  /// Gives a new driver the files of its checks.
-  func resumeChecks() {
+  /// Gives a new driver the files of its checks. A node that is entering a cluster doesn't have it in its
+  /// identity yet.
+  func resumeChecks(in cluster: ClusterID?) {
     running?.driver.core.space = space
-    guard let path = options.checks?.folder, let cluster = identity.cluster else { return }
+    guard let path = options.checks?.folder, let cluster else { return }
     let folder = CheckFolder(
       path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
     running?.driver.resumeChecks(from: folder.record(), on: folder)

@@ -37,12 +37,14 @@ extension ReplicaHost {
     let lags = status.members.compactMap { member in
       status.lag(of: member).map { Vitals.Lag(member: member.id, entries: $0) }
     }
+    let caughtUp = status.members.filter { $0.isCaughtUp == true && $0.snapshot == nil }.map(\.id)
     for member in status.members where member.id != identity.node && member.isReachable {
       let now = loop.nanoseconds
       let heard = measurements.vitals.peer(member.id)
       let vitals = Vitals(
         time: now, echo: heard?.latest?.time ?? 0, heldNanoseconds: heard.map { now &- $0.receivedAt } ?? 0,
-        traffic: measurements.traffic, space: space, lags: lags)
+        traffic: measurements.traffic, space: space, lags: lags,
+        caughtUp: status.role == .leader ? caughtUp : nil)
       let header = FrameHeader(
         kind: .vitals, trafficClass: .consensus, target: member.id, sender: identity.node, boot: identity.boot
       )
@@ -66,11 +68,14 @@ extension ReplicaHost {
     status.traffic = measurements.traffic
     let now = loop.nanoseconds
     let leader = status.members.first { $0.address == status.leaderAddress }
-    let told = leader.flatMap { measurements.vitals.latest(of: $0.id, now: now)?.lags } ?? []
+    let told = leader.flatMap { measurements.vitals.latest(of: $0.id, now: now) }
     for position in status.members.indices {
       let member = status.members[position]
       status.members[position].lag =
-        status.lag(of: member) ?? told.first { $0.member == member.id }?.entries
+        status.lag(of: member) ?? told?.lags.first { $0.member == member.id }?.entries
+      if let caughtUp = told?.caughtUp, member.id != leader?.id {
+        status.members[position].isCaughtUp = caughtUp.contains(member.id)
+      }
       status.members[position].roundTripMicroseconds =
         member.isReachable ? measurements.vitals.peer(member.id)?.roundTrip.map { $0 / 1_000 } : nil
       guard let vitals = measurements.vitals.latest(of: member.id, now: now) else { continue }

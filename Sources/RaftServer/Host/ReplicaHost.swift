@@ -27,7 +27,6 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var cluster: Cluster
   let disk: DiskQueue<Machine>
   let measurements = Measurements()
-  let checkNotices = AsyncStream.makeStream(of: CheckNotice.self, bufferingPolicy: .bufferingNewest(64))
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -279,7 +278,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       measurements.note(event)
       report(event)
     }
-    for notice in running.driver.effects.takeNotices() { checkNotices.continuation.yield(notice) }
+    for notice in running.driver.effects.takeNotices() { observers.checks.send(notice) }
     answerReads(running)
     for completion in running.driver.takeCompletions() { finish(completion) }
     noticeApplied()

@@ -325,6 +325,20 @@ extension Applier {
     return (copy, view)
   }
 
+  /// The applier as a check hashes it, without differences that have no effect.
+  ///
+  /// Counter-example to hashing the revision as it is: a state that version 0.2 stored has the index of its last
+  /// entry, and a node that applied that entry after the upgrade has the index of the last command. Until the next
+  /// write, one of them would be outvoted.
+  var comparable: Applier {
+    var copy = self
+    copy.revision = Revision(max(revision.number, last.index.rawValue))
+    return copy
+  }
+
+  /// Changes the machine behind the back of the log, to test checks.
+  mutating func tamper(_ change: (inout Machine) -> Void) { change(&machine) }
+
   /// The reason why the state can no longer be trusted; nil if it can.
   var failure: StoreError? { state?.failure }
 }

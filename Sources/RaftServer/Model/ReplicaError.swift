@@ -12,6 +12,7 @@ public enum ReplicaError: Error, Hashable, Sendable, CustomStringConvertible {
   /// - ``Reason/noLeader``: time ran out after the leader that had the write was gone.
   /// - ``Reason/snapshot``: a snapshot replaced the entries that would have shown the outcome.
   /// - ``Reason/stopping``: the node stopped first.
+  /// - ``Reason/notReady``: a check outvoted the node first, or its repair began.
   ///
   /// A write in a session can also end with ``Reason/sessionExpired``, ``Reason/dataFull`` or
   /// ``Reason/unreadable``, because an earlier copy of it may have run.
@@ -83,7 +84,8 @@ extension ReplicaError.Reason {
     case .notSupportedYet: "some members run a version that does not know this yet: upgrade them first"
     case .stopping: "the node is stopping"
     case .sessionExpired: "the client session is unknown or has expired"
-    case .notReady: "the node is in no cluster yet and still waits for its peers, or its data needs repair"
+    case .notReady:
+      "the node is in no cluster yet, or its data differs from the others' and needs repair; use another node"
     case .dataFull: "the data has reached the limit of this node; delete something, or raise --data-bytes-max"
     case .diskFull: "the disk of this node has no room for a copy of its data"
     }

@@ -3,9 +3,11 @@ import RaftStore
 import RaftTransport
 
 extension Replica {
-  /// The replica's notices about checks and repairs, in order. The stream supports one consumer, buffers the
-  /// newest 64 notices, and ends when the replica stops.
-  public var checkNotices: AsyncStream<CheckNotice> { host.checkNotices.stream }
+  /// The replica's notices about checks and repairs, in order, beginning with the latest 64. Each access returns a
+  /// stream of its own, which ends when the replica stops.
+  public var checkNotices: AsyncStream<CheckNotice> {
+    host.observers.checks.lossyStream(buffering: 64, withRecent: true)
+  }
 
   /// Starts a check of all members' states. Call this on the leader, with ``ReplicaOptions/checks`` set. For
   /// the result, watch ``NodeStatus/checks``.

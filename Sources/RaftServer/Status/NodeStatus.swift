@@ -126,10 +126,10 @@ extension NodeStatus {
     public var isReachable = false
     /// The kind of store that holds the member's log.
     public var store = StoreKind.memory
-    /// The highest index known to be durable on the member. Only the leader knows this and the next three
-    /// properties, and only for the other members.
+    /// The highest index known to be durable on the member. Only the leader knows this, the silence and the
+    /// snapshot, and only for the other members.
     public var matchIndex: LogIndex?
-    /// Whether the member wouldn't delay commits if it voted.
+    /// Whether the member wouldn't delay commits if it voted, according to the leader.
     public var isCaughtUp: Bool?
     /// The time since the member was last heard from, in milliseconds.
     public var silenceMilliseconds: UInt64?

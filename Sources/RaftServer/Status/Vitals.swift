@@ -29,6 +29,8 @@ struct Vitals: ByteCodable, Hashable, Sendable {
   var space: VolumeSpace?
   /// The members' lags; empty unless the sender leads.
   var lags: [Lag]
+  /// The members that have caught up; nil unless the sender leads, and from version 0.3.
+  var caughtUp: [NodeID]?
 
   func encode(into writer: inout ByteWriter) {
     writer.write(time)
@@ -42,14 +44,17 @@ struct Vitals: ByteCodable, Hashable, Sendable {
       writer.write(lag.member.rawValue)
       writer.write(lag.entries)
     }
+    guard let caughtUp else { return }
+    writer.write(UInt32(caughtUp.count))
+    for member in caughtUp { writer.write(member.rawValue) }
   }
 
   init(
     time: UInt64, echo: UInt64, heldNanoseconds: UInt64, traffic: ClientTraffic?, space: VolumeSpace?,
-    lags: [Lag]
+    lags: [Lag], caughtUp: [NodeID]? = nil
   ) {
     (self.time, self.echo, self.heldNanoseconds) = (time, echo, heldNanoseconds)
-    (self.traffic, self.space, self.lags) = (traffic, space, lags)
+    (self.traffic, self.space, self.lags, self.caughtUp) = (traffic, space, lags, caughtUp)
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
@@ -65,6 +70,9 @@ struct Vitals: ByteCodable, Hashable, Sendable {
     for _ in 0..<count {
       lags.append(Lag(member: NodeID(try reader.readUInt64()), entries: try reader.readUInt64()))
     }
+    guard reader.remaining > 0 else { return }
+    caughtUp = []
+    for _ in 0..<(try reader.readCount(elementBytes: 8)) { caughtUp?.append(NodeID(try reader.readUInt64())) }
   }
 }
 

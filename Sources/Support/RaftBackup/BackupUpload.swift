@@ -56,6 +56,8 @@ package struct BackupUpload {
   package var head: SnapshotFile.Head
   /// The number of backups to keep.
   package var keep: Int
+  /// Returns the reason to keep all old backups, once the new one is complete; nil if there is none.
+  package var obstacleToDeleting: () -> String? = { nil }
 
   package init(_ name: BackupName, _ head: SnapshotFile.Head, keep: Int) {
     (self.name, self.head, self.keep) = (name, head, keep)
@@ -111,6 +113,7 @@ package struct BackupUpload {
 
   /// Deletes backups beyond the number to keep. If that fails, the new backup is still valid.
   private func tidy(_ store: any BackupStore) -> String? {
+    if let obstacle = obstacleToDeleting() { return "old backups are not deleted: \(obstacle)" }
     do throws(BackupError) {
       let names = try store.names(below: name.cluster)
       for old in BackupName.surplus(of: names, after: name, keeping: keep) {

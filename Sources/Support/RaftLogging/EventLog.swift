@@ -59,3 +59,13 @@ package struct EventLog: Sendable {
     return [Line(level: .warning, message: "\(left) more rejections or invalid messages were not logged")]
   }
 }
+
+extension Logger {
+  /// Logs a replica's notices about checks and repairs, until it stops.
+  package func follow(_ notices: AsyncStream<CheckNotice>, metadata: Metadata? = nil) async {
+    for await notice in notices {
+      let level: Level = notice.isError ? .error : notice.kind == .passed ? .info : .notice
+      log(level: level, "\(notice)", metadata: metadata)
+    }
+  }
+}

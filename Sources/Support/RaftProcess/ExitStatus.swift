@@ -24,7 +24,7 @@ package enum ExitStatus: Int32, CaseIterable {
     switch self {
     case .success: "stopped by SIGTERM or SIGINT, or only printed help"
     case .negative:
-      "get: no such key; status: the cluster has a problem; check: the directory has a problem"
+      "get: no such key; status: the cluster has a problem; verify: the nodes differ; check: the directory has a problem"
     case .usage: "invalid or contradictory options"
     case .unavailable:
       "cannot reach the node, or cannot listen at --listen or --ip: in use, not permitted, or not an address of this machine"

@@ -31,6 +31,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
     Supervisor.tell([("READY", "1"), ("STATUS", "listens at \(place)")])
     let watching = Task { await security?.follow { replica.protect(by: $0) } }
     let stopping = Task { await stop(on: signals) }
+    Task { await logger.follow(replica.checkNotices) }
     defer {
       watching.cancel()
       stopping.cancel()

@@ -21,6 +21,7 @@ public enum PlanText {
       "delay \(plan.profile.delayTicksMax)", "disk \(plan.profile.diskTicksMax)",
     ]
     if plan.isOverloaded { lines.append("overloaded 1") }
+    if plan.checksStates { lines.append("checks 1") }
     for fault in plan.faults { lines.append("fault \(fault.tick) \(fault.kind.rawValue) \(fault.choice)") }
     return lines.joined(separator: "\n") + "\n"
   }
@@ -76,6 +77,7 @@ public enum PlanText {
     case "clients": plan.clients = min(number, 1_000)
     case "think": plan.thinkTicksMax = value
     case "overloaded": plan.isOverloaded = value > 0
+    case "checks": plan.checksStates = value > 0
     case "recovery": plan.recoveryTicks = value
     case "loss": plan.profile.lossPerMille = min(number, 1_000)
     case "duplicates": plan.profile.duplicatePerMille = min(number, 1_000)

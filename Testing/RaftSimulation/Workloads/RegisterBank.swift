@@ -78,6 +78,12 @@ public struct RegisterBank: StateMachine {
     }
   }
 
+  /// The last register, which the workload leaves alone.
+  var unused: UInt64 {
+    get { self[Self.count - 1] }
+    set { self[Self.count - 1] = newValue }
+  }
+
   private var lastTime: UInt64 {
     get { self[Self.count] }
     set { self[Self.count] = newValue }

@@ -10,6 +10,8 @@ struct SimulatedProgram<Machine: StateMachine> {
   /// The feature levels that a host supports before and after its upgrade.
   var levels = (old: FeatureLevel.highest, new: FeatureLevel.highest)
   var invariants: [Invariant<Machine>] = []
+  /// The means to plant differences; nil if there are none.
+  var flaw: MachineFlaw<Machine>?
   /// Returns whether the client with the given number works without a session.
   var isSessionless: (Int) -> Bool = { _ in false }
   /// Draws the next operation of the client with the given number.

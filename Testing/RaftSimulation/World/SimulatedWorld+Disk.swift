@@ -64,7 +64,7 @@ extension SimulatedWorld {
     switch result {
     case .saved(let snapshot):
       coverage.count(.snapshotTaken)
-      if isCurrent(slot) {
+      if isCurrent(slot), differences.planted == 0 {
         safety.inspectSnapshot(
           at: snapshot.last.index, fingerprint: snapshot.fingerprint, by: nodes[slot].id,
           isFormer: program.former != nil && !nodes[slot].isUpgraded)
@@ -210,6 +210,7 @@ extension SimulatedWorld {
         seed: nodeRandom.next(), now: node.moment(at: now), isTracing: true)
       let process = SimulatedNode<Machine>.Process(driver)
       node.process = process
+      resumeChecks(at: slot)
       node.glance = process.driver.glance()
       node.configuration = process.driver.glance().configuration
       node.toldAt = .max

@@ -9,6 +9,8 @@ extension SimulatedWorld {
   func run() -> SimulationReport {
     while now < plan.ticks, !isBroken { step() }
     recover()
+    if plan.checksStates { demandPassedCheck() }
+    removeCommonFlaw()
     judgeTheEnd()
     return conclusion()
   }
@@ -30,7 +32,8 @@ extension SimulatedWorld {
       start(slot)
     }
     isFinale = true
-    reachable = quorum()
+    // A minimal quorum may depend on the snapshot of an outvoted node, which sends none.
+    reachable = differences.planted > 0 ? Array(nodes.indices) : quorum()
     // If all hosts must take part, all of them need the upgrade, because a host with the old version may be
     // unable to join.
     if reachable.count == nodes.count { finishUpgrade() }
@@ -168,7 +171,7 @@ extension SimulatedWorld {
   }
 
   /// A description of all nodes that helps explain why the cluster makes no progress.
-  private var situation: String {
+  var situation: String {
     nodes.enumerated().map { slot, host in
       guard let node = host.glance else {
         return
@@ -211,6 +214,7 @@ extension SimulatedWorld {
     report.checker = safety.violations.first?.checker ?? ""
     report.brokenInvariant = brokenInvariant
     (report.heldBack, report.newCommands) = (heldBack, newCommands)
+    (report.outvoted, report.repaired) = (differences.outvoted, differences.repaired)
     report.traceHash = hash.value
     report.ticks = now
     report.committed = safety.committed.count

@@ -75,6 +75,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   @exclusivity(unchecked) var hash = TraceHash()
   @exclusivity(unchecked) var recorder: Recorder
   var brokenInvariant: BrokenInvariant?
+  var differences: SimulatedDifferences
   /// The number of attempts that were refused because some member ran the old code.
   var heldBack = 0
   /// The number of acknowledged commands that only the new code knows.
@@ -95,6 +96,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     clientRandom = RandomSource(seed: random.next())
     nodeRandom = RandomSource(seed: random.next())
     clusterRandom = RandomSource(seed: ~plan.seed)
+    differences = SimulatedDifferences(seed: plan.seed)
     schedule = Self.schedule(of: plan, upgradesMachine: program.former != nil)
     allowsLeases = Bool.random(using: &random)
     options = Self.drawOptions(&random, for: plan)
@@ -126,6 +128,8 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     options.raft.inflightMessagesMax = Bool.random(using: &random) ? 2 : 64
     options.settleMilliseconds = [0, 500, 2_000].randomElement(using: &random) ?? 0
     options.raft.writeOverdueTicks = Int.random(in: 60...300, using: &random)
+    if plan.checksStates { options.checks = StateCheckOptions() }
+    options.checks?.intervalMilliseconds = 2_000
     if plan.isOverloaded { options.raft.unappliedBytesMax = 512 }
     if let bytes = plan.partBytes {
       (options.commandBytesMax, options.largeCommandBytesMax) = (bytes, 1 << 20)
@@ -188,6 +192,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     for event in wheel.advance() { take(event) }
     if now % 16 == 0 { operate() }
     if now % 4 == 0 {
+      if plan.checksStates { tendDifferences() }
       watchForTrouble()
       inspectWaitingWrites()
     }

@@ -6,6 +6,8 @@ import RaftServer
 /// lose digits.
 struct NodeRequest {
   private var writer = JSONWriter()
+  /// Whether the request carries the login from the environment.
+  var logsIn = true
 
   init(_ type: String, _ fields: [(name: String, text: String?)] = []) {
     writer.write(raw: #"{"type":"#)
@@ -46,7 +48,7 @@ struct NodeRequest {
   /// The whole line, with the login from the environment.
   var line: Bytes {
     var request = self
-    if let (user, password) = Password.login { request.add("auth", texts: [user, password]) }
+    if logsIn, let (user, password) = Password.login { request.add("auth", texts: [user, password]) }
     return request.writer.bytes + Bytes("}\n".utf8)
   }
 

@@ -106,9 +106,6 @@ struct BackupView: Sendable, Hashable {
 // MARK: - Problems and advice
 
 extension ClusterReport {
-  /// The number of intervals after which a backup is late.
-  private static let intervalsMax: UInt64 = 2
-
   var notesOfBackups: [String] {
     guard let backup, backup.place != nil else { return [] }
     if backup.isPaused {
@@ -132,7 +129,7 @@ extension ClusterReport {
           commands: test)
       ]
     }
-    guard let age = backup.age, age > Self.intervalsMax * backup.interval else { return [] }
+    guard let age = backup.age, age > ClusterVerdict.backupIntervalsMax * backup.interval else { return [] }
     return [
       Trouble(
         code: "backup_late", node: nil,

@@ -3,9 +3,6 @@ import RaftServer
 // Checks that compare several nodes, or the same node at two moments.
 
 extension ClusterReport {
-  /// The difference above which a clock is reported.
-  static let clockMillisecondsMax: UInt64 = 1_000
-
   /// The problems that these checks found.
   var troublesOfChecks: [Trouble] {
     views.compactMap(troubleOfDisk) + views.compactMap(troubleOfData) + views.compactMap(troubleOfLag)
@@ -128,14 +125,8 @@ extension ClusterReport {
   }
 
   private var troublesOfClocks: [Trouble] {
-    let clocks = clocks
-    guard !clocks.isEmpty else { return [] }
-    // The median counts as correct, so one wrong clock is one problem, even if it is the leader's.
-    let agreed = clocks.map(\.difference).sorted()[(clocks.count - 1) / 2]
-    return clocks.compactMap { address, difference in
-      let error = difference.subtractingReportingOverflow(agreed).partialValue
-      guard error.magnitude > Self.clockMillisecondsMax else { return nil }
-      return Trouble(
+    ClusterVerdict.wrongClocks(among: clocks).map { address, error in
+      Trouble(
         code: "clock", node: address,
         what:
           "The clock of \(address) is \(Words.time(error.magnitude)) \(error > 0 ? "ahead of" : "behind") the others.",

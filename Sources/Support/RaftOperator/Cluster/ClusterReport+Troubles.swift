@@ -9,8 +9,10 @@ extension ClusterReport {
       // The other advice would be to start a node that doesn't exist.
       return troublesOfPeers.isEmpty ? troublesWithoutCluster : troublesOfPeers
     }
-    return troubleOfQuorum + troubleOfLeadership + findings.compactMap(trouble) + troublesOfLinks
+    let found =
+      troubleOfQuorum + troubleOfLeadership + findings.compactMap(trouble) + troublesOfLinks
       + views.flatMap(troubles(with:)) + troublesOfChecks
+    return found + troublesOfVerdict(besides: found)
   }
 
   // MARK: - Commands
@@ -178,9 +180,9 @@ extension ClusterReport {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
     switch finding.result {
-    case .failure(let error): return silence(of: member, error)
+    case .failure(let error): return answers(member) ? nil : silence(of: member, error)
     case .success(let view) where views.contains(view):
-      guard !newest.members.contains(where: { $0.id == view.id }) else { return nil }
+      if let known = newest.members.first(where: { $0.id == view.id }) { return move(of: known, to: address) }
       return Trouble(
         code: "new_incarnation", node: address,
         what: "\(address) was restarted without its previous data, and is not a member yet.",
@@ -209,6 +211,16 @@ extension ClusterReport {
           : "It joins by itself, and gets its vote back, as long as the others are a majority.",
         commands: canBeReplaced ? [replaceCommand(address)] : [])
     }
+  }
+
+  private func move(of member: NodeStatus.MemberStatus, to address: String) -> Trouble? {
+    guard member.address != address else { return nil }
+    return Trouble(
+      code: "moved", node: address,
+      what: "The member \(member.address) runs at \(address) now, which is the address of another member.",
+      advice:
+        "The leader records the move once it finds that other member at a new address. Start it there, or remove it."
+    )
   }
 
   private func silence(of member: NodeStatus.MemberStatus, _ error: NodeError) -> Trouble {
@@ -354,6 +366,6 @@ extension ClusterReport {
     if let change = newest.changeIndex {
       notes.append("A change of members is in progress, in entry \(change).")
     }
-    return notes + notesOfLag + notesOfBackups + notesOfLevel
+    return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

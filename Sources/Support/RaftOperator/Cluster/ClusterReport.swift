@@ -73,10 +73,8 @@ struct ClusterReport {
 
   var voters: [NodeStatus.MemberStatus] { newest.members.filter(\.isVoter) }
 
-  /// Whether the member itself answers at its address.
-  func answers(_ member: NodeStatus.MemberStatus) -> Bool {
-    views.contains { $0.address == member.address && $0.id == member.id }
-  }
+  /// Whether the member itself answers, at its address or at another one.
+  func answers(_ member: NodeStatus.MemberStatus) -> Bool { views.contains { $0.id == member.id } }
 
   var aliveVoters: [NodeStatus.MemberStatus] { voters.filter(answers) }
 
@@ -105,6 +103,7 @@ struct ClusterReport {
     var lines = [TextTable(Self.heads, rows).text, ""]
     lines += troubles.map(\.text)
     lines += notes.map { "- \($0)" }
+    if asked.clusterID != nil { lines.append("- \(verdict.summary)") }
     lines += unchecked.map { "? Not checked: \($0)." }
     if troubles.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
     return lines.joined(separator: "\n")
@@ -148,6 +147,9 @@ struct ClusterReport {
         return JSONValue(object)
       },
     ]
+    // The troubles include the verdict's problems, in more detail.
+    let judgment = (verdict.json.members ?? []).filter { !["healthy", "problems"].contains($0.name) }
+    object["verdict"] = JSONValue.object([.init("healthy", troubles.isEmpty.json)] + judgment)
     object["cluster"] = asked.clusterID
     object["leader"] = leader?.address
     return JSONLine.text(object)

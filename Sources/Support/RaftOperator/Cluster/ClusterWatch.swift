@@ -111,6 +111,7 @@ extension ClusterReport {
       "\(head); \(writes) writes/s, \(reads) reads/s", "", TextTable(Self.liveHeads, rows).text, "",
     ]
     lines += troubles.map(\.text)
+    if asked.clusterID != nil { lines.append("- \(verdict.summary)") }
     if troubles.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
     return lines.joined(separator: "\n")
   }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftProcess
 import RaftServer
+import RaftTransport
 
 extension NodeStatus {
   /// Parses the answer of a node.
@@ -16,6 +17,17 @@ extension NodeStatus {
   var isLeader: Bool { role == .leader }
 
   func member(at address: String) -> MemberStatus? { members.first { $0.address == address } }
+
+  /// Returns the member with an address or id. Of several at one address, it is the one that is running.
+  func member(named name: String) throws(NodeError) -> MemberStatus {
+    let address = (try? Endpoint(name))?.description ?? name
+    let named = members.filter { $0.address == address || "\($0.id)" == name }
+    guard let member = named.first(where: \.isReachable) ?? named.first else {
+      throw .senseless(
+        "no member has the address or id \(name); the members are \(Words.list(members.map(\.address)))")
+    }
+    return member
+  }
 
   /// Returns the number of entries that a member lacks, as far as the leader knows.
   func behind(_ member: MemberStatus) -> Int? { member.matchIndex.map { $0.distance(to: lastIndex) } }
@@ -39,6 +51,7 @@ extension NodeStatus {
         ? "stopped \(Words.ago(stopped.ageMilliseconds)), its store failed"
         : "shut down \(Words.ago(stopped.ageMilliseconds))"
     }
+    if member.isWithdrawn == true { return "serves no clients" }
     if member.address == leaderAddress { return "leads" }
     if let silence = member.silenceMilliseconds, silence > ClusterReport.silenceMillisecondsMax {
       return "not heard from for \(Words.time(silence))"

@@ -23,7 +23,16 @@ struct StatusCommand: OperatorCommand {
       valueName: "seconds"))
   var watch: Int?
 
+  @Option(
+    help: ArgumentHelp(
+      "Only say whether the cluster keeps working if this member stops now: status 0 if it does, and 1 if not.",
+      valueName: "member"))
+  var canStop: String?
+
   func validate() throws {
+    guard watch == nil || canStop == nil else {
+      throw ValidationError("--can-stop answers once; leave out --watch")
+    }
     guard watch.map({ (1...3_600).contains($0) }) ?? true else {
       throw ValidationError("--watch is '\(watch ?? 0)'; it must be 1 to 3600 seconds")
     }
@@ -32,11 +41,21 @@ struct StatusCommand: OperatorCommand {
   func perform() throws {
     guard let watch else {
       let report = try ClusterProbe.report(askingAnyOf: node.addresses, seconds: node.patience)
+      if let canStop { return try answer(canStop, by: report) }
       print(node.json ? report.json() : report.text)
       if !report.troubles.isEmpty { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
       return
     }
     try ClusterWatch(node: node, seconds: watch).run()
+  }
+
+  private func answer(_ name: String, by report: ClusterReport) throws {
+    let address = report.newest.members.isEmpty ? name : try report.newest.member(named: name).address
+    let obstacle = report.verdict.obstacle(toStopping: address)
+    let words = obstacle.map { "\(address) cannot stop now: \($0)." } ?? "\(address) can stop now."
+    print(
+      node.json ? JSONLine.text(["addr": address, "can_stop": obstacle == nil, "reason": obstacle]) : words)
+    if obstacle != nil { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 }
 
@@ -51,7 +70,9 @@ enum ClusterProbe {
   static func report(askingAnyOf addresses: [String], seconds: Int) throws(NodeError) -> ClusterReport {
     var report = try reportOfNodes(askingAnyOf: addresses, seconds: seconds)
     let request = NodeRequest("backup", [("consistency", "stale")])
-    report.backup = (try? NodeLink.askOnce(request, at: report.askedAt, seconds: min(seconds, secondsMax)))
+    // An outvoted node tells nothing that depends on its data.
+    let source = report.asked.checks?.isOutvoted == true ? report.newest.address : report.askedAt
+    report.backup = (try? NodeLink.askOnce(request, at: source, seconds: min(seconds, secondsMax)))
       .flatMap { BackupView($0) }
     return report
   }
@@ -105,7 +126,15 @@ enum ClusterProbe {
   }
 
   static func view(of address: String, seconds: Int) throws(NodeError) -> NodeStatus {
-    try NodeStatus(try NodeLink.askOnce(.status, at: address, seconds: seconds), of: address)
+    var request = NodeRequest.status
+    do throws(NodeError) {
+      return try NodeStatus(try NodeLink.askOnce(request, at: address, seconds: seconds), of: address)
+    } catch {
+      // A node that has lost its data knows no users. It rejects the login, and answers without one.
+      guard case .refused(let failure) = error, failure.code == "not_ready" else { throw error }
+    }
+    request.logsIn = false
+    return try NodeStatus(try NodeLink.askOnce(request, at: address, seconds: seconds), of: address)
   }
 
   /// Returns the answers of several nodes. Each node is queried on its own thread, so the timeouts of silent

@@ -12,7 +12,7 @@ struct MemberCommand: ParsableCommand {
       catches up, and becomes a voter. Without a key, or with --admission open, it joins without member add. A database node \
       that has lost its data keeps its vote until you replace or remove it.
       """,
-    subcommands: [List.self, Add.self, Replace.self, Remove.self, Promote.self, Demote.self],
+    subcommands: [List.self, Add.self, Replace.self, Repair.self, Remove.self, Promote.self, Demote.self],
     defaultSubcommand: List.self)
 
   struct List: OperatorCommand {

@@ -1,0 +1,169 @@
+import RaftCore
+
+/// The judgment of a cluster that `raftnode status`, the status page and `/health` share: its problems, and the
+/// nodes that it can do without right now.
+package struct ClusterVerdict: Hashable, Sendable {
+  /// A reason for an operator to act, or to wait.
+  package struct Problem: Hashable, Sendable {
+    package let code: String
+    /// The address of the affected node, if there is only one.
+    package let node: String?
+    /// The problem, in one sentence.
+    package let what: String
+
+    package init(_ code: String, at node: String?, _ what: String) {
+      (self.code, self.node, self.what) = (code, node, what)
+    }
+  }
+
+  /// The difference above which a clock is a problem, in milliseconds.
+  package static let clockMillisecondsMax: UInt64 = 1_000
+  /// The number of intervals after which a backup is late.
+  package static let backupIntervalsMax: UInt64 = 2
+
+  private let status: NodeStatus
+  package var problems: [Problem] = []
+
+  /// Judges a cluster by the status of one of its nodes.
+  package init(_ status: NodeStatus) {
+    self.status = status
+    problems = problemsOfLeader + status.members.compactMap(problem) + problemsOfData + problemsOfMachines
+  }
+
+  // MARK: - Stopping a node
+
+  private var voters: [NodeStatus.MemberStatus] { status.members.filter(\.isVoter) }
+
+  /// Returns whether a member stores new entries without delay, so that it can be part of a majority.
+  private func isUpToDate(_ member: NodeStatus.MemberStatus) -> Bool {
+    member.isReachable && member.snapshot == nil && member.isCaughtUp ?? (member.lag ?? 0 == 0)
+  }
+
+  /// Returns the reason why the cluster needs the node at an address right now; nil if it doesn't.
+  package func obstacle(toStopping address: String) -> String? {
+    guard status.leaderAddress != nil else { return "there is no leader" }
+    // The voters that were there before the change may still count.
+    guard status.changeIndex == nil else { return "a change of members is in progress" }
+    guard voters.contains(where: { $0.address == address }) else { return nil }
+    let others = voters.filter { $0.address != address }
+    let (working, quorum) = (others.filter(isUpToDate), voters.count / 2 + 1)
+    guard others.count >= quorum else {
+      return voters.count == 1 ? "there is only one voter" : "there are only \(voters.count) voters"
+    }
+    guard working.count >= quorum else {
+      return others.filter { !isUpToDate($0) }
+        .map { "\($0.address) is \($0.isReachable ? "catching up" : "not reachable")" }.joined(
+          separator: ", ")
+    }
+    return working.allSatisfy { $0.isWithdrawn == true } ? "no other voter serves clients" : nil
+  }
+
+  /// The addresses of the nodes of which any one can stop now.
+  package var stoppable: [String] {
+    Set(status.members.map(\.address)).sorted().filter { obstacle(toStopping: $0) == nil }
+  }
+
+  /// The reason why the cluster can't lose just any node; nil if it can.
+  private var obstacle: String? {
+    guard !status.members.isEmpty else { return "there is no cluster yet" }
+    return status.members.lazy.compactMap { obstacle(toStopping: $0.address) }.first
+  }
+
+  /// A sentence that says which nodes the cluster can lose.
+  package var summary: String {
+    guard let obstacle else { return "The cluster can lose any one node now." }
+    let running = stoppable.filter { address in
+      status.members.contains { $0.address == address && $0.isReachable }
+    }
+    return running.isEmpty
+      ? "The cluster cannot lose a node now: \(obstacle)."
+      : "The cluster can lose only \(running.joined(separator: " or ")) now: \(obstacle)."
+  }
+
+  // MARK: - Problems
+
+  private var problemsOfLeader: [Problem] {
+    guard status.leaderAddress == nil else { return [] }
+    return [
+      status.members.isEmpty
+        ? Problem("not_founded", at: status.address, "\(status.address) is in no cluster yet.")
+        : Problem("no_leader", at: nil, "\(status.address) knows no leader.")
+    ]
+  }
+
+  private func problem(of member: NodeStatus.MemberStatus) -> Problem? {
+    let address = member.address
+    guard member.isReachable else {
+      return Problem("no_answer", at: address, "\(status.address) does not hear from \(address).")
+    }
+    if member.isWithdrawn == true {
+      return Problem(
+        "not_serving", at: address,
+        "\(address) serves no clients: its data differs from the majority's, or is being repaired.")
+    }
+    guard member.isVoter, member.snapshot != nil || member.isCaughtUp == false && member.lag ?? 0 > 0 else {
+      return nil
+    }
+    let state = member.snapshot == nil ? "catching up" : "receiving a snapshot"
+    return Problem(
+      "catching_up", at: address, "\(address) is \(state), and cannot stand in for another voter.")
+  }
+
+  private var problemsOfData: [Problem] {
+    var problems: [Problem] = []
+    if let check = status.checks?.difference {
+      let outvoted = check.members.filter(\.isOutvoted).map(\.address)
+      let what =
+        outvoted.isEmpty
+        ? "The nodes have different data at entry \(check.index), and no majority agrees."
+        : "The data of \(outvoted.joined(separator: " and ")) differs from the majority's at entry \(check.index)."
+      problems.append(Problem("data_differs", at: outvoted.count == 1 ? outvoted[0] : nil, what))
+    }
+    if let limit = status.dataBytesMax, status.dataBytes > limit {
+      problems.append(
+        Problem("data_full", at: status.address, "The data of \(status.address) has reached its limit."))
+    }
+    if Set(voters.map(\.store)).count > 1 {
+      problems.append(
+        Problem("mixed_stores", at: nil, "Some voters keep their data in memory, and others in a database."))
+    }
+    return problems
+  }
+
+  private var problemsOfMachines: [Problem] {
+    let members = status.members.filter(\.isReachable)
+    let full = members.filter { ($0.id == status.id ? status.space : $0.space)?.isLow == true }
+    let clocks = members.compactMap { member in
+      (member.id == status.id ? 0 : member.clockMilliseconds).map {
+        (address: member.address, difference: $0)
+      }
+    }
+    return full.map {
+      Problem("disk_almost_full", at: $0.address, "The disk of \($0.address) is almost full.")
+    }
+      + Self.wrongClocks(among: clocks).map { address, _ in
+        Problem("clock", at: address, "The clock of \(address) differs from the others.")
+      }
+  }
+
+  /// Returns the clocks that are too far from the others, each with the milliseconds by which it is ahead.
+  package static func wrongClocks(
+    among clocks: [(address: String, difference: Int64)]
+  ) -> [(address: String, error: Int64)] {
+    guard !clocks.isEmpty else { return [] }
+    // The median counts as correct, so one wrong clock is one problem, even if it is the leader's.
+    let agreed = clocks.map(\.difference).sorted()[(clocks.count - 1) / 2]
+    return clocks.map { (address: $0.address, error: $0.difference &- agreed) }
+      .filter { $0.error.magnitude > clockMillisecondsMax }
+  }
+
+  // MARK: - JSON
+
+  package var json: JSONValue {
+    let listed = problems.map { JSONValue(["code": $0.code, "node": $0.node, "what": $0.what]) }
+    return .object([
+      .init("healthy", problems.isEmpty.json), .init("can_lose_any", (obstacle == nil).json),
+      .init("can_stop", stoppable.json), .init("summary", summary.json), .init("problems", listed.json),
+    ])
+  }
+}

@@ -1,0 +1,80 @@
+import RaftServer
+
+// The verdict that the status page shows too, and the results of the checks that compare the members' data.
+
+extension ClusterReport {
+  /// The verdict on the leader's status, corrected by what the members say about themselves.
+  var verdict: ClusterVerdict {
+    var status = newest
+    status.leaderAddress = leader?.address
+    status.checks = checks
+    status.members = status.members.map(corrected)
+    return ClusterVerdict(status)
+  }
+
+  private func corrected(_ known: NodeStatus.MemberStatus) -> NodeStatus.MemberStatus {
+    var member = known
+    guard let view = views.first(where: { $0.id == member.id }) else {
+      member.isReachable = false
+      return member
+    }
+    if view.receivedSnapshotBytes != nil, member.snapshot == nil { member.snapshot = .init() }
+    if view.isRegaining || view.writeMilliseconds ?? 0 > Self.writeMillisecondsMax {
+      member.isCaughtUp = false
+    }
+    // Under load, a sound follower lacks entries at any moment, and has them half a second later.
+    if (later.first { $0.id == view.id } ?? view).appliedIndex >= newest.commitIndex { member.lag = 0 }
+    member.isWithdrawn = view.members.first { $0.id == view.id }?.isWithdrawn
+    return member
+  }
+
+  /// The checks, as the leader knows them. If it takes no part in them, another node may.
+  private var checks: StateCheckStatus? { newest.checks ?? views.lazy.compactMap(\.checks).first }
+
+  /// Returns the problems that only the verdict finds. A node that has a problem among `others` is late for
+  /// that reason.
+  func troublesOfVerdict(besides others: [Trouble]) -> [Trouble] {
+    verdict.problems.compactMap { problem in
+      var trouble = Trouble(code: problem.code, node: problem.node, what: problem.what, advice: "")
+      let verify = Words.command("raftnode", "verify", "--ip", askedAt)
+      switch problem.code {
+      case "catching_up" where !others.contains { $0.node == problem.node }:
+        trouble.advice =
+          "This passes by itself. Until then, check with --can-stop before you stop another node."
+      case "data_differs":
+        trouble.advice =
+          "Until all nodes agree, the feature level stays, and no old backup is deleted. To see the keys, and how to repair them:"
+        trouble.commands = [verify]
+      case "not_serving":
+        let repair = views.first { $0.address == problem.node }?.checks?.repair
+        if let repair, repair.isRunning {
+          trouble.what =
+            "\(problem.node ?? "") serves no clients while it copies the data of \(repair.source)."
+          trouble.advice = "It serves again once a check has confirmed the copy."
+        } else {
+          trouble.advice =
+            "It still stores the log, and votes. It serves again once a check finds that it agrees."
+        }
+      default: return nil
+      }
+      return trouble
+    }
+  }
+
+  var notesOfChecks: [String] {
+    guard let checks, let latest = checks.latest else { return [] }
+    var notes: [String] = []
+    if let complete = checks.complete {
+      let result = complete.groups.count == 1 ? "they agreed" : "they differed"
+      notes.append(
+        "The data of all members was last compared \(Words.ago(complete.ageMilliseconds)): \(result).")
+    } else {
+      notes.append("The data of all members has not been compared yet.")
+    }
+    let missing = latest.members.filter { $0.digest == nil }.map(\.address)
+    guard !checks.isRunning, !missing.isEmpty else { return notes }
+    return notes + [
+      "\(Words.list(missing)) took no part in the last check of the data. The feature level only rises after a complete one."
+    ]
+  }
+}
