@@ -31,14 +31,15 @@ for ((port = 20000 + RANDOM % 10000; ${#ports[@]} < 3; port++)); do
 done
 addresses="127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
 for port in "${ports[@]}"; do
-  "$folder/raftnode" --ip "127.0.0.1:$port" --peers "$addresses" >"$logs/$port.log" 2>&1 &
+  "$folder/raftnode" --ip "127.0.0.1:$port" --peers "$addresses" --value-bytes-max 1048576 >"$logs/$port.log" 2>&1 &
   pids+=($!)
 done
 
 for ((try = 0; try < 100; try++)); do
-  if "$folder/raftnode" put ready true --ip "127.0.0.1:${ports[0]}" >/dev/null 2>&1; then break; fi
+  if "$folder/raftnode" config set reply-limit 8mb --ip "127.0.0.1:${ports[0]}" >/dev/null 2>&1; then break; fi
   sleep 0.2
 done
+"$folder/raftnode" config set work-limit "${WORK_LIMIT:-50ms}" --ip "127.0.0.1:${ports[0]}"
 "$folder/raftfuzz" commands --nodes "$addresses" --seconds "$seconds" --seed "$seed"
 for pid in "${pids[@]}"; do
   if ! kill -0 "$pid" 2>/dev/null; then

@@ -55,16 +55,21 @@ struct NodeSettings: Settings, Hashable {
     if store == .memory, replica.dataBytesMax == nil { replica.dataBytesMax = MemoryLimit().dataShare }
     replica.transport.unreadMillisecondsMax = replica.requestMilliseconds
     clients.receiveMillisecondsMax = replica.requestMilliseconds
+    // A limit on requests alone also lowers the default for values, down to that of version 0.3.
+    if let requestBytesMax, clients.valueBytesMax == JSONProtocolOptions().valueBytesMax {
+      clients.valueBytesMax = min(
+        clients.valueBytesMax, max(requestBytesMax - clients.keyBytesMax - 1, 1 << 20))
+    }
     let (key, value) = (clients.keyBytesMax, clients.valueBytesMax)
-    clients.requestBytesMax = requestBytesMax ?? 4 * max(value, key, 1024)
+    clients.requestBytesMax = requestBytesMax ?? min(4 * max(value, key, 1024), 128 << 20)
     guard clients.requestBytesMax > value + key else {
       throw UsageError(
         "--request-bytes-max \(clients.requestBytesMax) leaves no room for the largest key and value "
           + "(\(key) and \(value) bytes); it must exceed their sum")
     }
-    clients.pipelinedBytesMax = max(clients.pipelinedBytesMax, clients.requestBytesMax)
-    // A command contains a value with its key and namespace.
-    replica.makeRoom(forCommandsOf: value + key + clients.namespaceBytesMax + 1024)
+    // A command contains a value with its key and namespace. Up to the largest value of version 0.3, it fits into one
+    // entry, so that it also works below feature level 6.
+    if value <= 16 << 20 { replica.makeRoom(forCommandsOf: value + key + clients.namespaceBytesMax + 1024) }
   }
 }
 

@@ -151,11 +151,12 @@ struct Options: ParsableArguments {
   @Option(\.clients.keyBytesMax, .bytes(1...1 << 20), "The maximum size of a key, in UTF-8.")
   var keyBytesMax: Setting?
 
-  @Option(\.clients.valueBytesMax, .bytes(1...16 << 20), "The maximum size of a value, as compact JSON.")
+  @Option(\.clients.valueBytesMax, .bytes(1...64 << 20), "The maximum size of a value, as compact JSON.")
   var valueBytesMax: Setting?
 
   @Option(
-    \.requestBytesMax, .bytes(1024...128 << 20), default: "four times the largest value or key",
+    \.requestBytesMax, .bytes(1024...128 << 20),
+    default: "four times the largest value or key, and at most 128 MiB",
     "The maximum size of a request. It must exceed the largest key and value together.")
   var requestBytesMax: Setting?
 

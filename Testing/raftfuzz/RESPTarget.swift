@@ -6,13 +6,15 @@ import RaftServer
 struct RESPTarget: FuzzTarget {
   static var ownSeeds: [Bytes] { [] }
 
-  private var machine = KeyValueMachine()
+  private var machine = KeyValueMachine.withSmallLimits
   private var index: UInt64 = 0
 
   init() {}
 
   mutating func take(_ pieces: [Bytes]) throws(FuzzFailure) {
-    var connection = RESPConnection(id: 7)
+    var options = RESPOptions()
+    options.valueBytesMax = 1 << 20
+    var connection = RESPConnection(id: 7, options: options)
     var arrived = 0
     var steps = 0
     for piece in pieces {
@@ -52,7 +54,8 @@ struct RESPTarget: FuzzTarget {
     case .write(let calls):
       connection.answer(.success(machine.apply(.run(calls), at: context)), count: calls.count)
     case .transaction(let calls, let watched):
-      connection.answer(.success(machine.apply(.run(calls, watched: watched), at: context)), count: 1)
+      connection.answer(
+        .success(machine.apply(.run(calls, watched: watched, marks: .transaction), at: context)), count: 1)
     case .read(let calls):
       guard case .replies(let replies) = machine.read(.run(calls)) else { return }
       connection.answer(.success(.replies(replies)), count: calls.count)

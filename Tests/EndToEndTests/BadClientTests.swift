@@ -50,9 +50,9 @@ extension EndToEnd {
       }
     }
 
-    @Test("are rejected if a value exceeds the default limit of 1 MiB; the error names the limit")
-    func valueOverTheDefaultLimit() async throws {
-      try await withNode { node in
+    @Test("are rejected if a value exceeds the limit; the error names the limit")
+    func valueOverTheLimit() async throws {
+      try await withNode(["--value-bytes-max", "1048576"]) { node in
         try await Witness.watching(node) {
           let answer = try node.ask(Request.put("k", "\"\(String(repeating: "v", count: 1 << 20))\""))
           #expect(answer.refusal?.code == "value_too_large")
@@ -63,7 +63,7 @@ extension EndToEnd {
 
     @Test("cannot send an endless object, fast or slowly")
     func endlessObject() async throws {
-      try await withNode(["--request-timeout", "1"]) { node in
+      try await withNode(["--request-timeout", "1", "--request-bytes-max", "4194304"]) { node in
         try await Witness.watching(node) {
           let fast = try node.connect()
           try fast.send(#"{"type":"put","key":"k","value":""#)

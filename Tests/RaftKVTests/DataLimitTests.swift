@@ -117,7 +117,7 @@ struct DataLimitTests {
       "db3:keys=9,expires=2",
     ] { #expect(text.contains("|\(line)|"), "\(line) in \(text)") }
     #expect(client.send("CONFIG GET maxmemory\n") == "*2|$9|maxmemory|$4|1000|")
-    #expect(client.send("CONFIG GET proto-max-bulk-len\n") == "*2|$18|proto-max-bulk-len|$7|1048576|")
+    #expect(client.send("CONFIG GET proto-max-bulk-len\n") == "*2|$18|proto-max-bulk-len|$8|67108864|")
     #expect(client.send("CONFIG RESETSTAT\n") == "+OK|")
     let stats = client.send("INFO stats\n")
     for line in ["total_commands_processed:1", "keyspace_hits:0", "keyspace_misses:0", "expired_keys:0"] {

@@ -17,6 +17,11 @@ struct ScriptStateTests {
     var login: Login?
     var level = FeatureLevel.highest
 
+    init(level: UInt8 = FeatureLevel.highest) {
+      self.level = level
+      machine.settings[.workLimit] = 50
+    }
+
     mutating func run(_ requests: [String]...) -> [Reply] {
       index += 1
       let calls = requests.map { words in
@@ -51,7 +56,7 @@ struct ScriptStateTests {
     _ = log.run(["SET", "a", "1"], ["SET", "b", "2"], ["SET", "c", "3", "PX", "900000"])
     let (counts, history) = (log.machine.keyspace.counts, log.machine.keyspace.history.count)
     var expected = log
-    #expect(log.run(["EVAL", script + " " + Self.endless, "0"]) == [.error(CommandError.tooMuchWork.text)])
+    #expect(log.run(["EVAL", script + " " + Self.endless, "0"]).map(\.isOverBudget) == [true])
     _ = expected.run(["GET", "a"])
     #expect(log.snapshot == expected.snapshot)
     #expect(log.machine.keyspace.counts == counts)
@@ -63,7 +68,7 @@ struct ScriptStateTests {
   func longAnswers(_ function: String) {
     var log = Log()
     let script = "local s, t = ('a'):rep(1e6), {} while true do t[#t + 1] = redis.\(function)(s) end"
-    #expect(log.run(["EVAL", script, "0"]) == [.error(CommandError.tooMuchWork.text)])
+    #expect(log.run(["EVAL", script, "0"]).map(\.isOverBudget) == [true])
   }
 
   @Test("commands after a script that took too much work wait for the next entry")

@@ -51,7 +51,7 @@ struct OriginalCommandLineTests {
     #expect(plan.settings.volume.path == "./data")
     #expect(plan.settings.replica.unreachableMilliseconds == 1_000)
     #expect(plan.settings.replica.requestMilliseconds == 10_000)
-    #expect(plan.settings.clients.valueBytesMax == 1 << 20)
+    #expect(plan.settings.clients.valueBytesMax == 64 << 20)
     #expect(plan.settings.replica.transport.clientConnectionsMax == 10_000)
     #expect(plan.settings.logLevel == .info)
   }
@@ -156,12 +156,12 @@ struct OptionValueTests {
     "sizes and counts are whole numbers within their range",
     arguments: ["0", "-1", "1.5", "16777217", "1k", "+5"])
   func badSize(_ text: String) {
-    #expect(refusal("--ip", "h:1", "--value-bytes-max=\(text)")?.contains("1 to 16777216 bytes") == true)
+    #expect(refusal("--ip", "h:1", "--value-bytes-max=\(text)")?.contains("1 to 67108864 bytes") == true)
   }
 
   @Test("the maximum request size follows the maximum value size, unless it is specified")
   func requestFollowsValue() throws {
-    #expect(try plan("--ip", "h:1").settings.clients.requestBytesMax == 4 << 20)
+    #expect(try plan("--ip", "h:1").settings.clients.requestBytesMax == 128 << 20)
     #expect(
       try plan("--ip", "h:1", "--value-bytes-max", "16777216").settings.clients.requestBytesMax == 64 << 20)
     #expect(

@@ -62,7 +62,8 @@ enum KeyValueWorkload {
     var missing: Set<String> {
       let commands = writes.flatMap(\.templates).flatMap { $0.split(separator: ";") }
       let all = commands.map { String($0.split(separator: " ")[0]) }
-      return Set(all + ["expired", "watched key changed", "JSON change"]).subtracting(names.withLock { $0 })
+      return Set(all + ["expired", "watched key changed", "JSON change", "undone"]).subtracting(
+        names.withLock { $0 })
     }
 
     fileprivate func note(_ name: String) { names.withLock { _ = $0.insert(name) } }
@@ -91,8 +92,10 @@ enum KeyValueWorkload {
       }
       .invariant("every command is understood") { step in
         switch (step.command, step.outcome) {
+        case (_, .replies(let replies)) where replies.count == 1 && replies[0].isOverSetting:
+          sightings.note("undone")
         case (.run(let calls, _), .replies(let replies)):
-          for (call, reply) in zip(calls, replies) {
+          for (call, reply) in zip(calls.filter { !$0.isReserved }, replies) {
             if case .error(let text) = reply, !text.hasPrefix("BUSYGROUP") {
               return .broken(expected: "no error", actual: text)
             }
@@ -115,9 +118,14 @@ enum KeyValueWorkload {
     case 11: return .write(.change([KeyChange(namespace: namespace, key: Bytes("j".utf8), action: .add(1))]))
     case 12, 13:
       let absent = WatchedKey(namespace: namespace, key: Bytes("l0".utf8), version: 0)
-      return .write(.run(calls(fill(write, &random)), watched: [absent]))
+      return .write(.run(calls(fill(write, &random)), watched: [absent], marks: .transaction))
     case 14: return .write(.run(calls(fill("SET v0 % PX %0", &random))))
-    default: return .write(.run(calls(fill(write, &random))))
+    case 15: return .write(.set([SettingChange(.workLimit, to: pick([1, 2, 5]))]))
+    case 16, 17:
+      // Depending on the limit, the loop may end the transaction after its first half.
+      let transfer = "DECRBY a0 5; RPUSH l# %; EVAL for_i=1,1%000_do_end 0; INCRBY a1 5"
+      return .write(.run(calls(fill(transfer, &random)), marks: .transaction))
+    default: return .write(.run(calls(fill(write, &random)), marks: .transaction))
     }
   }
 

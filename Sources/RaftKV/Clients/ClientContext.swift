@@ -17,6 +17,7 @@ final class ClientContext: @unchecked Sendable {
   let writes = WriteShares()
   let access = AccessControl()
   let feed = ChangeFeed()
+  let limiter = DataLimiter()
   /// The start time by the loop's clock, in milliseconds.
   let startedAt = SystemClock.microseconds(SystemClock.continuous) / 1_000
   /// The start time in seconds since 1970.
@@ -26,7 +27,7 @@ final class ClientContext: @unchecked Sendable {
 
   /// - Parameter bytesMax: The maximum memory for all clients together.
   init(bytesMax: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
-    memory = ClientMemory(bytesMax: bytesMax)
+    memory = ClientMemory(bytesMax: bytesMax, extraBytesMax: 512 << 20)
     self.process = process
   }
 

@@ -28,6 +28,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     self.timeout = timeout
     context.statistics.connect(language, to: replica)
     context.access.attach(to: replica)
+    context.limiter.attach(to: replica)
     account = context.memory.open(for: self, from: connection.origin)
   }
 
@@ -126,7 +127,19 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     _ command: KeyValueCommand, once stamp: SessionStamp = .none,
     then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
   ) {
-    let (writes, origin, bytes) = (context.writes, connection.origin, command.payloadBytes)
+    guard context.limiter.holdsBack(command) else {
+      return proposeInTurn(command, once: stamp, then: handler)
+    }
+    context.limiter.whenRoom { [self] in proposeInTurn(command, once: stamp, then: handler) }
+  }
+
+  private func proposeInTurn(
+    _ command: KeyValueCommand, once stamp: SessionStamp,
+    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+  ) {
+    let (writes, origin) = (context.writes, connection.origin)
+    // The replica has a budget of its own for larger writes, and small ones must pass them.
+    let bytes = min(command.payloadBytes, writes.bytesMax / 4)
     let loop = connection.loop
     let deadline = loop.milliseconds &+ timeout
     writes.begin(bytes, from: origin, until: deadline) { [self] refusal in
@@ -134,13 +147,16 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
       guard !isOver else { return writes.end(bytes, from: origin, at: loop.milliseconds) }
       // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
       // copy may have run.
-      guard !replica.isDataFull || stamp != .none || !command.mayGrowData else {
+      let isFull = context.limiter.isFull && stamp == .none && command.mayGrowData
+      guard let command = isFull ? command.whileFull : command else {
         writes.end(bytes, from: origin, at: loop.milliseconds)
         return handler(.failure(.notExecuted(.dataFull)))
       }
       replica.propose(command, once: stamp, within: nil) { result in
         writes.end(bytes, from: origin, at: loop.milliseconds)
-        handler(result)
+        // Below feature level 6, a full node runs no scripts.
+        let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
+        handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result)
       }
     }
   }

@@ -40,7 +40,18 @@ final class ClientMemory: @unchecked Sendable {
   private(set) var bytes = 0
   private var origins: [UInt64: Origin] = [:]
 
-  init(bytesMax: Int) { self.bytesMax = bytesMax }
+  /// The memory that one connection may hold beside the limit, for a request or a reply of the largest size.
+  private let extraBytesMax: Int
+  /// That connection, which is the one that has held the most.
+  private weak var largest: Account?
+
+  init(bytesMax: Int, extraBytesMax: Int = 0) {
+    (self.bytesMax, self.extraBytesMax) = (bytesMax, extraBytesMax)
+  }
+
+  private var isOverLimit: Bool {
+    bytes > bytesMax && bytes - min(largest?.bytes ?? 0, extraBytesMax) > bytesMax
+  }
 
   /// Opens an account for a connection.
   func open(for holder: any MemoryHolder, from id: UInt64) -> Account {
@@ -71,7 +82,8 @@ final class ClientMemory: @unchecked Sendable {
   func note(_ bytes: Int, for account: Account) {
     guard bytes != account.bytes else { return }
     change(account, to: bytes)
-    if self.bytes > bytesMax { relieve() }
+    if bytes > bytesMax / 16, bytes > largest?.bytes ?? 0 { largest = account }
+    if isOverLimit { relieve() }
   }
 
   private func change(_ account: Account, to bytes: Int) {
@@ -88,7 +100,7 @@ final class ClientMemory: @unchecked Sendable {
         change(account, to: account.holder?.heldBytes ?? 0)
       }
     }
-    while bytes > bytesMax {
+    while isOverLimit {
       guard let origin = origins.values.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
         let account = origin.accounts.max(by: { $0.bytes < $1.bytes }), account.bytes > 0
       else { return }

@@ -64,7 +64,8 @@ extension JSONWriter {
       message = "the sum would be no whole number of 64 bits"
     case .tooMuchWork:
       code = "too_large"
-      message = "the operations take too much work at once; send fewer of them together"
+      message =
+        "the operations take too much work at once; send fewer of them together, or raise the settings work-limit and work-memory-limit"
     case .loginRequired:
       code = RequestRefusal.Code.loginRequired.rawValue
       message = RequestRefusal.loginRequired

@@ -97,6 +97,8 @@ extension JSONWriter {
   /// Writes the answer to a request.
   mutating func write(_ answer: ClientAnswer, for template: ReplyTemplate) {
     switch (template.kind, answer) {
+    case (.config, .written(.success(.replies(let replies)))): write(configReplies: replies, for: template)
+    case (.config, .read(.success(.figures(let figures)))): write(figures.settings)
     case (_, .written(.success(let outcome))): write(outcome, for: template)
     case (_, .written(.failure(let error))), (_, .read(.failure(let error))),
       (_, .readStale(.failure(let error), _)), (_, .watching(_, .failure(let error))):

@@ -136,7 +136,8 @@ extension ClientOperation {
   fileprivate var isAdministrative: Bool {
     switch self {
     case .backup(.show): false
-    case .administer, .snapshot, .users, .backup, .verify: true
+    // The only calls of a JSON client are changes of settings.
+    case .administer, .snapshot, .users, .backup, .verify, .write(.run), .writeOnce(.run, _): true
     default: false
     }
   }
@@ -176,6 +177,8 @@ extension UserTable {
     var meter = WorkMeter.forRights
     do throws(Denial) {
       switch operation {
+      case .write(.run), .writeOnce(.run, _):
+        guard entry.rights.isAdministrator, !entry.user.hasNoPassword else { return .command("admin") }
       case .write(let command), .writeOnce(let command, _): try entry.rights.check(command, &meter)
       case .read(let query), .readStale(let query): try entry.rights.check(query, &meter)
       case .watch(let request):

@@ -140,7 +140,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
     if replica.isWithdrawn, operation.usesData {
       return client.refuse(number, .withdrawn, insteadOf: operation)
     }
-    if replica.isDataFull, let refusal = operation.refusalWhenFull {
+    if context.limiter.isFull, let refusal = operation.refusalWhenFull {
       return answer(number, .written(.failure(refusal)))
     }
     switch operation {
@@ -162,8 +162,10 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
         self?.answer(number, .session($0.map { _ in nil }))
       }
     case .read(let query):
+      context.limiter.noteUse(by: query)
       replica.read(query, .linearizable, within: nil) { [weak self] in self?.answer(number, .read($0)) }
     case .readStale(let query):
+      context.limiter.noteUse(by: query)
       let age = replica.ageMilliseconds
       replica.read(query, .stale, within: nil) { [weak self] in
         self?.answer(number, .readStale($0, age: age))

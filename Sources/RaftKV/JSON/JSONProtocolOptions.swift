@@ -5,11 +5,10 @@ public struct JSONProtocolOptions: Hashable, Sendable {
   public var keyBytesMax = 4 << 10
   /// The maximum size of a namespace in bytes, as UTF-8; 7 (to fit "default") to 1 MiB. Default 1 KiB.
   public var namespaceBytesMax = 1 << 10
-  /// The maximum size of a value in bytes, as compact JSON text in UTF-8; 1 to 1 GiB. Default 1 MiB.
-  public var valueBytesMax = 1 << 20
-  /// The maximum size of a whole request in bytes; 64 to 4 GiB. Default 4 MiB. Many clients send `é` as
-  /// `\u00e9`, which triples its size. The default leaves room for the largest value in any spelling.
-  public var requestBytesMax = 4 << 20
+  /// The maximum size of a value in bytes, as compact JSON text in UTF-8; 1 to 1 GiB. Default 64 MiB.
+  public var valueBytesMax = 64 << 20
+  /// The maximum size of a whole request in bytes; 64 to 4 GiB. Default 128 MiB.
+  public var requestBytesMax = 128 << 20
   /// The maximum nesting of arrays and objects in a request, where the request itself is level 1; 2 to
   /// 10,000. Default 128.
   public var nestingMax = 128

@@ -101,6 +101,7 @@ struct JSONRequest: Hashable, Sendable {
     case backup
     case verify
     case repair
+    case config
   }
 
   let operation: ClientOperation
@@ -149,7 +150,7 @@ struct JSONRequest: Hashable, Sendable {
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
           + "transfer, session, snapshot, incr, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
-          + "verify and repair"
+          + "config, verify and repair"
       )
     }
     operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -206,6 +207,7 @@ struct FieldReader {
       return .backup(try backupRequest())
     case .verify: return .verify(try verifyRequest())
     case .repair: return .verify(try repairRequest())
+    case .config: return try configOperation()
     case .member:
       return .administer(try administration())
     case .transfer:

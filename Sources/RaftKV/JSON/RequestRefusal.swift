@@ -71,6 +71,8 @@ struct RequestRefusal: Error, Hashable, Sendable {
     /// The schedule is invalid, a change refers to a missing schedule, or a backup to this location would
     /// fail.
     case badBackup = "bad_backup"
+    /// The setting doesn't exist, or its value is invalid.
+    case badConfig = "bad_config"
     /// A field of a request to verify or repair is invalid.
     case badVerify = "bad_verify"
     /// The node no longer has its data as of a check.

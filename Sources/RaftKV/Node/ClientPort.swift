@@ -27,6 +27,7 @@ public final class ClientPort: @unchecked Sendable {
     context = ClientContext(bytesMax: json.clientBytesMax, process: process)
     jsonClients = JSONClients(options: json, feed: context.feed)
     redisClients = RedisClients(options: resp ?? RESPOptions(like: json), feed: context.feed)
+    redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }
 
   /// The name under which Sentinel clients ask for the leader, without spaces. Default `mymaster`. Set it before

@@ -9,6 +9,8 @@ import RaftTransport
 /// The log's time never goes back, stalls, or jumps, whichever node leads. If there is a leader, a key
 /// disappears within some tens of milliseconds of its expiry, and never comes back.
 ///
+/// On every node, it also evicts keys while the data is too large, if the cluster's `maxmemory-policy` allows it.
+///
 /// `@unchecked Sendable`: confined to the replica's loop.
 public final class ExpiryClock: @unchecked Sendable {
   /// The interval between checks for expired keys, in milliseconds.
@@ -18,6 +20,7 @@ public final class ExpiryClock: @unchecked Sendable {
   private unowned let replica: KeyValueReplica
   private var timer: LoopTimer?
   private var isProposing = false
+  private let evictor = Evictor()
 
   /// Starts to advance the clock of a replica, for as long as the replica exists.
   ///
@@ -29,6 +32,8 @@ public final class ExpiryClock: @unchecked Sendable {
 
   private func look() {
     timer = replica.loop.schedule(after: period) { [weak self] in self?.look() }
+    evictor.refresh(from: replica)
+    evictor.start(on: replica)
     guard !isProposing, replica.isLeader else { return }
     replica.read(.clock, .stale, within: nil) { [weak self] answer in
       guard let self, case .success(.clock(let now, let nextExpiry?)) = answer else { return }

@@ -54,6 +54,7 @@ struct KeyspaceNotices: Equatable {
     case .cleared, .published: return nil
     case .groupChanged: return (UInt8(ascii: "t"), event.command)
     case .expired: return (UInt8(ascii: "x"), "expired")
+    case .deleted where event.command == Eviction.eventName: return (UInt8(ascii: "e"), "evicted")
     case .deleted:
       let isRenamed = event.command == "rename" || event.command == "renamenx"
       return general(isRenamed ? "rename_from" : event.command == "move" ? "move_from" : "del")

@@ -171,12 +171,13 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   override func pump() {
     guard !isPumping, !isYielding, !isOver else { return }
     isPumping = true
+    if isReadingPaused { client.noteNotReading(at: connection.loop.milliseconds) }
     // Stop serving the client until it reads its answers. A woken client must still take its turn, because no
     // other client was woken for its element.
     while connection.pendingBytes < client.options.outputBytesMax || client.waiting?.isWoken == true {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, client.waiting == nil { noteWaiting() }
-      client.isDataFull = replica.isDataFull
+      client.isDataFull = context.limiter.isFull
       client.users = context.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)
       let output = client.takeOutput()
@@ -216,7 +217,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   /// Runs a step. The handler stays alive until the answer arrives, which always happens.
   private func carryOut(_ step: RESPConnection.Step) {
     switch step {
-    case .write(let calls), .read(let calls), .transaction(let calls, _): latest = calls
+    case .write(let calls), .read(let calls), .transaction(let calls, _):
+      latest = calls
+      context.limiter.noteUse(by: calls)
     case .watch, .namespaces, .access: break
     }
     let login = client.session.login
@@ -228,8 +231,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
       write(login.marking(.run(calls)), calls.count)
     case .write(let calls):
       write(login.marking(.run(calls)), calls.count, reads: client.countReads(among: calls))
-    case .transaction(let calls, let watched):
-      write(login.marking(.run(calls, watched: watched)), 1)
+    case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
     case .read(let calls):
       let count = calls.count
       replica.read(login.marking(.run(calls)), .linearizable, within: nil) { answer in
@@ -263,6 +265,14 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     propose(command) { [self] in answered($0, count, reads: reads) }
   }
 
+  /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
+  private func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
+    propose(login.marking(.run(calls, watched: watched, marks: .transaction))) { [self] result in
+      guard result == .failure(.notExecuted(.notSupportedYet)) else { return answered(result, 1, reads: 0) }
+      write(login.marking(.run(calls, watched: watched)), 1)
+    }
+  }
+
   private func answered(_ result: Result<KeyValueOutcome, ReplicaError>, _ count: Int, reads: Int) {
     guard !isOver else { return }
     let (outcome, nanoseconds) = (RequestOutcome(result), connection.loop.nanoseconds &- arrival)
@@ -272,6 +282,8 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     noteSlow(nanoseconds / 1_000)
     // A command that waits counts only the first time that it runs.
     if waiter == nil { countCommands(result, nanoseconds) }
+    // A CONFIG SET must apply to the client's next command.
+    if latest.contains(where: \.isReserved) { context.limiter.currentSettings() }
     // The request may be large, and no longer counts as memory of the client.
     latest = []
     client.answerTime = connection.loop.milliseconds
@@ -302,7 +314,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     let settings = clients.settings
     guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
       client.waiting == nil,
-      let latest = latest.first?.arguments
+      let latest = latest.first(where: { !$0.isReserved })?.arguments
     else { return }
     settings.slow.note(
       latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
@@ -318,7 +330,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     context.statistics.note(connection.loop.milliseconds)
     if client.isFinished { return finish(client.takeOutput()) }
     settle(
-      wantsReading: client.wantsReading && connection.pendingBytes < client.options.outputBytesMax,
+      wantsReading: client.wantsReading(isBlocked: connection.pendingBytes >= client.options.outputBytesMax),
       deadline: client.nextDeadline)
   }
 
@@ -335,7 +347,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
     facts.clientsMax = replica.clientConnectionsMax
     facts.dataBytes = status.dataBytes
-    facts.dataBytesMax = status.dataBytesMax
+    facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: status.dataBytesMax)
     facts.uptimeSeconds =
       (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
     facts.wallMicroseconds = context.wallMicroseconds()

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The settings of a client's connection, and the answers that wait to be sent. It checks each request, and
 /// passes those that don't access data to the type that answers them.
@@ -47,7 +48,7 @@ struct RESPClientState: Sendable {
     }
     if let refusal = discarded ?? subscriptions.fault(of: info, version: session.version) { return refusal }
     if let denial = gate.denial(of: request, info, session) { return denial.text }
-    if isDataFull, info.name == "exec" ? transaction.mayGrowData : request.mayGrowData {
+    if isDataFull, info.name == "exec" ? transaction.mayGrowData : request.mayGrowData && !request.isScript {
       return Reply.dataFullText
     }
     let longest = request.longest
@@ -97,6 +98,9 @@ struct RESPClientState: Sendable {
 
   /// Runs a valid request that isn't queued.
   private mutating func run(_ request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
+    if name == "config", let change = ConfigChange(request, server.settings) {
+      return (.write([change.call]), .config(change))
+    }
     switch name {
     case "multi": beginTransaction()
     case "exec": return endTransaction(facts)
@@ -165,6 +169,20 @@ struct RESPClientState: Sendable {
     return gate.take(answer, to: request, &changed, &writer)
   }
 
+  /// Handles the result of a CONFIG SET that went to the log.
+  mutating func take(_ result: Result<KeyValueOutcome, ReplicaError>, of change: ConfigChange) {
+    switch result {
+    case .success(.replies([.ok])):
+      writer.write(change.rest.map { server.reply(to: $0, "config") { ServerInfo() } } ?? .ok)
+    case .success(.replies(let replies)) where replies.count == 1: writer.write(replies[0])
+    case .success: writer.write(.error("ERR the answer cannot be read"))
+    // The node then does what it did before there were settings of the cluster.
+    case .failure(.notExecuted(.notSupportedYet)):
+      writer.write(server.reply(to: change.request, "config") { ServerInfo() })
+    case .failure(let error): writer.write(.failure(error))
+    }
+  }
+
   // MARK: - Transactions
 
   private mutating func beginTransaction() {
@@ -174,9 +192,7 @@ struct RESPClientState: Sendable {
   }
 
   private mutating func enqueue(_ request: Words, _ name: String) {
-    guard transaction.hasRoom(options) else {
-      return refuse("ERR the transaction is too large")
-    }
+    if let fault = transaction.fault(adding: request, options) { return refuse(fault) }
     guard name != "namespaces", name != "acl", name != "monitor", !gate.needsPassword(request, name, session)
     else {
       return refuse("ERR \(name.uppercased()) is not allowed in transactions")
@@ -208,7 +224,12 @@ struct RESPClientState: Sendable {
     var (calls, items): ([KeyValueCall], [Transaction.Queued]) = ([], [])
     var meter = WorkMeter()
     for request in queued {
-      if CommandTable.command(of: request)?.isConnection ?? true {
+      let isConnection = CommandTable.command(of: request)?.isConnection ?? true
+      if isConnection, let change = ConfigChange(request, server.settings) {
+        if let rest = change.rest { _ = reply(to: rest, "config", facts) }
+        calls.append(change.call)
+        items.append(.call(channel: nil))
+      } else if isConnection {
         let reply = queuedReply(to: request, facts, &meter)
         items.append(
           .answered(RESPWriter.encoded(reply, version: session.version), version: session.version))

@@ -36,6 +36,7 @@ package struct RESPConnection: Sendable {
     case namespaces
     /// A step on behalf of this request, which is then answered or checked again.
     case access(Words)
+    case config(ConfigChange)
   }
 
   private(set) var state: RESPClientState
@@ -117,6 +118,9 @@ package struct RESPConnection: Sendable {
     reader.append(bytes, at: now)
   }
 
+  /// Notes that the node isn't reading from the client at this time, in milliseconds.
+  mutating func noteNotReading(at now: UInt64) { reader.noteNotReading(at: now) }
+
   /// Handles the end of the client's input.
   package mutating func inputEnded() {
     isInputOver = true
@@ -154,8 +158,13 @@ package struct RESPConnection: Sendable {
   /// Whether all requests are answered and nothing is in progress.
   var isIdle: Bool { !isUnderway && remainder.isEmpty && state.writer.bytes.isEmpty && waiting == nil }
   /// Whether the shell should read more requests.
-  var wantsReading: Bool {
-    !state.isClosing && (reader.isDrained || reader.unparsedBytes < options.requestBytesMax)
+  ///
+  /// - Parameter isBlocked: Whether the client isn't reading its answers. Counter-example to not reading either: a
+  ///   library writes a pipeline of 200,000 commands before it reads, and both sides wait for each other.
+  func wantsReading(isBlocked: Bool) -> Bool {
+    guard !state.isClosing else { return false }
+    guard !isBlocked else { return reader.unparsedBytes < options.pipelineBytesMax }
+    return reader.isDrained || reader.unparsedBytes < options.requestBytesMax
   }
   /// Whether the connection closes once all output is sent.
   package var isFinished: Bool {
@@ -203,7 +212,7 @@ package struct RESPConnection: Sendable {
       // A transaction counts as a write once it ends.
       if case .transaction? = begun?.0 {} else { statistics.requests.note(.resp, .other) }
       if let (step, underway) = begun {
-        self.underway = underway
+        (self.underway, hasReadsAmongWrites, mayHaveToWait) = (underway, false, false)
         stepBytes = underway.bytes + request.memoryBytes
         if case .transaction = step { stepBytes += queued }
         return step
@@ -264,6 +273,7 @@ package struct RESPConnection: Sendable {
   package mutating func answer(_ result: Result<KeyValueOutcome, ReplicaError>, count: Int) {
     guard let ended = underway.take() else { return }
     defer { if remainder.isEmpty, waiting == nil { stepBytes = 0 } }
+    if case .config(let change) = ended { return state.take(result, of: change) }
     switch result {
     case .success(.replies(let replies)): answer(ended, replies, count)
     case .success(.changed):
@@ -312,12 +322,15 @@ package struct RESPConnection: Sendable {
       guard done < calls.count else { return }
       let rest = calls.dropFirst(done)
       if isWrite { remainder.prepend(writes: rest, portion: done) } else { remainder.prepend(reads: rest) }
+    case .transaction where replies.first?.isOverSetting == true:
+      guard case .error(let text) = replies[0] else { return }
+      state.writer.write(.error("EXECABORT Transaction discarded because of: \(CommandError(text).message)"))
     case .transaction(let queued, let session):
       state.writer.write(queued, counted(replies, to: queued))
       self.session = session
       if let mode = session.replyMode { state.setReplyMode(mode) }
       if session.isKilled { state.close() }
-    case .watch, .namespaces, .access: answerUnreadable(count)
+    case .watch, .namespaces, .access, .config: answerUnreadable(count)
     }
   }
 

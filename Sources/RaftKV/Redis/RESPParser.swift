@@ -21,7 +21,7 @@ struct RESPParser: Sendable {
   /// The maximum number of words in a request.
   static let wordsMax = 1 << 20
   /// The maximum size of the words in a request, in bytes.
-  static let requestBytesMax = 16 << 20
+  static let requestBytesMax = 128 << 20
   /// The maximum size of a word that the parser discards. If a client announces a longer one, the connection
   /// closes.
   static let announcedBytesMax = 512 << 20

@@ -4,7 +4,7 @@ import RaftServer
 // The errors that several parts of the Redis server reply with.
 
 extension Reply {
-  static let dataFullText = "OOM command not allowed when used memory > 'maxmemory'."
+  static let dataFullText = CommandError.dataFull.text
 
   /// Returns an error that programs can act on. `TRYAGAIN` guarantees that nothing was done, and `UNKNOWN`
   /// means that the outcome is unknown.
@@ -15,7 +15,8 @@ extension Reply {
     case .notExecuted(.dataFull): dataFullText
     // Trying again can't help.
     case .notExecuted(.tooLarge):
-      "ERR not executed: the write is too large for a log entry (2 MiB by default); send it in smaller parts"
+      "ERR not executed: the write is too large for the log (the limit is 128 MiB, or 2 MiB while the cluster is below "
+        + "feature level 6); send it in smaller parts"
     case .notExecuted(let reason): "TRYAGAIN not executed: \(reason.explanation)"
     case .unknown(let reason): "UNKNOWN outcome unknown: \(reason.explanation)"
     }

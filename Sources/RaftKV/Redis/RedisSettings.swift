@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The settings that CONFIG SET can change. They apply to one node until it stops.
+/// The settings that CONFIG SET can change. They apply to one node until it stops, except those of ``cluster``.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 package final class RedisSettings: @unchecked Sendable {
@@ -20,8 +20,11 @@ package final class RedisSettings: @unchecked Sendable {
   ]
 
   private var remembered = RedisSettings.ignored
-  /// The changes that are published. See ``KeyspaceNotices``.
-  private(set) var notices = KeyspaceNotices()
+  /// Returns the settings of the cluster that this node has applied.
+  var cluster: () -> ClusterSettings = { ClusterSettings() }
+  /// The changes to publish until the cluster has that setting, which needs feature level 6.
+  private var ownNotices = KeyspaceNotices()
+  private var clusterNotices = (bits: 0, notices: KeyspaceNotices())
   /// The duration above which requests are added to the slow log, in microseconds. A negative value turns the
   /// log off.
   private(set) var slowMicroseconds: Int64 = 10_000
@@ -30,6 +33,17 @@ package final class RedisSettings: @unchecked Sendable {
   var slow = SlowLog()
 
   package init() {}
+
+  /// The changes that are published. See ``KeyspaceNotices``.
+  var notices: KeyspaceNotices {
+    let cluster = cluster()
+    guard cluster.isSet(.notices) else { return ownNotices }
+    if clusterNotices.bits != cluster[.notices] {
+      let letters = Bytes(ClusterSetting.notices.text(of: cluster[.notices]).utf8)
+      clusterNotices = (cluster[.notices], KeyspaceNotices(letters) ?? KeyspaceNotices())
+    }
+    return clusterNotices.notices
+  }
 
   /// All settings by name.
   var all: [(String, String)] {
@@ -43,7 +57,11 @@ package final class RedisSettings: @unchecked Sendable {
   ///
   /// - Returns: The error; nil if the settings were changed.
   func set(_ pairs: [(name: String, value: Bytes)]) -> String? {
-    for (name, value) in pairs {
+    // A valid setting of the cluster is here because another one is invalid, or because of the feature level.
+    let isValid = { (name: String, value: Bytes) in
+      (try? ClusterSetting(named: name)?.number(of: value)) != nil
+    }
+    for (name, value) in pairs.filter({ !isValid($0.name, $0.value) }) + pairs {
       if let fault = fault(in: value, of: name) {
         return "ERR CONFIG SET failed (possibly related to argument '\(name)') - \(fault)"
       }
@@ -51,7 +69,7 @@ package final class RedisSettings: @unchecked Sendable {
     for (name, value) in pairs {
       let text = String(decoding: value, as: UTF8.self)
       switch name {
-      case "notify-keyspace-events": notices = KeyspaceNotices(value) ?? notices
+      case "notify-keyspace-events": ownNotices = KeyspaceNotices(value) ?? ownNotices
       case "slowlog-log-slower-than": slowMicroseconds = Int64(text) ?? slowMicroseconds
       case "slowlog-max-len": slowCountMax = Int(text) ?? slowCountMax
       default: if let place = remembered.firstIndex(where: { $0.0 == name }) { remembered[place].1 = text }
@@ -60,10 +78,13 @@ package final class RedisSettings: @unchecked Sendable {
     return nil
   }
 
-  private func fault(in value: Bytes, of name: String) -> String? {
+  /// Returns the reason why the node can't give a setting a value by itself; nil if it can.
+  func fault(in value: Bytes, of name: String) -> String? {
+    if let setting = ClusterSetting(named: name), setting.isOfRedis {
+      do throws(CommandError) { _ = try setting.number(of: value) } catch { return error.text }
+      return setting == .notices ? nil : "it can be changed once the cluster is at feature level 6"
+    }
     switch name {
-    case "notify-keyspace-events":
-      return KeyspaceNotices(value) == nil ? "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." : nil
     case "slowlog-log-slower-than", "slowlog-max-len":
       guard let number = NumberText.integer(value) else {
         return "argument couldn't be parsed into an integer"

@@ -14,6 +14,10 @@ struct RequestReader: Sendable {
   private(set) var arrival: UInt64 = 0
   /// The deadline for the rest of an incomplete request, in milliseconds; nil if there is none.
   private(set) var deadline: UInt64?
+  /// The latest time at which the node wasn't reading, in milliseconds.
+  private var notReading: UInt64 = 0
+  /// The extra time that the current request has earned by its size, in milliseconds.
+  private var allowance: UInt64 = 0
 
   init(_ options: RESPOptions) {
     (wordBytesMax, timeout) = (options.valueBytesMax, options.receiveMillisecondsMax)
@@ -47,7 +51,8 @@ struct RequestReader: Sendable {
   mutating func parse() throws(RESPProtocolError) -> Words? {
     let request = try parser.next()
     isDrained = request == nil
-    deadline = isDrained && parser.isInRequest ? deadline ?? arrival &+ timeout : nil
+    deadline = isDrained && parser.isInRequest ? deadline ?? max(arrival, notReading) &+ timeout : nil
+    if request != nil { allowance = 0 }
     return request
   }
 
@@ -55,10 +60,20 @@ struct RequestReader: Sendable {
   /// so the deadline then moves.
   mutating func checkOverdue(at now: UInt64, isReading: Bool) -> Bool {
     guard let deadline, now >= deadline else { return false }
-    if isReading, isDrained { return true }
-    self.deadline = now &+ timeout
+    guard isReading, isDrained else {
+      self.deadline = now &+ timeout
+      return false
+    }
+    // A large request gets a second more for each MiB that has arrived.
+    let earned = UInt64(parser.heldBytes >> 20) * 1_000
+    guard earned > allowance else { return true }
+    (self.deadline, allowance) = (now &+ earned - allowance, earned)
     return false
   }
+
+  /// Notes that the node isn't reading. Counter-example to counting from the last arrival: the node needs ten seconds
+  /// for the requests that it holds, and then finds that the incomplete one after them is overdue.
+  mutating func noteNotReading(at now: UInt64) { notReading = now }
 
   /// Discards the bytes that aren't parsed yet.
   mutating func discard() {

@@ -49,10 +49,12 @@ struct ServerCommands: Sendable {
   /// Returns the settings that programs query at startup, based on the node's options, and the ones that can
   /// be changed.
   private func allSettings(_ facts: ServerInfo) -> [(String, String)] {
-    [
+    let cluster = settings.cluster()
+    return [
       ("appendonly", facts.isDurable ? "yes" : "no"), ("databases", "\(Databases.count)"),
       ("maxclients", "\(facts.clientsMax)"), ("maxmemory", "\(facts.dataBytesMax ?? 0)"),
-      ("maxmemory-policy", "noeviction"), ("proto-max-bulk-len", "\(options.valueBytesMax)"), ("save", ""),
+      ("maxmemory-policy", cluster.policy.name),
+      ("proto-max-bulk-len", "\(min(options.valueBytesMax, cluster[.valueLimit]))"), ("save", ""),
       ("timeout", "0"),
     ] + settings.all
   }

@@ -127,7 +127,10 @@ extension ServerInfo {
   private func memory(_ usage: NodeUsage) -> Lines {
     [("used_memory", "\(dataBytes)")]
       + (usage.process.map { [("used_memory_rss", "\($0.residentBytes)")] } ?? [])
-      + [("maxmemory", "\(dataBytesMax ?? 0)"), ("maxmemory_policy", "noeviction")]
+      + [
+        ("maxmemory", "\(dataBytesMax ?? 0)"),
+        ("maxmemory_policy", (usage.figures?.settings.policy ?? .noEviction).name),
+      ]
   }
 
   private static func counts(_ statistics: ClientStatistics, _ usage: NodeUsage) -> Lines {
@@ -145,7 +148,7 @@ extension ServerInfo {
       lines.append(("expired_keys", "\(expired - min(expired, statistics.expiredBefore))"))
     }
     return lines + [
-      ("evicted_keys", "0"), ("keyspace_hits", "\(statistics.hits)"),
+      ("evicted_keys", "\(usage.figures?.evicted ?? 0)"), ("keyspace_hits", "\(statistics.hits)"),
       ("keyspace_misses", "\(statistics.misses)"),
     ]
   }

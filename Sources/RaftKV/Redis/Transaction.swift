@@ -14,6 +14,8 @@ struct Transaction: Sendable {
   /// The commands; nil before MULTI.
   private(set) var queue: [Words]?
   private var queuedBytes = 0
+  /// The approximate size of the commands in the log.
+  private var encodedBytes = 0
   /// Whether a command was rejected, so that EXEC fails.
   private(set) var isAborted = false
   var watched = WatchedKeys()
@@ -24,8 +26,8 @@ struct Transaction: Sendable {
   /// The memory use in bytes.
   var bytes: Int { queuedBytes + watched.bytes }
 
-  /// Whether any of the commands may make the data grow.
-  var mayGrowData: Bool { (queue ?? []).contains { $0.mayGrowData } }
+  /// Whether any of the commands, other than a script, may make the data grow.
+  var mayGrowData: Bool { (queue ?? []).contains { $0.mayGrowData && !$0.isScript } }
 
   /// Whether a command is answered at once, even in a transaction.
   static func isImmediate(_ name: String) -> Bool {
@@ -34,13 +36,18 @@ struct Transaction: Sendable {
 
   mutating func open() { queue = [] }
 
-  /// Whether the limits allow another command.
-  func hasRoom(_ options: RESPOptions) -> Bool {
-    (queue?.count ?? 0) < options.transactionCountMax && queuedBytes < options.requestBytesMax
+  /// Returns the error if the limits don't allow another command.
+  func fault(adding request: Words, _ options: RESPOptions) -> String? {
+    if (queue?.count ?? 0) >= options.transactionCountMax {
+      return "ERR the transaction is too large (the limit is \(options.transactionCountMax) commands)"
+    }
+    guard encodedBytes + request.bytes.count > RESPParser.requestBytesMax else { return nil }
+    return "ERR the transaction is too large (the limit is \(RESPParser.requestBytesMax) bytes)"
   }
 
   mutating func append(_ request: Words) {
     queuedBytes += request.memoryBytes
+    encodedBytes += request.bytes.count + 15
     queue?.append(request)
   }
 

@@ -30,7 +30,7 @@ package enum CommandInterpreter {
     on keyspace: inout Keyspace
   ) -> Reply {
     do throws(CommandError) {
-      try keyspace.meter.charge(WorkMeter.commandUnits + arguments.count * WorkMeter.wordUnits)
+      try keyspace.meter.beginCommand(words: arguments.count)
       guard let info, let body = info.body, keyspace.rules.knows(commandOf: info.level) else {
         throw CommandError(CommandTable.unknownCommand(arguments))
       }
@@ -43,6 +43,7 @@ package enum CommandInterpreter {
       keyspace.commit()
       return reply
     } catch {
+      keyspace.meter.note(error)
       keyspace.rollBack()
       return .error(error.text)
     }

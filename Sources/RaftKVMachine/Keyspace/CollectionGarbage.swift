@@ -56,14 +56,20 @@ struct CollectionGarbage: Sendable {
   ///
   /// Counter-example to taking one collection at a time: 100,000 sessions expire, and their
   /// hashes use memory for another half an hour.
-  mutating func reclaim(limit: Int, in backend: inout NodeBackend, _ counts: inout KeyspaceCounts) {
-    guard mayExist else { return }
+  ///
+  /// - Returns: The number and size of the removed records.
+  @discardableResult
+  mutating func reclaim(limit: Int, in backend: inout NodeBackend, _ counts: inout KeyspaceCounts) -> (
+    members: Int, bytes: Int
+  ) {
+    var removed = (members: 0, bytes: 0)
+    guard mayExist else { return removed }
     // Finding the members of a collection takes as long as removing several of them.
     let marks = marks(limit: limit / 4, in: backend)
     if marks.isEmpty { mayExist = false }
     var left = limit
     for mark in marks {
-      guard let (id, namespace) = Self.split(mark.key) else { return }
+      guard let (id, namespace) = Self.split(mark.key) else { break }
       let lower = StoredCollection.prefix(of: mark.isAllBefore ? 0 : id, in: namespace)
       let upper = StoredCollection.prefix(of: id, in: namespace).afterAllWithPrefix
       var (keys, bytes) = ([Bytes](), 0)
@@ -76,8 +82,10 @@ struct CollectionGarbage: Sendable {
       }
       for key in keys { backend.delete(key) }
       counts.change(bytes: -bytes)
-      guard left > 0 else { return }
+      removed = (removed.members + keys.count, removed.bytes + bytes)
+      guard left > 0 else { break }
       backend.delete(mark.key)
     }
+    return removed
   }
 }

@@ -53,6 +53,7 @@ extension Keyspace {
     try meter.charge(WorkMeter.lookupUnits + stored.count)
     guard let value = backend.get(stored) else { return nil }
     try meter.charge(value.count)
+    try meter.gather(value.count)
     return value
   }
 
@@ -74,6 +75,7 @@ extension Keyspace {
     let former = backend.replace(value, for: stored)
     counts.change(bytes: value.count - (former?.count ?? -stored.count))
     try meter.charge(former?.count ?? 0)
+    try noteChange(of: stored, holding: value.count + (former?.count ?? 0))
     return former
   }
 
@@ -85,6 +87,7 @@ extension Keyspace {
     beginUndo()
     backend.add(value, for: stored)
     counts.change(bytes: stored.count + value.count)
+    try noteChange(of: stored, holding: value.count)
   }
 
   /// Removes the member at a stored key.
@@ -97,7 +100,13 @@ extension Keyspace {
     guard let former = backend.replace(nil, for: stored) else { return nil }
     counts.change(bytes: -stored.count - former.count)
     try meter.charge(former.count)
+    try noteChange(of: stored, holding: former.count)
     return former
+  }
+
+  private mutating func noteChange(of stored: Bytes, holding bytes: Int) throws(CommandError) {
+    tally.members += 1
+    try meter.hold(WorkMeter.recordBytes + stored.count + bytes)
   }
 
   /// Visits the records of a section in key order, until `visit` returns false. `visit` receives the part of
@@ -122,6 +131,8 @@ extension Keyspace {
       do throws(CommandError) {
         try meter.charge(WorkMeter.visitUnits + stored.count + value.bytes.count)
         try meter.note(loaded: value.total, at: stored)
+        // Commands search through lists without keeping their elements.
+        if collection.kind != .list { try meter.gather(stored.count + value.bytes.count) }
         return try visit(stored[offset...], value.bytes)
       } catch {
         failure = error
@@ -152,8 +163,11 @@ extension Keyspace {
       source.isLarge, source.isOfIntegers, source.hasBlocks
     )
     for section in source.sections {
-      var records: [(rest: Bytes, value: Bytes)] = []
-      try visit(section, of: source) { rest, value in
+      var (records, bytes) = ([(rest: Bytes, value: Bytes)](), 0)
+      let limit = meter.memoryLimit
+      try visit(section, of: source) { rest, value throws(CommandError) in
+        bytes += WorkMeter.recordBytes + rest.count + value.count
+        try limit.check(bytes)
         records.append((Bytes(rest), value))
         return true
       }

@@ -133,6 +133,7 @@ extension Keyspace {
       return keys == 0 ? nil : .init(number: number, keys: keys, expiring: counts.expiring[number])
     }
     return KeyspaceFigures(
-      databases: databases, expired: counts.expired, changes: counts.changes, keys: counts.keys)
+      databases: databases, expired: counts.expired, changes: counts.changes, keys: counts.keys,
+      evicted: counts.evicted, settings: StoredSettings.read(from: backend))
   }
 }

@@ -40,6 +40,20 @@ package struct Keyspace: Sendable {
   private var changes: [Change] = []
   /// The keys of blocks that were found recently.
   var blockHints = BlockHints()
+  /// The changes of the current log entry so far.
+  var tally = Tally()
+  /// Whether the current commands were sent to a node whose data was full.
+  var isFull = false
+  /// The position after the last command of the running transaction; nil outside of one.
+  private var transaction: UndoLog.Mark?
+
+  /// The counts of a log entry that its results may depend on, unlike the units of its work.
+  struct Tally: Sendable {
+    /// The numbers of keys and of members that it has set or removed.
+    var keys = 0
+    var members = 0
+    fileprivate var draws: UInt64 = 0
+  }
 
   private enum Change {
     case set(record: Bytes, expiry: UInt64?, namespace: Bytes, key: Bytes)
@@ -69,6 +83,12 @@ package struct Keyspace: Sendable {
     var event = KeyEvent(index: revision, namespace: namespace, key: key, content: content)
     (event.command, event.isNew) = (name ?? command, isNew)
     if backend.undoLog.isOpen { backend.undoLog.hold(event) } else { record(event) }
+  }
+
+  /// Returns a number that differs for each random choice in a log entry.
+  mutating func nextDraw() -> UInt64 {
+    tally.draws += 1
+    return rules.unitsOnlyReject ? tally.draws : UInt64(meter.units)
   }
 
   private mutating func record(_ event: KeyEvent) {
@@ -164,6 +184,7 @@ extension Keyspace {
       return nil
     }
     try meter.charge(part.bytes.count)
+    try meter.gather(part.bytes.count)
     return (header, part)
   }
 }
@@ -186,6 +207,7 @@ extension Keyspace {
     key: Bytes
   ) throws(CommandError) {
     try meter.charge((isUpdate ? WorkMeter.updateUnits : WorkMeter.changeUnits) + key.count + payload.count)
+    try meter.hold(WorkMeter.recordBytes + key.count + payload.count)
     if !isUpdate { try chargeForUndo(namespace, key) }
     if !rules.limitsWork, expiry ?? .max > time { storedBytes &+= payload.count }
     let record = StoredValue.encoded(kind, payload, expiry: expiry, version: revision)
@@ -215,25 +237,32 @@ extension Keyspace {
 
   /// Removes all keys of `namespace`, or of all namespaces if it's nil.
   mutating func clear(namespace: Bytes?) throws(CommandError) {
-    guard !backend.undoLog.isOpen else { return try removeAll(in: namespace) }
+    guard !backend.undoLog.isOpen || rules.undoesCheaply else { return try removeAll(in: namespace) }
     let count = namespace.map { self.count(namespace: $0) } ?? 0
     let single = count > Self.removedSingly ? 0 : count
     try meter.charge(WorkMeter.clearUnits + single * WorkMeter.changeUnits)
     changes.append(.clear(namespace: namespace))
   }
 
-  /// Applies the pending changes, and makes those of a script permanent.
+  /// Ends a command. Applies the pending changes, and makes those of a script permanent, unless it's part of a
+  /// transaction.
   mutating func commit() {
+    guard transaction == nil else {
+      makeChanges()
+      transaction = mark
+      return
+    }
     // Nothing can fail from here on, so the pending changes needn't be recorded.
     if backend.undoLog.isOpen {
       for event in backend.undoLog.events { record(event) }
-      backend.undoLog.close()
+      backend.keepChanges()
     }
     makeChanges()
   }
 
   /// Discards the pending changes, and undoes those of a script.
   mutating func rollBack() {
+    if let transaction { return goBack(to: transaction) }
     forgetChanges()
     guard let start = backend.undoLog.start else { return }
     undo(to: start)
@@ -250,6 +279,7 @@ extension Keyspace {
   }
 
   private mutating func make(_ change: Change) {
+    tally.keys += 1
     switch change {
     case .set(let record, let expiry, let namespace, let key): store(record, expiry: expiry, namespace, key)
     case .remove(let namespace, let key, let keepsMembers):
@@ -320,6 +350,19 @@ extension Keyspace {
   /// rejected. For a script, this includes the changes of all its commands.
   mutating func beginUndo() { backend.undoLog.open(with: counts) }
 
+  /// Starts a transaction. Until it ends, its commands can be undone, and their events are held back. Counter-example
+  /// to recording them at once: a message is delivered, and then the rest of its transaction is undone.
+  mutating func beginTransaction() {
+    beginUndo()
+    transaction = mark
+  }
+
+  /// Makes all changes of the transaction permanent, or undoes them.
+  mutating func endTransaction(isKept: Bool) {
+    transaction = nil
+    if isKept { commit() } else { rollBack() }
+  }
+
   /// The current position among the changes that can be undone.
   var mark: UndoLog.Mark { backend.undoLog.mark(with: counts) }
 
@@ -337,9 +380,11 @@ extension Keyspace {
   /// Charges for the old value of a key, which is kept in case the change is undone.
   private mutating func chargeForUndo(_ namespace: Bytes, _ key: Bytes) throws(CommandError) {
     guard backend.undoLog.isOpen else { return }
-    try meter.charge(WorkMeter.lookupUnits)
+    if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
-    if let former = backend.part(Self.former, of: stored) { try meter.charge(former.total) }
+    guard let former = backend.part(Self.former, of: stored) else { return }
+    try meter.charge(former.total)
+    try meter.hold(former.total)
   }
 
   /// Removes keys one by one, because each removal may have to be undone.

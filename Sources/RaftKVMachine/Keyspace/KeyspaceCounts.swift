@@ -16,6 +16,8 @@ struct KeyspaceCounts: Hashable, Sendable {
   private(set) var expiring = [Int](repeating: 0, count: Databases.count)
   /// The number of keys that have expired since the node started.
   var expired: UInt64 = 0
+  /// The number of keys that were evicted since the node started.
+  var evicted: UInt64 = 0
   /// The number of changes to keys since the node started.
   var changes: UInt64 = 0
 
@@ -47,9 +49,9 @@ struct KeyspaceCounts: Hashable, Sendable {
 
   /// Subtracts all keys.
   mutating func clear() {
-    let (expired, changes) = (expired, changes)
+    let before = self
     self = KeyspaceCounts()
-    (self.expired, self.changes) = (expired, changes)
+    (expired, evicted, changes) = (before.expired, before.evicted, before.changes)
   }
 
   private mutating func change(_ namespace: Bytes, keys: Int, bytes: Int, expiring: Int) {
@@ -148,4 +150,8 @@ public struct KeyspaceFigures: Hashable, Sendable {
   public var changes: UInt64 = 0
   /// The number of keys in all namespaces, including expired ones that are not removed yet.
   public var keys = 0
+  /// The number of keys that were evicted since the node started.
+  public var evicted: UInt64 = 0
+  /// The settings of the cluster.
+  package var settings = ClusterSettings()
 }

@@ -14,12 +14,15 @@ public struct NodeBackend: Sendable {
   private var view: MachineStateView?
   /// The former values of the pairs that change while it's open.
   var undoLog = UndoLog()
+  /// The ranges that were removed since the ``undoLog`` was opened.
+  private var cleared = ClearedRanges()
+  private var heads: LongValueHeads?
 
   /// Creates an empty backend in memory.
   public init() {}
 
   /// Creates a backend on the node's store, including its existing data.
-  init(in state: MachineState) { self.state = state }
+  init(in state: MachineState) { (self.state, heads) = (state, LongValueHeads()) }
 
   /// Creates a backend that shows a read-only view of the data at one instant.
   init(_ view: MachineStateView) { self.view = view }
@@ -33,6 +36,7 @@ public struct NodeBackend: Sendable {
 
   /// Returns the value of `key`, or nil if it's absent.
   package func get(_ key: Bytes) -> Bytes? {
+    if let layer = cleared.layer(of: key) { return cleared.layers[layer].pairs.get(key) }
     if let state { return state.get(key) }
     if let view { return view.get(key) }
     return memory.get(key)
@@ -40,18 +44,53 @@ public struct NodeBackend: Sendable {
 
   /// Returns the bytes in `range` of the value of `key`, or nil if the key is absent.
   package func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
-    if let state { return state.part(range, of: key) }
+    if let layer = cleared.layer(of: key) { return cleared.layers[layer].pairs.part(range, of: key) }
+    if let state { return part(range, of: key, in: state) }
     if let view { return view.part(range, of: key) }
     return memory.part(range, of: key)
   }
 
+  private func part(_ range: Range<Int>, of key: Bytes, in state: MachineState) -> ValuePart? {
+    if let known = heads?.part(range, of: key) { return known }
+    guard let found = state.part(range, of: key) else { return nil }
+    if range.upperBound <= LongValueHeads.kept.upperBound, LongValueHeads.keeps(key, valueBytes: found.total),
+      let head = state.part(LongValueHeads.kept, of: key)
+    {
+      heads?.note(head, of: key)
+    }
+    return found
+  }
+
+  /// Closes the ``undoLog``, and makes its changes permanent.
+  mutating func keepChanges() {
+    undoLog.close()
+    guard !cleared.layers.isEmpty else { return }
+    for layer in Swift.exchange(&cleared.layers, with: []) {
+      delete(from: layer.lower, to: layer.upper)
+      layer.pairs.scan(from: layer.lower, to: layer.upper) { key, value in
+        write(value, for: key)
+        return true
+      }
+    }
+  }
+
   /// Undoes the changes after a position in the ``undoLog``.
   mutating func undo(to mark: UndoLog.Mark) {
-    for (key, former) in undoLog.rewind(to: mark) { write(former, for: key) }
+    for step in undoLog.rewind(to: mark) {
+      switch step {
+      case .restore(let key, let former): write(former, for: key)
+      case .uncover: cleared.layers.removeLast()
+      }
+    }
   }
 
   /// Sets or removes the value of `key`, without noting the former one.
   private mutating func write(_ value: Bytes?, for key: Bytes) {
+    if let layer = cleared.layer(of: key) {
+      guard let value else { return cleared.layers[layer].pairs.delete(key) }
+      return cleared.layers[layer].pairs.put(value, for: key)
+    }
+    heads?.note(written: value, for: key)
     if let value {
       if let state { state.put(value, for: key) } else if !isBlank { memory.put(value, for: key) }
     } else {
@@ -76,13 +115,19 @@ public struct NodeBackend: Sendable {
   mutating func add(_ value: Bytes, for key: Bytes) {
     assert(get(key) == nil, "otherwise, removing the key could bring back its former value")
     if undoLog.isOpen { undoLog.note(key, former: nil) }
+    guard cleared.layer(of: key) == nil else { return write(value, for: key) }
+    heads?.note(written: value, for: key)
     if let state { state.add(value, for: key) } else { memory.put(value, for: key) }
   }
 
   /// Sets or removes the value of `key`, and returns the previous value.
   mutating func replace(_ value: Bytes?, for key: Bytes) -> Bytes? {
     let former: Bytes?
-    if let state {
+    if cleared.layer(of: key) != nil {
+      former = get(key)
+      write(value, for: key)
+    } else if let state {
+      heads?.note(written: value, for: key)
       former = state.exchange(value, for: key, returning: 0..<Int.max)?.bytes
     } else if let value {
       former = memory.exchange(value, for: key, returning: 0..<Int.max)?.bytes
@@ -108,6 +153,7 @@ public struct NodeBackend: Sendable {
   /// none.
   package mutating func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
     if undoLog.isOpen { return replace(value, for: key).map { ValuePart(range, of: $0) } }
+    heads?.note(written: value, for: key)
     if let state { return state.exchange(value, for: key, returning: range) }
     return memory.exchange(value, for: key, returning: range)
   }
@@ -129,18 +175,24 @@ public struct NodeBackend: Sendable {
   /// Removes all keys with `lower <= key < upper`, however many there are.
   package mutating func delete(from lower: Bytes, to upper: Bytes) {
     if undoLog.isOpen {
-      var former: [(key: Bytes, value: Bytes?)] = []
-      scan(from: lower, to: upper) { key, value in
-        former.append((key, value))
+      guard !cleared.hide(from: lower, to: upper) else { return undoLog.noteClearedRange() }
+      var keys: [Bytes] = []
+      scan(from: lower, to: upper, upTo: 0) { key, _ in
+        keys.append(key)
         return true
       }
-      for (key, value) in former { undoLog.note(key, former: value) }
+      for key in keys { delete(key) }
+      return
     }
+    heads?.removeAll()
     if let state { state.delete(from: lower, to: upper) } else { memory.delete(from: lower, to: upper) }
   }
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
   package func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
+    guard cleared.layers.isEmpty else {
+      return scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
+    }
     if let state { return state.scan(from: lower, to: upper, visit) }
     if let view { return view.scan(from: lower, to: upper, visit) }
     memory.scan(from: lower, to: upper, visit)
@@ -148,6 +200,24 @@ public struct NodeBackend: Sendable {
 
   /// Visits pairs in the same way, with only the first `length` bytes of each value.
   package func scan(
+    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    guard !cleared.layers.isEmpty else { return scanStore(from: lower, to: upper, upTo: length, visit) }
+    var isGoingOn = true
+    func pass(_ key: Bytes, _ value: ValuePart) -> Bool {
+      isGoingOn = visit(key, value)
+      return isGoingOn
+    }
+    for part in cleared.parts(from: lower, to: upper) where isGoingOn {
+      if let layer = part.layer {
+        cleared.layers[layer].pairs.scan(from: part.lower, to: part.upper, upTo: length, pass)
+      } else {
+        scanStore(from: part.lower, to: part.upper, upTo: length, pass)
+      }
+    }
+  }
+
+  private func scanStore(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     if let state { return state.scan(from: lower, to: upper, upTo: length, visit) }

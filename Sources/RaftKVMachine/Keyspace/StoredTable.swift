@@ -31,6 +31,8 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case libraries = 11
   /// The functions by name. Each value is a byte, which is 1 if the function is read-only, and the name of its library.
   case functions = 12
+  /// The settings of the cluster. See ``StoredSettings``.
+  case settings = 13
 
   /// The length of the group and the table number in bytes.
   static var prefixBytes: Int { 5 }

@@ -9,7 +9,26 @@ extension Words {
   }
 }
 
+extension Words {
+  /// Whether the request runs a script that isn't a function. Only running it shows whether it adds data.
+  package var isScript: Bool { ["eval", "evalsha"].contains(CommandTable.command(of: self)?.name) }
+}
+
 extension KeyValueCommand {
+  /// The command in the form that a full node may propose; nil if it adds data for certain.
+  ///
+  /// Counter-example to rejecting all scripts: a client can't release its lock, or delete a job.
+  package var whileFull: KeyValueCommand? {
+    if case .by(let login, let command) = self { return command.whileFull.map { .by(login, $0) } }
+    guard case .run(let calls, let watched) = self,
+      calls.allSatisfy({ !$0.arguments.mayGrowData || $0.arguments.isScript })
+    else { return nil }
+    guard case .marks(let marks) = ReservedCall(firstOf: calls) else {
+      return .run(calls, watched: watched, marks: .whileFull)
+    }
+    return .run(Array(calls.dropFirst()), watched: watched, marks: marks.union(.whileFull))
+  }
+
   package var mayGrowData: Bool {
     switch self {
     case .put: true

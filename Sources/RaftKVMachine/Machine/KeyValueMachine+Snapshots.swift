@@ -27,6 +27,7 @@ extension KeyValueMachine {
     pairs.end(in: &keyspace.backend)
     keyspace.time = keyspace.storedTime
     users = UserTable(in: keyspace.backend)
+    settings = StoredSettings.read(from: keyspace.backend)
     keyspace.backend.keep(keyspace.counts, at: keyspace.time)
   }
 }
@@ -57,6 +58,7 @@ private struct RestoredPairs {
       userBytes += value.count
       isKnown = userBytes <= UserTable.bytesMax && UserTable.isReadable(key, value)
     case .backups: isKnown = BackupState.isReadable(key, value)
+    case .settings: isKnown = StoredSettings.isReadable(key, value)
     case .scripts: isKnown = StoredScripts.isReadable(key, value)
     // No content makes a command trap. Whether the records fit together isn't checked.
     case .members: isKnown = StoredCollection.isReadable(member: key)

@@ -8,15 +8,20 @@ import RaftServer
 // know yet that the user is off.
 
 extension KeyValueMachine {
-  /// Returns the lowest level that can read a command. Users came with level 2, backups with level 3, and
-  /// scripts with level 4.
+  /// Returns the lowest level that can read a command. Users came with level 2, backups with level 3,
+  /// scripts with level 4, and transactions that are undone with level 6.
   public static func level(of command: KeyValueCommand) -> UInt8 {
     switch command {
     case .by(_, let command): max(2, level(of: command))
     case .users(let changes): changes.reduce(2) { max($0, $1.user?.level ?? $0) }
     case .backup: 3
     case .run(let calls, _):
-      calls.reduce(FeatureLevel.lowest) { max($0, CommandTable.command(of: $1.arguments)?.level ?? $0) }
+      calls.reduce(FeatureLevel.lowest) {
+        max(
+          $0,
+          CommandTable.command(of: $1.arguments)?.level ?? ($1.isReserved ? FeatureLevel.ofReservedCalls : $0)
+        )
+      }
     case .put, .delete, .tick, .change: FeatureLevel.lowest
     }
   }
@@ -38,12 +43,22 @@ extension KeyValueMachine {
       }
       return perform(command)
     }
+    switch reservedCall(in: calls) {
+    // Nodes evict by themselves, without a user.
+    case .evict, .used: return perform(command)
+    case .marks(let marks): return perform(calls.dropFirst(), watched: watched, marks, by: entry)
+    case .set, .victims, nil: return perform(calls[...], watched: watched, [], by: entry)
+    }
+  }
+
+  private mutating func perform(
+    _ calls: ArraySlice<KeyValueCall>, watched: [WatchedKey], _ marks: RunMarks, by entry: UserTable.Entry?
+  ) -> KeyValueOutcome {
     let denials = calls.map { Self.denial(of: $0, entry, &keyspace.meter) }
     let allowed = zip(calls, denials).filter { $0.1 == nil }.map(\.0)
-    guard allowed.count < calls.count else { return perform(command, with: entry?.rights) }
-    guard case .replies(let replies) = perform(.run(allowed, watched: watched), with: entry?.rights) else {
-      return .changed
-    }
+    let outcome = perform(allowed[...], watched: watched, marks, with: entry?.rights)
+    let isUndone = marks.contains(.transaction) && keyspace.meter.refusal != nil
+    guard allowed.count < calls.count, !isUndone, case .replies(let replies) = outcome else { return outcome }
     var rest = replies[...]
     return .replies(denials.map { $0.map { .error($0.text) } ?? rest.popFirst() ?? .null })
   }
@@ -52,6 +67,9 @@ extension KeyValueMachine {
     of call: KeyValueCall, _ entry: UserTable.Entry?, _ meter: inout WorkMeter
   ) -> Denial? {
     guard let entry else { return .loginRequired }
+    if call.isReserved, case .set = ReservedCall(firstOf: [call]), !entry.rights.allows("config|set") {
+      return .command("config|set")
+    }
     // Unknown commands get their own error when they run.
     guard let info = call.arguments.first.flatMap(CommandTable.find) else { return nil }
     do throws(Denial) {
@@ -76,7 +94,7 @@ extension KeyValueMachine {
     guard query.isOfClient else { return answer(query) }
     let entry = users.entry(for: login)
     if let entry, entry.rights.isUnrestricted { return answer(query) }
-    var meter = WorkMeter()
+    var meter = WorkMeter(settings)
     guard case .run(let calls) = query else {
       guard let entry else { return .forbidden(needsLogin: true) }
       do throws(Denial) { try entry.rights.check(query, &meter) } catch {
@@ -105,7 +123,8 @@ extension KeyValueQuery {
   /// Whether the query comes from a client, not from the node itself.
   fileprivate var isOfClient: Bool {
     switch self {
-    case .get, .run, .namespaces, .versions, .lookup, .page, .namespacePage, .changes: true
+    case .run(let calls): if case .victims = ReservedCall(firstOf: calls) { false } else { true }
+    case .get, .namespaces, .versions, .lookup, .page, .namespacePage, .changes: true
     case .clock, .changed, .messages, .position, .figures, .users, .backups, .by: false
     }
   }

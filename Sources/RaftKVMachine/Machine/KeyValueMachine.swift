@@ -9,18 +9,29 @@ import RaftStore
 public struct KeyValueMachine: StateMachine {
   /// The number of expired keys that each command, or tick, removes in addition to its own work. It grows
   /// with that work, so that reclaiming keeps up with clients that create many keys at once.
-  private var reclaimedWithCommand: Int { 4 + min(keyspace.meter.units / WorkMeter.changeUnits, 1_024) }
+  var reclaimedWithCommand: Int {
+    guard !keyspace.rules.unitsOnlyReject else { return 4 + 2 * keyspace.tally.keys }
+    return 4 + min(keyspace.meter.units / WorkMeter.changeUnits, 1_024)
+  }
   private static var reclaimedWithTick: Int { 1_000 }
   /// The same limit for members of removed collections.
-  private var membersWithCommand: Int { min(16 + keyspace.meter.units / WorkMeter.lookupUnits, 10_000) }
+  var membersWithCommand: Int {
+    guard !keyspace.rules.unitsOnlyReject else {
+      return 16 + 4 * keyspace.tally.keys + 2 * keyspace.tally.members
+    }
+    return min(16 + keyspace.meter.units / WorkMeter.lookupUnits, 10_000)
+  }
   private static var membersWithTick: Int { 1_000 }
 
   /// The data.
   package internal(set) var keyspace: Keyspace
   /// The users and their rights.
   var users: UserTable
+  /// The settings of the cluster, as stored.
+  package internal(set) var settings: ClusterSettings
+  let victims = VictimChooser()
   /// The context for commands in the log, and the one for reads that only this node runs.
-  private let logContext = CommandContext()
+  let logContext = CommandContext()
   private let readContext: CommandContext
 
   /// Creates an empty store in memory.
@@ -35,6 +46,7 @@ public struct KeyValueMachine: StateMachine {
   public init(backend: NodeBackend, history: ChangeHistory = ChangeHistory()) {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
+    settings = StoredSettings.read(from: backend)
     readContext = logContext.forReads()
     keyspace.history = history
     keyspace.time = keyspace.storedTime
@@ -46,7 +58,10 @@ public struct KeyValueMachine: StateMachine {
     keyspace.revision = context.revision
     keyspace.rules = Rules(context)
     keyspace.history.begin(context.revision)
-    keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
+    keyspace.tally = Keyspace.Tally()
+    keyspace.meter =
+      keyspace.rules.takesLimitsFromSettings
+      ? WorkMeter(settings) : keyspace.rules.limitsWork ? WorkMeter() : .unlimited
     if context.time > keyspace.time {
       keyspace.time = context.time
       keyspace.storeTime()
@@ -65,16 +80,7 @@ public struct KeyValueMachine: StateMachine {
       _ = make([KeyChange(namespace: namespace, key: key, action: .put(value, milliseconds: nil))])
     case .delete(let namespace, let key):
       _ = make([KeyChange(namespace: namespace, key: key, action: .delete)])
-    case .run(let calls, let watched):
-      for key in watched {
-        // If these checks take too much work, the commands fail for the same reason.
-        guard let version = try? keyspace.version(of: key) else { break }
-        guard version == key.version else { return .changed }
-      }
-      let replies = execute(calls, in: logContext.limited(to: rights))
-      keyspace.reclaimExpired(limit: reclaimedWithCommand)
-      keyspace.reclaimMembers(limit: membersWithCommand)
-      return .replies(replies)
+    case .run(let calls, let watched): return perform(calls, watched: watched, with: rights)
     case .tick:
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
       keyspace.reclaimMembers(limit: Self.membersWithTick)
@@ -89,16 +95,6 @@ public struct KeyValueMachine: StateMachine {
     return .done
   }
 
-  private mutating func execute(_ calls: [KeyValueCall], in context: CommandContext) -> [Reply] {
-    guard keyspace.rules.limitsWork else {
-      var budget = ByteBudget()
-      return calls.map { budget.execute($0, on: &keyspace) }
-    }
-    return calls.map {
-      CommandInterpreter.execute($0.arguments, namespace: $0.namespace, in: context, on: &keyspace)
-    }
-  }
-
   /// Answers a query from the state after the last command.
   public func read(_ query: KeyValueQuery) -> KeyValueAnswer {
     if case .by(let login, let query) = query { return answer(query, by: login) }
@@ -109,12 +105,15 @@ public struct KeyValueMachine: StateMachine {
   func answer(_ query: KeyValueQuery, with rights: Rights? = nil) -> KeyValueAnswer {
     let revision = keyspace.revision
     var view = keyspace
-    (view.meter, view.rules) = (WorkMeter(answerBytesMax: .max), .latest)
+    (view.meter, view.rules) = (WorkMeter(settings), .latest)
     switch query {
     case .get(let namespace, let key):
       guard let value = JSONView.value(of: key, in: namespace, &view) else { return .value(nil) }
       return value.json.map { .value($0) } ?? .notText
     case .run(let calls):
+      if case .victims(let bytesMax) = ReservedCall(firstOf: calls) {
+        return .replies([eviction(below: bytesMax)])
+      }
       let context = readContext.limited(to: rights)
       var replies: [Reply] = []
       var bytes = 0
@@ -147,7 +146,7 @@ public struct KeyValueMachine: StateMachine {
       return .clock(now: keyspace.time, nextExpiry: keyspace.hasGarbage ? keyspace.time : keyspace.nextExpiry)
     case .lookup(let namespace, let key):
       return .found(KeyFinding(value: JSONView.value(of: key, in: namespace, &view), time: keyspace.time))
-    case .page(let query): return .page(.read(query, from: keyspace))
+    case .page(let query): return .page(.read(query, from: view))
     case .namespacePage(let lower, let limit):
       return .namespacePage(.read(from: lower, limit: limit, in: keyspace.backend))
     case .changes(let query):

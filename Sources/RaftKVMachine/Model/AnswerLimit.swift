@@ -2,7 +2,7 @@ import RaftCore
 
 /// The limits for answers. A request of a few bytes can ask for many values, again and again.
 package enum AnswerLimit {
-  /// The maximum size of the answers to one log entry, in bytes. Every replica builds them.
+  /// The maximum size of the answers to one log entry below feature level 6, in bytes. Every replica builds them.
   static let entryBytes = 8 << 20
 
   /// The size of answers at which a group of reads ends. The other reads run once the client has received
@@ -11,10 +11,25 @@ package enum AnswerLimit {
   /// The maximum number of namespaces in the answer to NAMESPACES.
   package static let namespaces = 16_384
 
-  /// The maximum size of the answer to one command, in bytes.
+  /// The maximum size of the answer to one command below feature level 6, or to one without data, in bytes.
   package static let replyBytes = 32 << 20
 
   package static let tooLong = CommandError("ERR the answer would have more than \(replyBytes) bytes")
+}
+
+/// A limit on the bytes that one command gathers.
+struct ByteLimit {
+  let bytesMax: Int
+  private let setting: ClusterSetting
+  private let settings: ClusterSettings?
+
+  init(bytesMax: Int, _ setting: ClusterSetting, of settings: ClusterSettings?) {
+    (self.bytesMax, self.setting, self.settings) = (bytesMax, setting, settings)
+  }
+
+  func check(_ bytes: Int) throws(CommandError) {
+    guard bytes <= bytesMax else { throw settings.map { .over(setting, of: $0) } ?? AnswerLimit.tooLong }
+  }
 }
 
 extension Reply {

@@ -9,6 +9,7 @@ package struct CommandError: Error, Hashable {
   static var notFloat: Self { Self("ERR value is not a valid float") }
   static var overflow: Self { Self("ERR increment or decrement would overflow") }
   static var noSuchKey: Self { Self("ERR no such key") }
+  package static var dataFull: Self { Self("OOM command not allowed when used memory > 'maxmemory'.") }
   static var tooLong: Self { Self("ERR string exceeds maximum allowed size (proto-max-bulk-len)") }
 
   package static func arity(_ name: String) -> Self {

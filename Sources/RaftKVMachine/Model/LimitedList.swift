@@ -4,10 +4,13 @@ import RaftCore
 struct LimitedList {
   private(set) var items: [Reply] = []
   private var bytes = 0
+  private let limit: ByteLimit
+
+  init(_ meter: borrowing WorkMeter) { limit = meter.replyLimit }
 
   mutating func append(_ item: Reply) throws(CommandError) {
     bytes += item.bytes
-    guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+    try limit.check(bytes)
     items.append(item)
   }
 }

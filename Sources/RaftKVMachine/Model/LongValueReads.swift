@@ -9,7 +9,6 @@ struct LongValueReads: Hashable, Sendable {
   /// The size of the values that are assumed to stay cached. It can't depend on a node's store or options,
   /// because all replicas must reject the same commands.
   private static let cachedBytes = 24 << 20
-  private static let reloadedBytesMax = 512 << 20
 
   private var keys: Set<Bytes> = []
   private var loadedBytes = 0
@@ -17,13 +16,13 @@ struct LongValueReads: Hashable, Sendable {
 
   /// Counts a read, and returns whether it's within the limit. The first read of a key is free, so that a command
   /// can list or delete many long values.
-  mutating func admit(_ key: Bytes, bytes: Int) -> Bool {
+  mutating func admit(_ key: Bytes, bytes: Int, reloadedMax: Int) -> Bool {
     guard bytes >= Self.longBytes else { return true }
     if keys.insert(key).inserted {
       loadedBytes += bytes
     } else if loadedBytes > Self.cachedBytes {
       reloadedBytes += bytes
     }
-    return reloadedBytes <= Self.reloadedBytesMax
+    return reloadedBytes <= reloadedMax
   }
 }

@@ -19,6 +19,7 @@ package enum ReplySignal: Hashable, Sendable {
   fileprivate static let waitingCode = "WAITING "
   fileprivate static let wrongTypeCode = "WRONGTYPE "
   fileprivate static let noGroupCode = "NOGROUP "
+  fileprivate static let overSettingCode = "ERR not executed, over a limit: "
 }
 
 extension CommandError {
@@ -32,6 +33,21 @@ extension CommandError {
     Self(
       "ERR not executed: this command and those sent together with it answer more than "
         + "\(AnswerLimit.entryBytes) bytes")
+  }
+
+  /// Returns the error for ``ReplySignal/overBudget`` from feature level 6 on, which names the setting.
+  static func over(_ setting: ClusterSetting, of settings: ClusterSettings) -> Self {
+    let what =
+      switch setting {
+      case .workLimit: "it takes too much work"
+      case .replyLimit: "the reply is too long"
+      case .valueLimit: "a value is too long"
+      default: "it needs too much memory"
+      }
+    let limit = setting.text(of: settings[setting]) + (setting.kind == .bytes ? " bytes" : "")
+    return Self(
+      ReplySignal.overSettingCode
+        + "\(what) (the limit is \(limit), set by raftnode config set \(setting.name))")
   }
 
   /// The error for ``ReplySignal/wrongType``.
@@ -67,7 +83,19 @@ extension Reply {
   }
 
   /// Whether the signal is ``ReplySignal/overBudget``.
-  package var isOverBudget: Bool {
+  package var isOverBudget: Bool { isOverSetting || isOverFixedLimit }
+
+  /// Whether the signal is ``ReplySignal/overBudget`` in its spelling from feature level 6 on.
+  package var isOverSetting: Bool {
+    if case .error(let text) = self {
+      text.utf8.starts(with: ReplySignal.overSettingCode.utf8)
+    } else {
+      false
+    }
+  }
+
+  /// Whether the signal is ``ReplySignal/overBudget`` in one of its earlier spellings.
+  var isOverFixedLimit: Bool {
     guard case .error(let text) = self else { return false }
     return text.utf8.elementsEqual(CommandError.tooMuchWork.text.utf8)
       || text.utf8.elementsEqual(CommandError.answersTooLong.text.utf8)

@@ -48,4 +48,18 @@ struct Rules: Hashable, Sendable {
   var checksJSON: Bool { level >= 1 }
   /// Whether options are short and ASCII. Before, they were compared as Unicode, and errors quoted all of them.
   var limitsOptions: Bool { level >= 1 }
+
+  // MARK: - Since version 0.4: work of real size
+
+  /// Whether a call can be a ``ReservedCall``. Before, it was an unknown command.
+  var hasReservedCalls: Bool { level >= 6 }
+  /// Whether the limits are ``ClusterSettings``. Before, they were constants, and memory had none.
+  var takesLimitsFromSettings: Bool { level >= 6 }
+  /// Whether units of work decide only if a command is rejected. Before, they also seeded random choices, set the
+  /// amount to reclaim, ended XAUTOCLAIM, and chose the method of ZREMRANGEBY.
+  var unitsOnlyReject: Bool { level >= 6 }
+  /// Whether changes that may be undone cost no extra lookup, and clear ranges. Before, they cleared key by key.
+  var undoesCheaply: Bool { level >= 6 }
+  /// Whether a script that the cluster has stored isn't charged for compiling.
+  var compilesKnownScriptsFree: Bool { level >= 6 }
 }

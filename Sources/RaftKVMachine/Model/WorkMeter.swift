@@ -10,8 +10,11 @@ import RaftCore
 /// nanosecond. The charge depends only on the command and the replicated state, so all replicas reject the
 /// same commands with the same error.
 package struct WorkMeter: Hashable, Sendable {
-  /// The budget of one entry in units, about 50 ms on a slow processor.
+  /// The units of about 50 ms on a slow processor. That is the budget of an entry below feature level 6, and of
+  /// work outside the state machine.
   static let unitsMax = 128 << 20
+  /// The memory that a changed record takes beyond its key and value, until its command ends.
+  static let recordBytes = 96
 
   /// Starting a command, or reading one of its words.
   static let commandUnits = 512
@@ -40,10 +43,19 @@ package struct WorkMeter: Hashable, Sendable {
 
   private(set) var units = 0
   private var isCounting = true
+  /// The source of the limits; nil for those below feature level 6.
+  let settings: ClusterSettings?
+  private var budget = unitsMax
   private var answerBytesLeft: Int
+  /// The memory that the commands may still take, in bytes.
+  private(set) var memoryBytesLeft = Int.max
+  private var gatheredBytes = 0
   private var longValues = LongValueReads()
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
+  /// The digests of the stored scripts that this budget has run without paying to compile them, and their size.
+  var knownScripts: Set<Bytes> = []
+  var knownScriptBytes = 0
   /// The error that caused the first rejection. All later commands get the same one.
   package private(set) var refusal: CommandError?
 
@@ -51,7 +63,29 @@ package struct WorkMeter: Hashable, Sendable {
   ///
   /// - Parameter answerBytesMax: The maximum size of all answers together. The default is the limit for a log
   ///   entry.
-  package init(answerBytesMax: Int = AnswerLimit.entryBytes) { answerBytesLeft = answerBytesMax }
+  package init(answerBytesMax: Int = AnswerLimit.entryBytes) {
+    (settings, answerBytesLeft) = (nil, answerBytesMax)
+  }
+
+  /// Creates a meter with the limits of a cluster.
+  package init(_ settings: ClusterSettings) {
+    self.settings = settings
+    budget = Self.unitsMax * settings[.workLimit] / 50
+    (answerBytesLeft, memoryBytesLeft) = (settings[.replyLimit], settings[.workMemoryLimit])
+  }
+
+  /// The limit on the reply to one command.
+  var replyLimit: ByteLimit {
+    ByteLimit(bytesMax: settings?[.replyLimit] ?? AnswerLimit.replyBytes, .replyLimit, of: settings)
+  }
+
+  /// The limit on what a command may gather in memory.
+  var memoryLimit: ByteLimit { ByteLimit(bytesMax: memoryBytesLeft, .workMemoryLimit, of: settings) }
+
+  /// The maximum size of a string, or of a member of a collection.
+  var valueBytesMax: Int { settings?[.valueLimit] ?? 32 << 20 }
+
+  private var tooMuchWork: CommandError { settings.map { .over(.workLimit, of: $0) } ?? .tooMuchWork }
 
   /// Charges work before it's done.
   ///
@@ -60,26 +94,59 @@ package struct WorkMeter: Hashable, Sendable {
   package mutating func charge(_ count: Int) throws(CommandError) {
     guard isCounting else { return }
     if let refusal { throw refusal }
-    guard count <= Self.unitsMax - units else { throw refuse(.tooMuchWork) }
+    guard count <= budget - units else { throw refuse(tooMuchWork) }
     units += max(count, 0)
   }
 
   /// Accounts for reading a stored value, of which the command may use only a part.
   mutating func note(loaded bytes: Int, at stored: Bytes) throws(CommandError) {
-    guard !isCounting || longValues.admit(stored, bytes: bytes) else { throw refuse(.tooMuchWork) }
+    guard !isCounting || longValues.admit(stored, bytes: bytes, reloadedMax: 4 * budget) else {
+      throw refuse(tooMuchWork)
+    }
+  }
+
+  /// Accounts for memory that is needed until the entry ends, such as new values and those to restore. Counter-example
+  /// to limiting only work: a hundred APPENDs to a value of 64 MiB hold 6 GiB.
+  mutating func hold(_ bytes: Int) throws(CommandError) {
+    guard let settings else { return }
+    guard bytes <= memoryBytesLeft else { throw refuse(.over(.workMemoryLimit, of: settings)) }
+    memoryBytesLeft -= bytes
+  }
+
+  /// Accounts for data that the running command has read, and may keep until it ends. Counter-example to limiting only
+  /// its reply: BITOP names a value of 64 MiB two hundred times.
+  mutating func gather(_ bytes: Int) throws(CommandError) {
+    guard let settings else { return }
+    gatheredBytes += bytes
+    guard gatheredBytes <= settings[.workMemoryLimit] else {
+      throw refuse(.over(.workMemoryLimit, of: settings))
+    }
+  }
+
+  /// Charges for starting a command, in a script or outside of one.
+  mutating func beginCommand(words: Int) throws(CommandError) {
+    gatheredBytes = 0
+    try charge(Self.commandUnits + words * Self.wordUnits)
+  }
+
+  /// Notes the error of a command. If it's that of a ``ByteLimit``, later commands are rejected too.
+  mutating func note(_ error: CommandError) {
+    if settings != nil, refusal == nil, Reply.error(error.text).isOverSetting { refusal = error }
   }
 
   /// The remaining budget.
-  var unitsLeft: Int { refusal == nil ? Self.unitsMax - units : 0 }
+  var unitsLeft: Int { refusal == nil ? budget - units : 0 }
 
   /// Sets the remaining budget after a script has used a part of it.
-  mutating func leave(_ count: Int) { units = Self.unitsMax - count }
+  mutating func leave(_ count: Int) { units = budget - count }
 
   /// Charges for an answer before the command's changes take effect. Counter-example to charging afterwards:
   /// GETDEL removes a value, and then its answer doesn't fit.
   mutating func admit(_ answer: Reply) throws(CommandError) {
     let bytes = answer.bytes
-    guard bytes <= answerBytesLeft else { throw refuse(.answersTooLong) }
+    guard bytes <= answerBytesLeft else {
+      throw refuse(settings.map { .over(.replyLimit, of: $0) } ?? .answersTooLong)
+    }
     answerBytesLeft -= bytes
   }
 

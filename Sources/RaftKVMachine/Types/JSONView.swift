@@ -18,8 +18,8 @@ enum JSONView {
     _ value: StoredValue, namespace: Bytes, key: Bytes, units: inout Int, _ store: Keyspace
   ) -> StoredValue {
     var view = store
-    view.meter = WorkMeter(answerBytesMax: .max)
-    defer { units += WorkMeter.unitsMax - view.meter.unitsLeft }
+    view.meter = store.meter.settings.map { WorkMeter($0) } ?? WorkMeter(answerBytesMax: .max)
+    defer { units += view.meter.refusal == nil ? view.meter.units : WorkMeter.unitsMax }
     guard let collection = StoredCollection(value, namespace: namespace, key: key),
       let text = (try? json(of: collection, &view)) ?? nil
     else { return value }

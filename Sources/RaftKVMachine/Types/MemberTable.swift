@@ -39,9 +39,10 @@ struct MemberTable {
     field: Bytes, value: Bytes
   )] {
     var (found, bytes) = ([(field: Bytes, value: Bytes)](), 0)
+    let limit = store.meter.replyLimit
     try store.visit(.members, of: record) { rest, value throws(CommandError) in
       bytes += rest.count + value.count
-      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try limit.check(bytes)
       found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
       return true
     }
@@ -56,13 +57,14 @@ struct MemberTable {
     _ count: Int, mayRepeat: Bool = false, walk: RandomWalk?, _ store: inout Keyspace
   ) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
     guard count > 0 else { return [] }
-    var random = Self.draws(walk, store)
+    var random = Self.draws(walk, &store)
     if record.count <= Self.drawnFromAllMax || !mayRepeat && count >= record.count / 8 {
       var all = try self.all(&store)
       guard !all.isEmpty else { return [] }
       guard !mayRepeat else {
         // A short request can ask for any number of members.
-        try store.meter.charge(min(count, WorkMeter.unitsMax / 128) * 128)
+        try store.meter.charge(min(count, 1 << 40) * 128)
+        try store.meter.memoryLimit.check(count * 64)
         return (0..<count).map { _ in all[random.below(all.count)] }
       }
       for place in 0..<min(count, all.count - 1) {
@@ -102,9 +104,9 @@ struct MemberTable {
   }
 
   /// Returns a source of random numbers, which is different for each command.
-  private static func draws(_ walk: RandomWalk?, _ store: borrowing Keyspace) -> Draws {
+  private static func draws(_ walk: RandomWalk?, _ store: inout Keyspace) -> Draws {
     var seed: Bytes = []
-    for number in [store.revision, store.time, walk?.draw() ?? UInt64(store.meter.units)] {
+    for number in [store.revision, store.time, walk?.draw() ?? store.nextDraw()] {
       seed.append(littleEndian: number)
     }
     return Draws(state: ByteHash.hash(seed, seed: 1))

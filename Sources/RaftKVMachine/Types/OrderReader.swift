@@ -102,12 +102,13 @@ struct OrderReader {
   ) throws(CommandError) -> [OrderedRecord] {
     guard limit > 0 else { return [] }
     var (found, position, bytes) = ([OrderedRecord](), 0, 0)
+    let replyLimit = store.meter.replyLimit
     try store.visit(.order, of: collection, from: places.lower, to: places.upper) {
       place, value throws(CommandError) in
       defer { position += 1 }
       guard position >= offset else { return true }
       bytes += place.count + value.count
-      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try replyLimit.check(bytes)
       found.append(OrderedRecord(place: Bytes(place), value: value))
       return found.count < limit
     }

@@ -32,7 +32,7 @@ struct StoredHash: DataType {
   ) throws(CommandError) -> Bool {
     let wasExpired = try store.isExpired(field: field, in: record)
     if wasExpired || !keepsExpiry { try setExpiry(nil, of: field, &store) }
-    try StoredString.checkLength(value.count)
+    try StoredString.checkLength(value.count, store)
     let isNew = try store.setMember(record.stored(member: field), to: value) == nil
     if isNew { record.count += 1 }
     if max(field.count, value.count) > 64 || count > Self.compactFieldsMax { record.isLarge = true }

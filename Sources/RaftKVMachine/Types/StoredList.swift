@@ -34,11 +34,12 @@ struct StoredList: DataType {
   /// Removes elements from an end, outermost first.
   mutating func pop(_ count: Int, _ end: End, _ store: inout Keyspace) throws(CommandError) -> [Bytes] {
     var (found, bytes) = ([Bytes](), 0)
+    let limit = store.meter.replyLimit
     for _ in 0..<min(count, record.count) {
       let index = end == .left ? 0 : record.count - 1
       let element = try store.removeMember(record.stored(position: record.first &+ Int64(index))) ?? []
       bytes += element.count
-      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try limit.check(bytes)
       found.append(element)
       if end == .left { record.first += 1 }
       record.count -= 1
@@ -63,10 +64,11 @@ struct StoredList: DataType {
   /// Returns the elements in a range of indices.
   func elements(_ range: Range<Int>, _ store: inout Keyspace) throws(CommandError) -> [Bytes] {
     var (found, bytes) = ([Bytes](), 0)
+    let limit = store.meter.replyLimit
     guard !range.isEmpty else { return found }
     try visitElements(from: range.lowerBound, &store) { index, element throws(CommandError) in
       bytes += element.count + Reply.overheadBytes
-      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try limit.check(bytes)
       found.append(element)
       return index + 1 < range.upperBound
     }

@@ -180,7 +180,8 @@ struct StoredSortedSet: DataType {
       let ranks = try self.ranks(range, &store)
       // The other members may be long, so copying them is the last resort. Removing a member changes
       // two records, and the third share covers reading it.
-      let fits = ranks.count < store.meter.unitsLeft / (3 * WorkMeter.memberUnits)
+      let units = store.rules.unitsOnlyReject ? WorkMeter.unitsMax : store.meter.unitsLeft
+      let fits = ranks.count < units / (3 * WorkMeter.memberUnits)
       if ranks.count == record.count || !fits && ranks.count > record.count / 2 {
         try rebuild(without: ranks, &store)
         return ranks.count

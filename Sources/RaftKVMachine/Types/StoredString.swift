@@ -3,10 +3,6 @@ import RaftCore
 /// Access to strings, which are stored whole in the record of their key. String commands also see a JSON text as a
 /// string.
 enum StoredString {
-  /// The maximum size to which a string can grow through repeated changes. The client protocols have a lower
-  /// limit for a single request.
-  static let bytesMax = 32 << 20
-
   /// The end of the valid bit positions, which is that of the longest string in Redis.
   static let bitOffsetEnd: Int64 = 1 << 32
 
@@ -43,7 +39,8 @@ enum StoredString {
   }
 
   /// Throws an error if a string, or a member of a collection, would exceed the maximum size.
-  static func checkLength(_ count: Int) throws(CommandError) {
-    guard count <= bytesMax else { throw .tooLong }
+  static func checkLength(_ count: Int, _ store: borrowing Keyspace) throws(CommandError) {
+    guard count > store.meter.valueBytesMax else { return }
+    throw store.meter.settings.map { .over(.valueLimit, of: $0) } ?? .tooLong
   }
 }

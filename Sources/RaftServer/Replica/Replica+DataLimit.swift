@@ -12,6 +12,11 @@ extension Replica {
   /// that may make it grow. The replica itself rejects none because it can't tell which ones do.
   public var isDataFull: Bool { onLoop { host.isDataFull } }
 
+  /// The size of the data in bytes, and ``ReplicaOptions/dataBytesMax``.
+  package var dataSize: (bytes: Int, limit: Int?) {
+    onLoop { (host.running?.driver.dataBytes ?? 0, host.options.dataBytesMax) }
+  }
+
   /// The maximum number of client connections that the options and the system's open file limit allow.
   public var clientConnectionsMax: Int { onLoop { host.transport.clientConnectionsMax } }
 }

@@ -4,7 +4,7 @@ import RaftServer
 
 /// Two replicas that apply the same entries. The second one starts from a snapshot of the first.
 struct Twins {
-  private var first = KeyValueMachine()
+  private var first = KeyValueMachine.withSmallLimits
   private var second: KeyValueMachine?
   private var index: UInt64 = 0
   private var time: UInt64 = 1_700_000_000_000
@@ -71,5 +71,15 @@ struct Twins {
     guard first.snapshotBytes() == second.snapshotBytes() else {
       throw FuzzFailure(reason: "two replicas have different states")
     }
+  }
+}
+
+extension KeyValueMachine {
+  /// A machine with the limits of an operator who distrusts the clients.
+  static var withSmallLimits: KeyValueMachine {
+    var machine = KeyValueMachine()
+    let changes = [SettingChange(.workLimit, to: 50), SettingChange(.replyLimit, to: 8 << 20)]
+    _ = machine.apply(.set(changes), at: ApplyContext(revision: 0, time: 0))
+    return machine
   }
 }

@@ -94,7 +94,7 @@ extension EndToEnd {
 
     @Test("a value that is too long is refused by name, and the connection goes on")
     func longValue() async throws {
-      try await withNode { node in
+      try await withNode(["--value-bytes-max", "1048576"]) { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number)
           #expect(
@@ -181,11 +181,12 @@ extension EndToEnd {
       }
     }
 
-    @Test("answers that would not fit between two nodes are errors; the nodes stay connected")
+    @Test("answers beyond the limit are errors; the nodes stay connected")
     func answersBetweenNodes() async throws {
       try await withSteadyCluster { cluster in
         let (leader, term) = try cluster.awaitLeader()
         let follower = try #require(cluster.others(than: leader).first)
+        try follower.configure("reply-limit", "8mb")
         try await Witness.watching(follower) {
           let client = try RedisSocket(to: follower.port.number)
           try client.ask("SET", "k", String(repeating: "v", count: 1 << 20))
@@ -193,11 +194,7 @@ extension EndToEnd {
           for _ in 0..<40 { try client.ask("GET", "k") }
           try client.ask("SET", "done", "1")
           let answer = try client.ask("EXEC")
-          #expect(answer.hasPrefix("*41\r\n$1048576\r\n"))
-          #expect(
-            answer.contains(
-              "-ERR not executed: this command and those sent together with it answer more than"))
-          #expect(answer.utf8.count < 9 << 20)
+          #expect(answer.hasPrefix("-EXECABORT") && answer.contains("reply-limit"))
           #expect(try client.ask("GET", "done") == "$-1\r\n")
           // The same holds without a transaction, where every request gets a response.
           try client.send(Array(String(repeating: "GETEX k\r\n", count: 30).utf8))

@@ -210,7 +210,7 @@ struct HostileCommandTests {
 
   @Test("BITFIELD can't create a value beyond the limit")
   func longBitField() {
-    var connection = started("BITFIELD k SET u8 #2000000 1\r\n")
+    var connection = started("BITFIELD k SET u8 #70000000 1\r\n")
     let output = String(decoding: connection.takeOutput(), as: UTF8.self)
     #expect(output.hasPrefix("-ERR bit offset"))
   }
@@ -218,7 +218,7 @@ struct HostileCommandTests {
   @Test("Patterns can be removed in any order")
   func removedPatterns() {
     let connection = started("PSUBSCRIBE a b c\r\nPUNSUBSCRIBE a c x\r\n")
-    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: $0) }
+    let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: Channel($0)) }
     #expect(counts == [0, 1, 0])
     #expect(connection.subscriptions.bytes == 228)
   }

@@ -17,6 +17,8 @@ struct WorkMeterTests {
     var machine = KeyValueMachine()
     var index: UInt64 = 0
 
+    init() { (machine.settings[.workLimit], machine.settings[.replyLimit]) = (50, 8 << 20) }
+
     mutating func apply(_ command: KeyValueCommand) -> KeyValueOutcome {
       index += 1
       return machine.apply(command, at: ApplyContext(revision: index, time: 1_000))
@@ -35,7 +37,7 @@ struct WorkMeterTests {
 
   private static func words(_ line: String) -> [Bytes] { line.split(separator: " ").map { Bytes($0.utf8) } }
 
-  private static let refused = Reply.error(CommandError.tooMuchWork.text)
+  private static let refused = Reply.error(CommandError.over(.workLimit, of: Log().machine.settings).text)
 
   @Test("commands that need only part of a value take no more work on a long value")
   func longValues() {

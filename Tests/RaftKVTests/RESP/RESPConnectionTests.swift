@@ -11,7 +11,7 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 struct RESPConnectionTests {
   /// A connection to a state machine that responds when told to.
   private struct Client {
-    var connection = RESPConnection(id: 7)
+    var connection: RESPConnection
     var machine = TestMachine()
     var index: UInt64 = 0
     /// The time in milliseconds.
@@ -19,6 +19,14 @@ struct RESPConnectionTests {
     var steps: [RESPConnection.Step] = []
     /// The largest number of bytes sent at once.
     var largestPiece = 0
+
+    /// Creates a client with small limits.
+    init() {
+      var options = RESPOptions()
+      (options.valueBytesMax, options.transactionCountMax) = (1 << 20, 10_000)
+      connection = RESPConnection(id: 7, options: options)
+      (machine.settings[.workLimit], machine.settings[.replyLimit]) = (50, 8 << 20)
+    }
 
     /// Sends lines, executes the resulting operations, and returns the replies.
     mutating func send(_ text: String) -> String {
@@ -49,7 +57,9 @@ struct RESPConnectionTests {
           .success(machine.apply(login.marking(.run(calls)), at: context)), count: calls.count)
       case .transaction(let calls, let watched):
         connection.answer(
-          .success(machine.apply(login.marking(.run(calls, watched: watched)), at: context)), count: 1)
+          .success(
+            machine.apply(login.marking(.run(calls, watched: watched, marks: .transaction)), at: context)),
+          count: 1)
       case .read(let calls):
         guard case .replies(let replies) = machine.read(login.marking(.run(calls))) else { return }
         connection.answer(.success(.replies(replies)), count: calls.count)
@@ -188,19 +198,19 @@ struct RESPConnectionTests {
     #expect(client.largestPiece <= AnswerLimit.readBytes + value.count + 1_000)
   }
 
-  @Test("the replies of one entry are limited, and commands beyond the limit do not run")
+  @Test("the replies of a transaction are limited, and beyond the limit nothing runs")
   func largeTransactions() {
     var client = Client()
     let value = String(repeating: "v", count: 1 << 20)
     _ = client.send("*3\n$3\nSET\n$1\nk\n$\(value.count)\n\(value)\n")
     let answer = client.send(
       "MULTI\n" + String(repeating: "GET k\n", count: 12) + "GETDEL k\nEXEC\nSTRLEN k\n")
-    #expect(answer.utf8.count <= AnswerLimit.entryBytes + 2_000)
-    #expect(answer.contains("-" + CommandError.answersTooLong.text))
-    #expect(answer.hasSuffix("-\(CommandError.answersTooLong.text)|:\(value.count)|"))
+    let refusal = CommandError.over(.replyLimit, of: client.machine.settings)
+    #expect(
+      answer.hasSuffix("|-EXECABORT Transaction discarded because of: \(refusal.message)|:\(value.count)|"))
     #expect(
       client.send("*41\n$4\nMGET\n" + String(repeating: "$1\nk\n", count: 40))
-        == "-ERR the answer would have more than 33554432 bytes|")
+        == "-\(refusal.text)|")
   }
 
   @Test(
@@ -354,6 +364,18 @@ struct RESPConnectionTests {
       #expect(client.send("NG\n") == "+PONG|")
       #expect(client.connection.nextDeadline == nil)
     }
+  }
+
+  @Test("time in which the node didn't read doesn't count for a request, and a large one has longer")
+  func deadlineAfterPause() {
+    var client = Client()
+    client.connection.noteNotReading(at: 60_000)
+    _ = client.send("*3\n$3\nSET\n$1\nk\n$1048576\n" + String(repeating: "v", count: 1 << 20))
+    #expect(client.connection.nextDeadline == 70_000)
+    client.connection.advance(to: 70_000, isReading: true)
+    #expect(client.connection.nextDeadline == 71_000)
+    client.connection.advance(to: 71_000, isReading: true)
+    #expect(client.send("").hasPrefix("-ERR the request did not arrive whole"))
   }
 
   @Test("the memory that a client uses is counted: watches, queued commands, names")

@@ -56,7 +56,7 @@ enum HashCommands {
 
   private static func getFields(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let hash = try hash(call, &store)
-    var reply = LimitedList()
+    var reply = LimitedList(store.meter)
     for index in 2..<call.count {
       try reply.append(try hash?.value(of: call.arguments.slice(index), &store).map { .bulk($0) } ?? .null)
     }

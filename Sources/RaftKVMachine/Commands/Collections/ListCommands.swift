@@ -49,7 +49,7 @@ enum ListCommands {
         guard found != nil || !onlyIfPresent else { return .integer(0) }
         var list = try found.orNew(call.key, in: call.namespace, &store)
         for index in 2..<call.count {
-          try StoredString.checkLength(call.arguments.length(of: index))
+          try StoredString.checkLength(call.arguments.length(of: index), store)
           try list.push(call[index], end, &store)
         }
         try list.save(&store)
@@ -120,7 +120,7 @@ enum ListCommands {
     guard let index = index(try call.integer(2), in: list) else {
       throw CommandError("ERR index out of range")
     }
-    try StoredString.checkLength(call.arguments.length(of: 3))
+    try StoredString.checkLength(call.arguments.length(of: 3), store)
     try list.set(call[3], at: index, &store)
     try list.save(&store)
     return .ok
@@ -162,7 +162,7 @@ enum ListCommands {
     else {
       return .integer(-1)
     }
-    try StoredString.checkLength(call.arguments.length(of: 4))
+    try StoredString.checkLength(call.arguments.length(of: 4), store)
     try list.insert(call[4], at: word == "BEFORE" ? index : index + 1, &store)
     try list.save(&store)
     return .integer(Int64(list.count))

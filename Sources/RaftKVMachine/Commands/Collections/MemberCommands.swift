@@ -44,7 +44,7 @@ enum MemberCommands {
     let options = try MemberScanOptions(call)
     let (found, next) = try MemberTable(collection).page(from: cursor, count: options.count, &store)
     // Only the store's own meter may reject a command, because later commands are then sent again.
-    var items = LimitedList()
+    var items = LimitedList(store.meter)
     for (member, value) in found {
       if let pattern = options.pattern, try !pattern.matches(member, charging: &store.meter) { continue }
       if kind == .sortedSet { try store.meter.charge(score: StoredSortedSet.score(value)) }
@@ -80,7 +80,7 @@ enum MemberCommands {
       // The score is formatted again each time that a member repeats.
       try store.meter.charge(max(chosen.count - collection.count, 0) * WorkMeter.visitUnits)
     }
-    var items = LimitedList()
+    var items = LimitedList(store.meter)
     var pairs: [Reply.Pair] = []
     for (field, value) in chosen {
       try items.append(.bulk(field))

@@ -93,7 +93,7 @@ enum SortCommands {
     // Patterns without a star look nothing up. Reading a member pays for only a few of them.
     let plain: Int = request.shown.count { $0.star == nil }
     try store.meter.charge(count * max(plain - 4, 0) * 2 * WorkMeter.wordUnits)
-    var items = LimitedList()
+    var items = LimitedList(store.meter)
     for member in members[first..<first + count] {
       guard !request.shown.isEmpty else {
         try items.append(.bulk(member))

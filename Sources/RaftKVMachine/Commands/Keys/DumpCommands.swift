@@ -23,7 +23,7 @@ package enum DumpCommands {
       writer.write(value.payload)
     }
     let bytes = writer.bytes
-    guard bytes.count < AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+    try store.meter.replyLimit.check(bytes.count + 1)
     try store.meter.charge(2 * bytes.count)
     return .bulk(sealed(dump: bytes))
   }

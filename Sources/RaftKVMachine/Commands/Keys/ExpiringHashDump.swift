@@ -22,7 +22,7 @@ enum ExpiringHashDump {
       writer.write(try store.expiry(ofField: field[...], in: record) ?? 0)
     }
     var bytes = writer.bytes
-    guard bytes.count < AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+    try store.meter.replyLimit.check(bytes.count + 1)
     try store.meter.charge(2 * bytes.count)
     bytes.append(littleEndian: ByteHash.hash(bytes, seed: 0))
     return .bulk(bytes)

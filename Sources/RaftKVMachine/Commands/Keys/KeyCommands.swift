@@ -125,15 +125,16 @@ enum KeyCommands {
     let pattern = GlobPattern(call[1])
     var found: [Reply] = []
     var bytes = 0
+    let limit = store.meter.replyLimit
     try store.scanKeys(
       namespace: call.namespace, from: pattern.prefix, to: pattern.prefix.afterAllWithPrefix
     ) { key, _, meter throws(CommandError) in
       guard try pattern.matches(key, charging: &meter) else { return true }
       bytes += key.count + 16
       found.append(.bulk(key))
-      return bytes <= AnswerLimit.replyBytes
+      return bytes <= limit.bytesMax
     }
-    guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+    try limit.check(bytes)
     return .array(found)
   }
 
@@ -143,7 +144,7 @@ enum KeyCommands {
     guard store.rules.limitsRandomKey else { return try randomKeyAmongAll(call, &store) }
     let stepsMax = min(store.count(namespace: call.namespace), 1_000)
     guard stepsMax > 0 else { return .null }
-    let (start, draw) = call.context.walk?.begin(in: call.namespace) ?? ([], UInt64(store.meter.units))
+    let (start, draw) = call.context.walk?.begin(in: call.namespace) ?? ([], store.nextDraw())
     var seed: Bytes = []
     for number in [store.revision, store.time, draw] { seed.append(littleEndian: number) }
     var steps = Int(ByteHash.hash(seed, seed: 0) % UInt64(stepsMax))

@@ -54,7 +54,7 @@ enum ScanCommand {
       if let cursor = try ScanCursor(to: next.key, among: landmarks, &store) {
         return reply(cursor.number, page.keys[..<next.position])
       }
-      let fitsLongerPage = 5 * (store.meter.units - before) < store.meter.unitsLeft
+      let fitsLongerPage = 5 * (store.meter.units - before) < min(store.meter.unitsLeft, WorkMeter.unitsMax)
       if !fitsLongerPage, let cursor = call.context.bookmarks?.cursor(to: next.key, among: landmarks) {
         return reply(cursor.number, page.keys[..<next.position])
       }

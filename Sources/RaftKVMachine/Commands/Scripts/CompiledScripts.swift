@@ -23,9 +23,9 @@ final class CompiledScripts: Sendable {
     var bytes = 0
   }
 
-  private static let countMax = 500
+  static let countMax = 500
   /// The maximum size of the source text. The compiled form takes about a hundred times as much memory.
-  private static let bytesMax = 1 << 20
+  static let bytesMax = 1 << 20
   /// The maximum size of one cached text.
   static let textBytesMax = bytesMax / 8
   private let known = Mutex(Known())

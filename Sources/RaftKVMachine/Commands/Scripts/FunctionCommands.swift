@@ -95,7 +95,7 @@ enum FunctionCommands {
     }
     guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
     let text = store.backend.get(StoredTable.libraries.prefix + record.dropFirst()) ?? []
-    let library = try ScriptCommands.compile(try FunctionLibrary(text).body, call, &store)
+    let library = try ScriptCommands.compile(try FunctionLibrary(text).body, isKnown: true, call, &store)
     store.beginUndo()
     let arguments = call.arguments.dropFirst(3).map { LuaValue.string($0) }
     return try ScriptHost.lend(

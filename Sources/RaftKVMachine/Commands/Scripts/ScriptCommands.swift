@@ -49,14 +49,17 @@ enum ScriptCommands {
     }
     guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
     let header = try ScriptHeader(text)
-    let compiled = try compile(text, call, &store)
+    if store.isFull, header.mayExceedLimit == false, !header.isReadOnly { throw .dataFull }
+    let compiled = try compile(text, isKnown: isStored, call, &store)
     store.beginUndo()
     if call.info.isWrite { try StoredScripts.keep(text, named: compiled.digest, isStored: isStored, &store) }
     func values(_ range: Range<Int>) -> [LuaValue] { range.map { .string(call[$0]) } }
     let isReadOnly = header.isReadOnly || !call.info.isWrite
     return try ScriptHost.lend(&store, for: call, isReadOnly: isReadOnly) {
       host throws(CommandError) in
-      try host.run(compiled, keys: values(3..<3 + Int(count)), arguments: values(3 + Int(count)..<call.count))
+      if header.mayExceedLimit == true { host.mayAddData = true }
+      return try host.run(
+        compiled, keys: values(3..<3 + Int(count)), arguments: values(3 + Int(count)..<call.count))
     }
   }
 
@@ -66,8 +69,9 @@ enum ScriptCommands {
   /// Counter-example to charging for each call: a transaction runs a script of 10 KB for each of 40 jobs, and
   /// exceeds the budget after 33 of them.
   static func compile(
-    _ text: Bytes, _ call: CommandCall, _ store: inout Keyspace
+    _ text: Bytes, isKnown: Bool = false, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> CompiledScripts.Script {
+    if let script = try compileFree(text, isKnown: isKnown, call, &store) { return script }
     let isPaid = text.count <= CompiledScripts.textBytesMax && store.meter.compiledScripts.contains(text)
     try store.meter.charge(isPaid ? WorkMeter.lookupUnits + 16 * text.count : LuaScript.units(of: text))
     do throws(LuaSyntaxError) {
@@ -80,6 +84,26 @@ enum ScriptCommands {
     } catch {
       throw CommandError("ERR Error compiling script (new function): \(error.text)")
     }
+  }
+
+  /// Returns a script that the cluster has stored, or nil if the entry has to pay for compiling it.
+  ///
+  /// Only as many are free in one entry as fit into a node's cache. Counter-example: a transaction calls 4 MiB of
+  /// scripts in turn, and every call compiles one without paying.
+  private static func compileFree(
+    _ text: Bytes, isKnown: Bool, _ call: CommandCall, _ store: inout Keyspace
+  ) throws(CommandError) -> CompiledScripts.Script? {
+    guard store.rules.compilesKnownScriptsFree, text.count <= CompiledScripts.textBytesMax else { return nil }
+    try store.meter.charge(WorkMeter.lookupUnits + 2 * text.count)
+    guard let script = try? call.context.scripts.script(for: text) else { return nil }
+    guard !store.meter.knownScripts.contains(script.digest) else { return script }
+    guard store.meter.knownScripts.count < CompiledScripts.countMax / 2,
+      store.meter.knownScriptBytes + text.count <= CompiledScripts.bytesMax / 2,
+      isKnown || StoredScripts.text(named: script.digest[...], store) != nil
+    else { return nil }
+    store.meter.knownScripts.insert(script.digest)
+    store.meter.knownScriptBytes += text.count
+    return script
   }
 
   private static func script(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {

@@ -3,6 +3,8 @@ import RaftCore
 /// The options in the first line of a script, such as `#!lua flags=no-writes`.
 struct ScriptHeader {
   private(set) var isReadOnly = false
+  /// Whether the script may add data on a full node; nil without a header, when it may only if it has already written.
+  private(set) var mayExceedLimit: Bool?
   private static let flags = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]
 
   init(_ text: Bytes) throws(CommandError) {
@@ -13,6 +15,7 @@ struct ScriptHeader {
     guard words.first == "lua" else {
       throw CommandError("ERR Unexpected engine in script shebang: #!\(words.first ?? "")")
     }
+    mayExceedLimit = false
     for word in words.dropFirst() {
       guard word.hasPrefix("flags=") else { throw CommandError("ERR Unknown lua shebang option: \(word)") }
       for flag in word.dropFirst(6).split(separator: ",") {
@@ -20,6 +23,7 @@ struct ScriptHeader {
           throw CommandError("ERR Unexpected flag in script shebang: \(flag)")
         }
         if flag == "no-writes" { isReadOnly = true }
+        if flag == "allow-oom" { mayExceedLimit = true }
       }
     }
   }

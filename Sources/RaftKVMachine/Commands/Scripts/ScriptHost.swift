@@ -17,6 +17,9 @@ final class ScriptHost {
   var registeredNames: Set<Bytes> = []
   /// Whether a library is being loaded. It can't run commands then.
   private var isLoading = false
+  /// Whether the script may run commands that add data. On a full node, that holds only after its first write, as in
+  /// Redis. Counter-example to rejecting a later command: the script has taken a job, and can't store it elsewhere.
+  var mayAddData: Bool
 
   private var keyspace: Keyspace {
     unsafeAddress { UnsafePointer(store) }
@@ -25,6 +28,7 @@ final class ScriptHost {
 
   private init(_ store: UnsafeMutablePointer<Keyspace>, for call: CommandCall, isReadOnly: Bool) {
     (self.store, namespace, context, self.isReadOnly) = (store, call.namespace, call.context, isReadOnly)
+    mayAddData = !store.pointee.isFull
   }
 
   /// Lends the store to a host, which must not outlive `body`. With a copy of the store, every change would
@@ -88,11 +92,13 @@ final class ScriptHost {
     let run = LuaRun(
       ScriptLibrary.shared, units: keyspace.meter.unitsLeft, seed: keyspace.revision ^ keyspace.time,
       host: self)
+    run.bytesLeft = keyspace.meter.memoryBytesLeft
     let reply: Reply
     do throws(LuaError) {
       reply = try body(run) { version }
     } catch {
       guard case .thrown(let value) = error else {
+        if run.bytesLeft < 0 { try keyspace.meter.hold(.max) }
         keyspace.meter.leave(0)
         try keyspace.meter.charge(1)
         return .null
@@ -102,7 +108,10 @@ final class ScriptHost {
     keyspace.meter.leave(run.unitsLeft)
     // Only the store itself may report that nothing was done. After such a reply, the connection sends the
     // remaining commands again.
-    if reply.isOverBudget { return .error("ERR the script says what only the node may say") }
+    if reply.isOverFixedLimit { return .error("ERR the script says what only the node may say") }
+    if reply.isOverSetting, keyspace.rules.takesLimitsFromSettings {
+      return .error("ERR the script reports a limit")
+    }
     // In a transaction, the connection would take this error for a stream without entries.
     if reply.isWaiting, case .error(let text) = reply { return .error("ERR " + text) }
     return reply
@@ -163,18 +172,24 @@ final class ScriptHost {
     guard !info.isWrite || !isReadOnly else {
       return .error("ERR Write commands are not allowed from read-only scripts.")
     }
+    guard mayAddData || !info.mayGrowData && !info.part(for: words).mayGrowData else {
+      return .error(CommandError.dataFull.text)
+    }
+    if !mayAddData, info.flags.contains("write") { mayAddData = true }
     let mark = keyspace.mark
     do throws(CommandError) {
-      try keyspace.meter.charge(WorkMeter.commandUnits + words.count * WorkMeter.wordUnits)
+      try keyspace.meter.beginCommand(words: words.count)
       try checkRights(words, info)
       keyspace.command = info.name
       let call = CommandCall(
         arguments: words, namespace: namespace, info: info, context: context, rules: keyspace.rules)
       let reply = try body(call, &keyspace)
       keyspace.makeChanges()
+      run.bytesLeft -= reply.bytes
       return reply.withoutWaiting
     } catch {
       keyspace.goBack(to: mark)
+      keyspace.meter.note(error)
       if keyspace.meter.refusal != nil { throw .exhausted }
       return .error(error.text)
     }

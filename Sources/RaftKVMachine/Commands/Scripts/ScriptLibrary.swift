@@ -152,6 +152,7 @@ enum ScriptLibrary {
   /// Charges for a long text, which is slow to repair if it isn't valid UTF-8.
   private static func chargeForDecoding(_ text: Bytes, _ run: LuaRun) throws(LuaError) {
     if text.count > 256 { try run.charge(64 * text.count) }
+    try run.allocate(text.count)
   }
 
   // MARK: - Other functions

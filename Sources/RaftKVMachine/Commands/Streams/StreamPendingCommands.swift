@@ -148,18 +148,23 @@ enum StreamPendingCommands {
     let examinedMax = min(10 * limit, 10_000)
     var rest = try stream.pending(of: group, at: start, limit: examinedMax + 1, &store)[...]
     var (replies, deleted) = ([Reply](), [Reply]())
-    // The search ends early if long entries have used most of the budget.
-    let reserve = store.meter.unitsLeft / 8
+    // The search ends early after long entries. Below feature level 6, that is when most of the budget is used.
+    let reserve = store.rules.unitsOnlyReject ? 0 : store.meter.unitsLeft / 8
+    var bytesLeft = store.rules.unitsOnlyReject ? 16 << 20 : Int.max
     while rest.startIndex < examinedMax, replies.count + deleted.count < limit,
-      store.meter.unitsLeft >= reserve, var entry = rest.popFirst()
+      store.meter.unitsLeft >= reserve, bytesLeft > 0, var entry = rest.popFirst()
     {
       let isIdle = Int64(clamping: now - min(entry.time, now)) >= idle
-      if !isIdle, try stream.entry(entry.id, &store) != nil { continue }
+      if !isIdle, let found = try stream.entry(entry.id, &store) {
+        bytesLeft -= found.count
+        continue
+      }
       guard let reply = try stream.reply(for: entry.id, &store) else {
         try stream.removePending(entry.id, of: group, &store)
         deleted.append(.bulk(entry.id.text))
         continue
       }
+      bytesLeft -= reply.bytes
       if replies.isEmpty { try stream.see(call[3], of: group, &store) }
       (entry.consumer, entry.time) = (call[3], now)
       if !showsNumbers { entry.count &+= 1 }

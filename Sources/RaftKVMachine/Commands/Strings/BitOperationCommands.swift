@@ -170,7 +170,7 @@ enum BitOperationCommands {
       }
       length = max(length, (field.offset + field.width + 7) / 8)
     }
-    try StoredString.checkLength(length)
+    try StoredString.checkLength(length, store)
     let old = try StoredString.find(call.key, in: call.namespace, &store)
     var payload = old?.payload ?? []
     try store.meter.charge(max(length, payload.count) + 256 * actions.count)

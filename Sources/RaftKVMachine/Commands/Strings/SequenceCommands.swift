@@ -38,11 +38,8 @@ enum SequenceCommands {
       throw CommandError("ERR If you want both the length and indexes, please just use IDX.")
     }
     let (cells, isTooMuch) = (texts[0].count + 1).multipliedReportingOverflow(by: texts[1].count + 1)
-    guard !isTooMuch, cells < WorkMeter.unitsMax / 16 else {
-      try store.meter.charge(WorkMeter.unitsMax)
-      throw .tooMuchWork
-    }
-    try store.meter.charge(16 * cells)
+    try store.meter.charge(isTooMuch || cells > 1 << 50 ? .max : 16 * cells)
+    try store.meter.memoryLimit.check(4 * cells)
     let common = CommonSequence(texts[0], texts[1])
     if wantsLength { return .integer(Int64(common.length)) }
     guard wantsPlaces else { return .bulk(common.bytes) }

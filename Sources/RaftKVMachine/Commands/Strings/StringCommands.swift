@@ -62,7 +62,7 @@ enum StringCommands {
         continue
       }
       bytes += value.payload.count
-      guard bytes <= AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try store.meter.replyLimit.check(bytes)
       replies.append(.bulk(value.payload))
     }
     return .array(replies)
@@ -98,7 +98,7 @@ enum StringCommands {
       return options.returnsOld ? answer : .null
     }
     let payload = call.arguments.slice(2)
-    try StoredString.checkLength(payload.count)
+    try StoredString.checkLength(payload.count, store)
     try store.set(
       .string, payload, expiry: options.keepsExpiry ? found?.expiry : expiry, namespace: call.namespace,
       key: call.key)
@@ -108,7 +108,7 @@ enum StringCommands {
   private static func setIfAbsent(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     guard try !store.contains(namespace: call.namespace, key: call.key) else { return .integer(0) }
-    try StoredString.checkLength(call[2].count)
+    try StoredString.checkLength(call[2].count, store)
     try StoredString.set(call[2], call.key, in: call.namespace, &store)
     return .integer(1)
   }
@@ -117,14 +117,14 @@ enum StringCommands {
     _ call: CommandCall, expiringAfter unit: TimeUnit, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let expiry = try SetOptions.expiry(call[2], unit, isRelative: true, for: call, at: store.time)
-    try StoredString.checkLength(call[3].count)
+    try StoredString.checkLength(call[3].count, store)
     try StoredString.set(call[3], expiry: expiry, call.key, in: call.namespace, &store)
     return .ok
   }
 
   private static func getAndSet(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let answer = try get(call, &store)
-    try StoredString.checkLength(call[2].count)
+    try StoredString.checkLength(call[2].count, store)
     try StoredString.set(call[2], call.key, in: call.namespace, &store)
     return answer
   }
@@ -150,7 +150,9 @@ enum StringCommands {
 
   private static func setMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     guard call.count % 2 == 1 else { throw call.wrongArity }
-    for index in stride(from: 2, to: call.count, by: 2) { try StoredString.checkLength(call[index].count) }
+    for index in stride(from: 2, to: call.count, by: 2) {
+      try StoredString.checkLength(call[index].count, store)
+    }
     for index in stride(from: 1, to: call.count, by: 2) {
       try StoredString.set(call[index + 1], call[index], in: call.namespace, &store)
     }
@@ -172,7 +174,7 @@ enum StringCommands {
 
   private static func append(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let old = try StoredString.find(call.key, in: call.namespace, &store)
-    try StoredString.checkLength((old?.payload.count ?? 0) + call[2].count)
+    try StoredString.checkLength((old?.payload.count ?? 0) + call[2].count, store)
     try store.meter.charge(old?.payload.count ?? 0)
     let payload = (old?.payload ?? []) + call[2]
     try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
@@ -190,9 +192,9 @@ enum StringCommands {
     let old = try StoredString.find(call.key, in: call.namespace, &store)
     var payload = old?.payload ?? []
     guard !call[3].isEmpty else { return .integer(Int64(payload.count)) }
-    guard offset <= Int64(StoredString.bytesMax) else { throw .tooLong }
+    try StoredString.checkLength(Int(offset), store)
     let end = Int(offset) + call[3].count
-    try StoredString.checkLength(end)
+    try StoredString.checkLength(end, store)
     try store.meter.charge(max(end, payload.count))
     if payload.count < end { payload += repeatElement(0, count: end - payload.count) }
     payload.replaceSubrange(Int(offset)..<end, with: call[3])

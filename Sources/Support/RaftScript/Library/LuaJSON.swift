@@ -61,6 +61,7 @@ enum LuaJSON {
     _ value: LuaValue, into text: inout Bytes, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
     try run.charge(Work.node + 32 * value.length + value.textUnits)
+    try run.allocate(value.length)
     switch value {
     case .nil, .null: text += Bytes("null".utf8)
     case .boolean(let value): text += Bytes(String(value).utf8)

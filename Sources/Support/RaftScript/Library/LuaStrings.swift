@@ -62,6 +62,7 @@ enum LuaStrings {
     let (bytes, isTooMuch) = text.count.multipliedReportingOverflow(by: count)
     try run.charge(isTooMuch ? .max : Work.object)
     try run.charge(bytes)
+    try run.allocate(bytes)
     guard bytes > 0 else { return made([]) }
     // This builds a longer block first, because appending one byte takes as long as appending a hundred.
     var block = text
@@ -162,6 +163,7 @@ enum LuaStrings {
         count += 1
         let bytes = try Self.replacement(replacement, for: place..<end, search, run)
         try run.charge(Work.node + 2 * bytes.count)
+        try run.allocate(bytes.count)
         result += bytes
         if end > place {
           place = end
@@ -222,6 +224,7 @@ enum LuaStrings {
       let isWhole = next == 0x30 || next == 0x31 && !search.hasCaptures
       let part = isWhole ? whole : try search.value(Int(next) - 0x31).bytes ?? []
       try run.charge(Work.node + part.count)
+      try run.allocate(part.count)
       result += part
     }
     return result
@@ -255,6 +258,7 @@ enum LuaStrings {
       }
       let part = try formatted(conversion, options, arguments, next, run)
       try run.charge(Work.object + 2 * part.count)
+      try run.allocate(part.count)
       result += part
       next += 1
     }

@@ -82,6 +82,7 @@ enum LuaStructs {
       case .terminated, .fixed:
         let text = try run.string(arguments, next)
         try run.charge(text.count)
+        try run.allocate(text.count)
         if case .fixed(let count) = item, count > 0 {
           guard text.count >= count else { throw run.badArgument(next, "string too short") }
           bytes += text.prefix(count)

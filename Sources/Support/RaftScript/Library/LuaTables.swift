@@ -22,6 +22,7 @@ enum LuaTables {
         throw run.failure("invalid value (\(name)) at index \(place) in table for 'concat'")
       }
       try run.charge(Work.node + 2 * (text.count + separator.count) + table[.number(Double(place))].textUnits)
+      try run.allocate(text.count + separator.count)
       result += text
       if place == last { break }
       result += separator

@@ -22,6 +22,7 @@ enum MessagePack {
     _ value: LuaValue, into bytes: inout Bytes, depth: Int, _ run: LuaRun
   ) throws(LuaError) {
     try run.charge(Work.node + value.length)
+    try run.allocate(value.length)
     switch value {
     case .nil, .null, .function, .cell: bytes.append(0xC0)
     case .boolean(let value): bytes.append(value ? 0xC3 : 0xC2)
@@ -131,6 +132,7 @@ enum MessagePack {
     mutating func take(_ count: Int) throws(LuaError) -> ArraySlice<UInt8> {
       guard count <= bytes.count - place else { throw run.failure("Missing bytes in input.") }
       try run.charge(count)
+      try run.allocate(count)
       defer { place += count }
       return bytes[place..<place + count]
     }

@@ -19,13 +19,16 @@ enum Work {
 /// A single run of a script, from its first statement to its result.
 ///
 /// All work is charged before it is done, and the total depends only on the script and its input. If a run
-/// uses up its budget, it therefore ends at the same point on all machines. It also ends soon, and the budget
-/// bounds its memory.
+/// uses up its budget, it therefore ends at the same point on all machines. It also ends soon. Its memory
+/// is counted in the same way.
 ///
 /// No code of a script runs while a property of a run or a table changes, so accesses need no checks for overlap.
 package final class LuaRun {
   /// The remaining budget.
   @exclusivity(unchecked) package var unitsLeft: Int
+  /// The memory that the run may still allocate, in bytes; negative once it has asked for more. Freed memory isn't
+  /// returned, because that would depend on reference counts.
+  @exclusivity(unchecked) package var bytesLeft = Int.max
   /// The object that the host's own functions need.
   package let host: AnyObject?
   /// The current line, for messages.
@@ -93,6 +96,15 @@ package final class LuaRun {
     unitsLeft -= units
   }
 
+  /// Accounts for memory that is about to be allocated.
+  package func allocate(_ bytes: Int) throws(LuaError) {
+    guard bytes <= bytesLeft else {
+      (bytesLeft, unitsLeft) = (-1, 0)
+      throw .exhausted
+    }
+    bytesLeft -= bytes
+  }
+
   /// Charges for copying the results of a call, and returns them. The charge for the call covers a short list.
   func copying(_ results: [LuaValue]) throws(LuaError) -> [LuaValue] {
     if results.count > 256 { try charge(Work.item / 8 * results.count) }
@@ -104,6 +116,7 @@ package final class LuaRun {
   /// Creates a table that holds values at 1, 2, 3 and so on.
   package func makeTable(_ values: [LuaValue] = []) throws(LuaError) -> LuaTable {
     try charge(Work.object + Work.item * values.count)
+    try allocate(256 + 32 * values.count)
     let table = LuaTable(values)
     objectCount += 1
     table.number = objectCount
@@ -113,6 +126,7 @@ package final class LuaRun {
 
   func makeCell(_ value: LuaValue) throws(LuaError) -> LuaCell {
     try charge(Work.entry)
+    try allocate(64)
     let cell = LuaCell(value)
     cells.append(cell)
     return cell
@@ -194,6 +208,7 @@ package final class LuaRun {
     guard !table.isReadOnly else { throw failure("Attempt to modify a readonly table") }
     if key.isNil { throw failure("table index is nil") }
     if case .number(let number) = key, number.isNaN { throw failure("table index is NaN") }
+    try allocate(64)
     table[key] = value
     guard table.rehashedBytes > 0 else { return }
     try charge(8 * table.rehashedBytes)
@@ -219,7 +234,11 @@ package final class LuaRun {
     if let native = called as? LuaNative {
       functionName = native.name
       // The function may call the script again.
-      return try nested(Self.nativeLevels) { () throws(LuaError) in try native.body(self, arguments) }
+      let before = bytesLeft
+      let results = try nested(Self.nativeLevels) { () throws(LuaError) in try native.body(self, arguments) }
+      // A function whose result can be far longer than its arguments has accounted for it in advance.
+      try allocate(max(results.reduce(0) { $0 + $1.length } - (before - bytesLeft), 0))
+      return results
     }
     guard let closure = called as? LuaClosure else { return [] }
     callers.append(line)

@@ -289,6 +289,7 @@ final class Concatenation: Expression {
         }
         let count = strings.reduce(0) { $0 + $1.count }
         try run.charge(Work.object + Work.node * strings.count + 2 * count)
+        try run.allocate(count)
         result = .string(strings.count == 2 ? text + last : Bytes(strings.reversed().joined()))
       } else {
         result = try run.concatenate(left, result, (parts[values.count], parts[values.count + 1]))

@@ -1,0 +1,60 @@
+import RaftCore
+import RaftServer
+
+/// Evicts keys through the log while this node's data is larger than its limit.
+///
+/// The size of the data isn't replicated, so every node does this for itself. The cluster thereby evicts for the one
+/// with the largest excess. The state machine ignores an eviction that another one has overtaken.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+final class Evictor: @unchecked Sendable {
+  /// The settings that this node had applied at the last ``refresh(from:)``.
+  private(set) var settings = ClusterSettings()
+  /// Whether an eviction is being chosen or proposed.
+  private(set) var isRunning = false
+  /// Whether the policy found no key to evict the last time.
+  private(set) var isStuck = false
+  /// Runs after each eviction, and after the attempt that ends a series of them.
+  var afterRound: () -> Void = {}
+
+  func refresh(from replica: KeyValueReplica) {
+    replica.read(.figures, .stale, within: nil) { [self] in
+      guard case .success(.figures(let figures)) = $0, figures.settings != settings else { return }
+      (settings, isStuck) = (figures.settings, false)
+    }
+  }
+
+  /// Returns the limit on the data, and the bytes beyond it; nil if the data is within any limit.
+  func excess(of replica: KeyValueReplica) -> (limit: Int, bytes: Int)? {
+    let size = replica.dataSize
+    guard let limit = settings.dataBytesMax(own: size.limit), size.bytes > limit else { return nil }
+    return (limit, size.bytes - limit)
+  }
+
+  /// Starts to evict, if that is needed and allowed.
+  func start(on replica: KeyValueReplica) {
+    guard !isRunning, settings.policy != .noEviction else { return }
+    guard let limit = excess(of: replica)?.limit else {
+      isStuck = false
+      return
+    }
+    isRunning = true
+    replica.read(.run([ReservedCall.victims(bytesMax: limit).call]), .linearizable, within: nil) {
+      [self] answer in
+      guard case .success(.replies(let replies)) = answer else { return end() }
+      isStuck = replies == [.null]
+      guard case .bulk(let word)? = replies.first else { return end() }
+      replica.propose(.run([KeyValueCall(namespace: [], arguments: [word])]), within: nil) { [self] outcome in
+        guard case .success = outcome else { return end() }
+        isRunning = false
+        start(on: replica)
+        afterRound()
+      }
+    }
+  }
+
+  private func end() {
+    isRunning = false
+    afterRound()
+  }
+}

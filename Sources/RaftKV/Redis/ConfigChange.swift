@@ -1,0 +1,38 @@
+import RaftCore
+
+extension ClusterSetting {
+  /// Whether Redis has it. CONFIG reaches only those.
+  var isOfRedis: Bool { self != .workLimit && self != .workMemoryLimit && self != .replyLimit }
+}
+
+/// A valid CONFIG SET that changes settings of the cluster, and so goes through the log.
+struct ConfigChange: Hashable, Sendable {
+  private(set) var changes: [SettingChange] = []
+  /// The request without those settings, which then changes the node's own; nil if there are none.
+  private(set) var rest: Words?
+  /// The whole request.
+  let request: Words
+
+  /// Returns nil if the request is another one, or invalid.
+  init?(_ request: Words, _ settings: RedisSettings) {
+    guard (4..<131).contains(request.count), request.count % 2 == 0, request[0].lowered == "config",
+      request[1].lowered == "set"
+    else { return nil }
+    self.request = request
+    var own: [Bytes] = []
+    for place in stride(from: 2, to: request.count, by: 2) {
+      let (name, value) = (request[place].lowered, request[place + 1])
+      guard let setting = ClusterSetting(named: name), setting.isOfRedis else {
+        guard settings.fault(in: value, of: name) == nil else { return nil }
+        own += [request[place], value]
+        continue
+      }
+      guard let number = try? setting.number(of: value) else { return nil }
+      changes.append(SettingChange(setting, to: number))
+    }
+    guard !changes.isEmpty else { return nil }
+    if !own.isEmpty { rest = Words([request[0], request[1]] + own) }
+  }
+
+  var call: KeyValueCall { ReservedCall.set(changes).call }
+}

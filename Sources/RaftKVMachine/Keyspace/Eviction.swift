@@ -1,0 +1,37 @@
+import RaftCore
+
+/// The removal of keys to make room. A node whose data is too large chooses them, and all replicas remove them.
+///
+/// Layout, integers little-endian: the revision and the bytes (8 bytes each), the number of victims (4 bytes), and each
+/// as a ``WatchedKey``.
+package struct Eviction: ByteCodable, Hashable {
+  /// The revision of the data from which the victims were chosen.
+  var revision: UInt64
+  /// The amount to free, in bytes. The remaining victims then stay.
+  var bytes: Int
+  /// The keys, in the order in which to remove them, each with the version that was chosen.
+  var victims: [WatchedKey]
+
+  /// The size that a record is taken to have beyond its key and value. That is about right in memory, and too much
+  /// for a database, where the next eviction then removes the rest.
+  static var overheadBytes: Int { 150 }
+
+  /// The name of the command in the events of evicted keys.
+  package static var eventName: String { "evicted" }
+
+  init(revision: UInt64, bytes: Int, victims: [WatchedKey]) {
+    (self.revision, self.bytes, self.victims) = (revision, bytes, victims)
+  }
+
+  package func encode(into writer: inout ByteWriter) {
+    writer.write(revision)
+    writer.write(UInt64(truncatingIfNeeded: bytes))
+    writer.write(UInt32(victims.count))
+    for victim in victims { victim.encode(into: &writer) }
+  }
+
+  package init(from reader: inout ByteReader) throws(MalformedBytes) {
+    self.init(revision: try reader.readUInt64(), bytes: Int(clamping: try reader.readUInt64()), victims: [])
+    for _ in 0..<(try reader.readCount(elementBytes: 16)) { victims.append(try WatchedKey(from: &reader)) }
+  }
+}

@@ -1,0 +1,43 @@
+import RaftCore
+import RaftStore
+
+extension Keyspace {
+  /// The number of members of removed collections that one eviction removes at most.
+  private static var membersWithEviction: Int { 20_000 }
+
+  /// Removes victims until enough is freed. Returns false if another eviction has run since they were chosen.
+  /// Counter-example to running both: three nodes see the same excess, and evict three times as much.
+  mutating func evict(_ eviction: Eviction) -> Bool {
+    guard backend.number(at: StoredSettings.evictionKey) <= eviction.revision else { return false }
+    backend.put(number: revision, for: StoredSettings.evictionKey)
+    command = Eviction.eventName
+    var (freed, membersLeft) = (0, Self.membersWithEviction)
+    var victims = eviction.victims[...]
+    while freed < eviction.bytes, membersLeft >= 4 {
+      // Counter-example to going on while members remain: evicting a huge hash frees nothing at once, and the whole
+      // cache is emptied.
+      if hasGarbage {
+        let reclaimed = garbage.reclaim(limit: min(membersLeft, 1_000), in: &backend, &counts)
+        freed += reclaimed.bytes + reclaimed.members * Eviction.overheadBytes
+        membersLeft -= max(reclaimed.members, 4)
+        continue
+      }
+      guard let victim = victims.popFirst() else { break }
+      freed += remove(victim)
+    }
+    return true
+  }
+
+  /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its
+  /// eviction is on its way, and the new value goes.
+  private mutating func remove(_ victim: WatchedKey) -> Int {
+    let stored = KeyLayout.storedKey(namespace: victim.namespace, key: victim.key)
+    guard let found = backend.part(StoredValue.headRange, of: stored),
+      let header = StoredValue.Header(found.bytes)
+    else { return 0 }
+    guard header.version == victim.version else { return 0 }
+    if !header.isExpired(at: time) { counts.evicted &+= 1 }
+    erase(victim.namespace, victim.key)
+    return stored.count + found.total + Eviction.overheadBytes
+  }
+}

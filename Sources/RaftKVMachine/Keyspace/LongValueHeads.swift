@@ -1,0 +1,46 @@
+import RaftCore
+import RaftStore
+
+/// The first bytes of the long values that this replica has recently read or written. It changes no result.
+///
+/// Counter-example to asking the database: it loads a value as a whole, so each TTL of a 32 MiB value takes 33 ms.
+///
+/// `@unchecked Sendable`: confined to the thread that uses the machine's state, like that state.
+final class LongValueHeads: @unchecked Sendable {
+  private static let longBytes = 256 << 10
+  private static let keyBytesMax = 4 << 10
+  private static let countMax = 4_096
+  /// The part of a value that is kept.
+  static let kept = 0..<1_024
+
+  private var heads: [Bytes: ValuePart] = [:]
+
+  /// Returns a part of a value, or nil if it isn't known.
+  func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
+    guard !heads.isEmpty, range.upperBound <= Self.kept.upperBound, var head = heads[key] else { return nil }
+    head.bytes = Bytes(head.bytes[range])
+    return head
+  }
+
+  /// Whether it would keep the head of a value.
+  static func keeps(_ key: Bytes, valueBytes: Int) -> Bool {
+    valueBytes >= longBytes && key.count <= keyBytesMax
+  }
+
+  /// Notes the ``kept`` part of a long value.
+  func note(_ head: ValuePart, of key: Bytes) {
+    if heads.count >= Self.countMax { removeAll() }
+    heads[key] = head
+  }
+
+  /// Notes the new value of a key; nil if it's removed.
+  func note(written value: Bytes?, for key: Bytes) {
+    if let value, Self.keeps(key, valueBytes: value.count) {
+      note(ValuePart(Self.kept, of: value), of: key)
+    } else if !heads.isEmpty {
+      heads[key] = nil
+    }
+  }
+
+  func removeAll() { heads = [:] }
+}

@@ -1,0 +1,91 @@
+import RaftCore
+
+// The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``ReservedCall``.
+
+extension KeyValueMachine {
+  /// Runs calls. Only scripts are checked against the user's rights.
+  mutating func perform(_ calls: [KeyValueCall], watched: [WatchedKey], with rights: Rights?)
+    -> KeyValueOutcome
+  {
+    switch reservedCall(in: calls) {
+    case .evict(let eviction): return keyspace.evict(eviction) ? .done : .changed
+    case .used(let digests):
+      victims.noteUse(of: digests, at: keyspace.revision)
+      return .done
+    case .marks(let marks): return perform(calls.dropFirst(), watched: watched, marks, with: rights)
+    case .set, .victims, nil: return perform(calls[...], watched: watched, [], with: rights)
+    }
+  }
+
+  /// Returns the reserved call that the calls start with, if the entry's rules have such calls.
+  func reservedCall(in calls: [KeyValueCall]) -> ReservedCall? {
+    keyspace.rules.hasReservedCalls ? ReservedCall(firstOf: calls) : nil
+  }
+
+  mutating func perform(
+    _ calls: ArraySlice<KeyValueCall>, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
+  ) -> KeyValueOutcome {
+    for key in watched {
+      // If these checks take too much work, the commands fail for the same reason.
+      guard let version = try? keyspace.version(of: key) else { break }
+      guard version == key.version else { return .changed }
+    }
+    keyspace.isFull = marks.contains(.whileFull)
+    defer { keyspace.isFull = false }
+    let context = logContext.limited(to: rights)
+    let replies = marks.contains(.transaction) ? transact(calls, in: context) : execute(calls, in: context)
+    keyspace.reclaimExpired(limit: reclaimedWithCommand)
+    keyspace.reclaimMembers(limit: membersWithCommand)
+    return .replies(replies)
+  }
+
+  private mutating func execute(_ calls: ArraySlice<KeyValueCall>, in context: CommandContext) -> [Reply] {
+    guard keyspace.rules.limitsWork else {
+      var budget = ByteBudget()
+      return calls.map { budget.execute($0, on: &keyspace) }
+    }
+    return calls.map { execute($0, in: context) }
+  }
+
+  private mutating func execute(_ call: KeyValueCall, in context: CommandContext) -> Reply {
+    if call.isReserved, case .set(let changes) = reservedCall(in: [call]) { return change(settings: changes) }
+    return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
+  }
+
+  /// Runs all calls, or none if they exceed a limit. Other errors undo only their own command, as in Redis.
+  ///
+  /// Counter-example to stopping at the limit: a transaction takes 100 from one account, adds many members to a set,
+  /// and never gives the 100 to the other account.
+  private mutating func transact(_ calls: ArraySlice<KeyValueCall>, in context: CommandContext) -> [Reply] {
+    var replies: [Reply] = []
+    replies.reserveCapacity(calls.count)
+    let formerSettings = settings
+    keyspace.beginTransaction()
+    for call in calls where keyspace.meter.refusal == nil { replies.append(execute(call, in: context)) }
+    let refusal = keyspace.meter.refusal
+    keyspace.endTransaction(isKept: refusal == nil)
+    if refusal != nil { settings = formerSettings }
+    return refusal.map { [.error($0.text)] } ?? replies
+  }
+
+  /// Changes settings from the next entry on. This takes no budget, so that no limit can keep an operator from raising it.
+  private mutating func change(settings changes: [SettingChange]) -> Reply {
+    for change in changes {
+      keyspace.backend.put(number: UInt64(change.number), for: StoredSettings.key(of: change.setting))
+      settings[change.setting] = change.number
+    }
+    keyspace.commit()
+    return .ok
+  }
+}
+
+extension KeyValueMachine {
+  /// Answers ``ReservedCall/victims(bytesMax:)``. The reply is 0 if the data is small enough. It frees a hundredth
+  /// more than needed, so that not every write needs an eviction.
+  func eviction(below bytesMax: Int) -> Reply {
+    guard dataBytes > bytesMax else { return .integer(0) }
+    let chosen = victims.choose(
+      freeing: dataBytes - bytesMax + bytesMax / 100, by: settings.policy, in: keyspace)
+    return chosen.map { .bulk(ReservedCall.evict($0).word) } ?? .null
+  }
+}

@@ -1,0 +1,118 @@
+import RaftCore
+
+/// An operation of feature level 6 that travels as a call of ``KeyValueCommand/run(_:watched:)``, because that public
+/// enum can't grow. Clients can't send one, since no command has such a name.
+///
+/// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
+/// 5 victims), and the fields of that kind, with integers little-endian.
+package enum ReservedCall: Hashable, Sendable {
+  /// Says how to run the calls after it (1 byte). It has no reply of its own.
+  case marks(RunMarks)
+  /// Changes settings: their count (4 bytes), and for each its raw value (1 byte) and number (8 bytes).
+  case set([SettingChange])
+  /// Removes keys to make room.
+  case evict(Eviction)
+  /// Says that keys were read: their count (4 bytes), and the ``KeyRecency/digest(namespace:key:)`` of each (8 bytes).
+  case used([UInt64])
+  /// A query for the ``Eviction`` that brings the data below a size (8 bytes). The reply is the word of its call, 0 if
+  /// none is needed, or null if no key can be evicted.
+  case victims(bytesMax: Int)
+
+  /// The call that carries it.
+  package var call: KeyValueCall { KeyValueCall(namespace: [], arguments: [word]) }
+
+  var word: Bytes {
+    var writer = ByteWriter()
+    writer.write(0 as UInt8)
+    switch self {
+    case .marks(let marks):
+      writer.write(1 as UInt8)
+      writer.write(marks.rawValue)
+    case .set(let changes):
+      writer.write(2 as UInt8)
+      writer.write(UInt32(changes.count))
+      for change in changes {
+        writer.write(change.setting.rawValue)
+        writer.write(UInt64(truncatingIfNeeded: change.number))
+      }
+    case .evict(let eviction):
+      writer.write(3 as UInt8)
+      eviction.encode(into: &writer)
+    case .used(let digests):
+      writer.write(4 as UInt8)
+      writer.write(UInt32(digests.count))
+      for digest in digests { writer.write(digest) }
+    case .victims(let bytesMax):
+      writer.write(5 as UInt8)
+      writer.write(UInt64(truncatingIfNeeded: bytesMax))
+    }
+    return writer.bytes
+  }
+
+  /// Reads the first of some calls. Returns nil if it's an ordinary or a malformed one, which then runs as a command.
+  package init?(firstOf calls: [KeyValueCall]) {
+    guard let call = calls.first, call.isReserved else { return nil }
+    var reader = ByteReader(Bytes(call.arguments.slice(0).dropFirst()))
+    guard let read = try? Self.read(from: &reader) else { return nil }
+    // Only marks are followed by other calls.
+    if case .marks = read {} else if calls.count > 1 { return nil }
+    self = read
+  }
+
+  private static func read(from reader: inout ByteReader) throws(MalformedBytes) -> ReservedCall? {
+    switch try reader.readUInt8() {
+    case 1: return .marks(RunMarks(rawValue: try reader.readUInt8()))
+    case 2:
+      var changes: [SettingChange] = []
+      for _ in 0..<(try reader.readCount(elementBytes: 9)) {
+        guard let setting = ClusterSetting(rawValue: try reader.readUInt8()),
+          let number = Int(exactly: try reader.readUInt64()), setting.range.contains(number)
+        else { return nil }
+        changes.append(SettingChange(setting, to: number))
+      }
+      return .set(changes)
+    case 3: return .evict(try Eviction(from: &reader))
+    case 4:
+      var digests: [UInt64] = []
+      for _ in 0..<(try reader.readCount(elementBytes: 8)) { digests.append(try reader.readUInt64()) }
+      return .used(digests)
+    case 5: return .victims(bytesMax: Int(clamping: try reader.readUInt64()))
+    default: return nil
+    }
+  }
+}
+
+/// The ways in which a list of calls differs from a pipeline.
+package struct RunMarks: OptionSet, Hashable, Sendable {
+  package let rawValue: UInt8
+
+  package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+  /// If the calls exceed a limit, all of them are undone, and the only reply is that error.
+  package static let transaction = RunMarks(rawValue: 1)
+  /// The node that received them was full, so scripts must not start with a command that adds data.
+  package static let whileFull = RunMarks(rawValue: 2)
+}
+
+/// A new value for a setting.
+package struct SettingChange: Hashable, Sendable {
+  package let setting: ClusterSetting
+  package let number: Int
+
+  package init(_ setting: ClusterSetting, to number: Int) { (self.setting, self.number) = (setting, number) }
+}
+
+extension KeyValueCall {
+  /// Whether it has the form of a ``ReservedCall``.
+  package var isReserved: Bool { namespace.isEmpty && arguments.count == 1 && arguments.slice(0).first == 0 }
+}
+
+extension KeyValueCommand {
+  /// Returns calls with marks, which need feature level 6.
+  package static func run(_ calls: [KeyValueCall], watched: [WatchedKey] = [], marks: RunMarks) -> Self {
+    .run(marks.isEmpty ? calls : [ReservedCall.marks(marks).call] + calls, watched: watched)
+  }
+
+  /// Returns the command that changes settings, all of them or none.
+  package static func set(_ changes: [SettingChange]) -> Self { .run([ReservedCall.set(changes).call]) }
+}

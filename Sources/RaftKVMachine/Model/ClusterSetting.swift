@@ -1,0 +1,202 @@
+import RaftCore
+
+/// A setting of the whole cluster. It changes through the log, so all replicas use the same value for the same entry.
+///
+/// Counter-example to an option of each node: two nodes have different limits on replies. One commits a transaction,
+/// and the other undoes it.
+///
+/// The log and the store contain the raw value and a number, so neither may change its meaning.
+package enum ClusterSetting: UInt8, CaseIterable, Sendable {
+  /// The limit on the work of one command or transaction, in nominal milliseconds.
+  case workLimit = 0
+  /// The limit on the memory that one command, transaction or script needs while it runs.
+  case workMemoryLimit = 1
+  /// The limit on the reply to one command or transaction.
+  case replyLimit = 2
+  /// The limit on the length of a value.
+  case valueLimit = 3
+  /// The limit on the size of the data; 0 for none.
+  case dataLimit = 4
+  /// The raw value of the ``EvictionPolicy``.
+  case evictionPolicy = 5
+  /// One bit for each of ``noticeLetters``.
+  case notices = 6
+
+  /// The meaning of a setting's number.
+  package enum Kind: Sendable {
+    case milliseconds, bytes, policy, letters
+  }
+
+  /// The name for operators, which is that of Redis if it has the setting.
+  package var name: String {
+    switch self {
+    case .workLimit: "work-limit"
+    case .workMemoryLimit: "work-memory-limit"
+    case .replyLimit: "reply-limit"
+    case .valueLimit: "proto-max-bulk-len"
+    case .dataLimit: "maxmemory"
+    case .evictionPolicy: "maxmemory-policy"
+    case .notices: "notify-keyspace-events"
+    }
+  }
+
+  package var kind: Kind {
+    switch self {
+    case .workLimit: .milliseconds
+    case .workMemoryLimit, .replyLimit, .valueLimit, .dataLimit: .bytes
+    case .evictionPolicy: .policy
+    case .notices: .letters
+    }
+  }
+
+  /// The numbers that it may have.
+  package var range: ClosedRange<Int> {
+    switch self {
+    case .workLimit: 1...600_000
+    case .workMemoryLimit: 1 << 20...64 << 30
+    case .replyLimit: 1 << 10...1 << 30
+    case .valueLimit: 1 << 20...512 << 20
+    case .dataLimit: 0...1 << 50
+    case .evictionPolicy: 0...EvictionPolicy.allCases.count - 1
+    case .notices: 0...1 << Self.noticeLetters.count - 1
+    }
+  }
+
+  /// The number until it's set. Entries of the log depend on it, so a new default needs a new feature level.
+  package var standard: Int {
+    switch self {
+    case .workLimit: 5_000
+    case .workMemoryLimit: 512 << 20
+    case .replyLimit: 256 << 20
+    case .valueLimit: 64 << 20
+    case .dataLimit, .evictionPolicy, .notices: 0
+    }
+  }
+
+  /// Finds a setting by its name in lowercase.
+  package init?(named name: String) {
+    guard let found = Self.allCases.first(where: { $0.name == name }) else { return nil }
+    self = found
+  }
+}
+
+/// The rule for choosing the keys to remove when the data is too large.
+package enum EvictionPolicy: Int, CaseIterable, Sendable {
+  case noEviction = 0
+  case allKeysLRU = 1
+  case volatileLRU = 2
+  case allKeysRandom = 3
+  case volatileRandom = 4
+  case volatileTTL = 5
+
+  /// The name in Redis.
+  package var name: String {
+    switch self {
+    case .noEviction: "noeviction"
+    case .allKeysLRU: "allkeys-lru"
+    case .volatileLRU: "volatile-lru"
+    case .allKeysRandom: "allkeys-random"
+    case .volatileRandom: "volatile-random"
+    case .volatileTTL: "volatile-ttl"
+    }
+  }
+
+  /// Whether it removes only keys that have an expiry.
+  var isVolatile: Bool { self == .volatileLRU || self == .volatileRandom || self == .volatileTTL }
+  /// Whether it needs to know which keys are read.
+  package var followsUse: Bool { self == .allKeysLRU || self == .volatileLRU }
+}
+
+/// The values of all settings.
+package struct ClusterSettings: Hashable, Sendable {
+  /// The numbers by raw value; negative for a setting that was never set.
+  private var numbers = SIMD8<Int>(repeating: -1)
+
+  /// Creates the defaults.
+  package init() {}
+
+  package subscript(setting: ClusterSetting) -> Int {
+    get { isSet(setting) ? numbers[Int(setting.rawValue)] : setting.standard }
+    set { numbers[Int(setting.rawValue)] = newValue }
+  }
+
+  /// Whether anyone has set a setting, even if only to its default.
+  package func isSet(_ setting: ClusterSetting) -> Bool { numbers[Int(setting.rawValue)] >= 0 }
+
+  package var policy: EvictionPolicy { EvictionPolicy(rawValue: self[.evictionPolicy]) ?? .noEviction }
+
+  /// Returns the limit on the data of a node that may also have its own; nil if there is none.
+  package func dataBytesMax(own: Int?) -> Int? {
+    self[.dataLimit] == 0 ? own : min(self[.dataLimit], own ?? .max)
+  }
+}
+
+// MARK: - As text
+
+extension ClusterSetting {
+  /// The classes of keyspace notifications.
+  private static let noticeLetters = Bytes("Ag$lshzxetdKEmn".utf8)
+
+  /// The units that Redis accepts for sizes, and those for durations.
+  private var units: [(name: String, factor: Int)] {
+    kind == .milliseconds
+      ? [("", 1), ("ms", 1), ("s", 1_000), ("m", 60_000)]
+      : [
+        ("", 1), ("b", 1), ("k", 1_000), ("kb", 1 << 10), ("m", 1_000_000), ("mb", 1 << 20),
+        ("g", 1_000_000_000), ("gb", 1 << 30),
+      ]
+  }
+
+  /// Parses a value as `CONFIG SET` does.
+  ///
+  /// - Throws: The reason why it's invalid, in the words of Redis.
+  package func number(of text: Bytes) throws(CommandError) -> Int {
+    switch kind {
+    case .policy:
+      let name = text.keyword.lowercased()
+      if let policy = EvictionPolicy.allCases.first(where: { $0.name == name }) { return policy.rawValue }
+      let names = EvictionPolicy.allCases.map(\.name).joined(separator: ", ")
+      throw CommandError("argument(s) must be one of the following: \(names)")
+    case .letters:
+      var bits = 0
+      for letter in text {
+        guard let place = Self.noticeLetters.firstIndex(of: letter) else {
+          throw CommandError("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+        }
+        bits |= 1 << place
+      }
+      return bits
+    case .bytes, .milliseconds: return try amount(of: text)
+    }
+  }
+
+  private func amount(of text: Bytes) throws(CommandError) -> Int {
+    let digits = text.prefix { NumberText.digit($0) != nil }
+    let unit = text.dropFirst(digits.count).keyword.lowercased()
+    guard let factor = units.first(where: { $0.name == unit })?.factor, let count = Int(digits.keyword) else {
+      throw CommandError(
+        kind == .bytes ? "argument must be a memory value" : "argument must be a duration, such as 50ms or 5s"
+      )
+    }
+    let (number, isTooMuch) = count.multipliedReportingOverflow(by: factor)
+    guard !isTooMuch, range.contains(number) else {
+      throw CommandError(
+        "argument must be between \(self.text(of: range.lowerBound)) and \(self.text(of: range.upperBound)) inclusive"
+      )
+    }
+    return number
+  }
+
+  /// Returns a value in a form that ``number(of:)`` accepts.
+  package func text(of number: Int) -> String {
+    switch kind {
+    case .bytes: "\(number)"
+    case .milliseconds: number % 1_000 == 0 ? "\(number / 1_000)s" : "\(number)ms"
+    case .policy: (EvictionPolicy(rawValue: number) ?? .noEviction).name
+    case .letters:
+      String(
+        decoding: Self.noticeLetters.indices.filter { number >> $0 & 1 == 1 }.map { Self.noticeLetters[$0] },
+        as: UTF8.self)
+    }
+  }
+}

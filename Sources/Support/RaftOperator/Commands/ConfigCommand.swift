@@ -1,0 +1,66 @@
+import ArgumentParser
+import RaftKVMachine
+import RaftProcess
+import RaftServer
+
+/// Shows and changes the settings of the cluster.
+struct ConfigCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "config", abstract: "Show and change the settings of the whole cluster.",
+    discussion:
+      "The settings are \(names.joined(separator: ", ")). They are stored with the data, and apply to all nodes.",
+    subcommands: [Get.self, Set.self], defaultSubcommand: Get.self)
+
+  private static let names = ClusterSetting.allCases.map(\.name)
+
+  private static func setting(named name: String) throws(ValidationError) -> ClusterSetting {
+    guard let setting = ClusterSetting(named: name.lowercased()) else {
+      throw ValidationError(
+        "there is no setting '\(name)'; the settings are \(names.joined(separator: ", "))")
+    }
+    return setting
+  }
+
+  struct Get: OperatorCommand {
+    static let configuration = CommandConfiguration(abstract: "Show one setting, or all of them.")
+
+    @OptionGroup var node: NodeOptions
+    @Argument(help: "The name of the setting. (default: all)", completion: .list(names)) var name: String?
+
+    func validate() throws { if let name { _ = try setting(named: name) } }
+
+    func perform() throws {
+      let reply = try node.ask(NodeRequest("config"))
+      func value(_ setting: ClusterSetting) -> String { reply.fields["data"]?[setting.name]?.string ?? "" }
+      if let chosen = try name.map(setting) { return node.show(reply, value(chosen)) }
+      let rows = ClusterSetting.allCases.map { [$0.name, value($0), $0.text(of: $0.standard)] }
+      node.show(reply, TextTable(["SETTING", "VALUE", "DEFAULT"], rows).text)
+    }
+  }
+
+  struct Set: OperatorCommand {
+    static let configuration = CommandConfiguration(abstract: "Change a setting on all nodes.")
+
+    @OptionGroup var node: NodeOptions
+    @Argument(help: "The name of the setting.", completion: .list(names)) var name: String
+    @Argument(help: "The new value, such as 50ms, 2GB or allkeys-lru.") var value: String
+
+    func validate() throws { _ = try change() }
+
+    /// Returns the setting, and its value in the form that nodes show.
+    private func change() throws(ValidationError) -> (setting: ClusterSetting, text: String) {
+      let setting = try setting(named: name)
+      do throws(CommandError) {
+        return (setting, setting.text(of: try setting.number(of: Array(value.utf8))))
+      } catch {
+        throw ValidationError("\(setting.name) is '\(value)'; the \(error.text)")
+      }
+    }
+
+    func perform() throws {
+      let (setting, text) = try change()
+      let reply = try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
+      node.show(reply, "\(setting.name) is now \(text.isEmpty ? "empty" : text)")
+    }
+  }
+}

@@ -1,0 +1,8 @@
+extension NodeProcess {
+  /// Changes a setting of the cluster, once that has reached feature level 6.
+  func configure(_ name: String, _ value: String) throws {
+    try eventually("the setting is changed") {
+      try ask(#"{"type":"config","name":"\#(name)","value":"\#(value)"}"#).refusal == nil
+    }
+  }
+}

@@ -1,0 +1,175 @@
+import RaftCore
+import RaftServer
+import RaftStore
+import Testing
+
+@testable import RaftKVMachine
+
+@Suite("Transactions run whole or not at all")
+struct TransactionTests {
+  private static let endless = "EVAL while_true_do_end 0"
+
+  private static func members(_ count: Int) -> String {
+    (0..<count).map { "\($0) m\($0)" }.joined(separator: " ")
+  }
+
+  @Test(
+    "each limit undoes all commands, and the error names its setting",
+    arguments: [
+      (ClusterSetting.workLimit, 1, "ZADD board " + members(1_000)), (.replyLimit, 1_024, "GET long"),
+      (.replyLimit, 1_024, "MGET long long"), (.replyLimit, 1_024, "EVAL redis.pcall('mget','long') 0"),
+      (.valueLimit, 1 << 20, "SETRANGE long 2000000 x"),
+      (.workMemoryLimit, 1 << 20, "SETRANGE long 2000000 x"),
+      (.workMemoryLimit, 1 << 20, "BITOP OR copy" + String(repeating: " long", count: 600)),
+      (.workMemoryLimit, 1 << 20, "EVAL return_#('x'):rep(2e6) 0"),
+    ])
+  func limits(_ setting: ClusterSetting, _ number: Int, _ line: String) {
+    var log = MachineLog()
+    log.run(["SET alice 100", "SETRANGE long 2000 x", "ZADD board 1 old", "RPUSH jobs a b"])
+    let lines = ["DECRBY alice 100", "DEL board", "LPOP jobs", line, "INCRBY bob 100"]
+    var generous = log
+    #expect(generous.run(lines, marks: .transaction).last == .integer(100))
+    log.set(setting, number)
+    let before = log.snapshot
+    let replies = log.run(lines, marks: .transaction)
+    #expect(replies.count == 1 && replies[0].isOver(setting), "\(replies)")
+    #expect(log.snapshot == before)
+  }
+
+  @Test("errors that Redis reports for one command undo only that command")
+  func ordinaryErrors() {
+    var log = MachineLog()
+    let replies = log.run(
+      ["SET a x", "LPUSH a 1", "ZADD z 1 m", "ZADD z 2 n x o", "INCR a", "SET b 1"], marks: .transaction)
+    #expect(replies.map(\.signal) == [nil, .wrongType, nil, nil, nil, nil])
+    #expect(log.run(["MGET a b", "ZCARD z"]) == [.array([.bulk("x"), .bulk("1")]), .integer(1)])
+  }
+
+  @Test("messages and events leave only if the transaction succeeds")
+  func events() {
+    var log = MachineLog()
+    log.set(.workLimit, 1)
+    log.run(["PUBLISH news hello", "RPUSH jobs a", Self.endless], marks: .transaction)
+    #expect(log.events == [])
+    #expect(log.machine.keyspace.messages.count == 0)
+    log.run(["PUBLISH news hello", "RPUSH jobs a"], marks: .transaction)
+    #expect(log.events.map(\.command) == ["publish", "rpush"])
+    #expect(log.machine.keyspace.messages.count == 1)
+  }
+
+  @Test(
+    "clearing costs the same for any number of keys, and can be undone", arguments: ["FLUSHDB", "FLUSHALL"],
+    [false, true])
+  func clearing(_ clear: String, hasOtherDatabase: Bool) {
+    var log = MachineLog()
+    log.run("MSET " + Self.members(3_000))
+    log.run(["SET 7 old EX 100", "HSET h f v"] + (hasOtherDatabase ? ["@other SET k 1"] : []))
+    log.set(.workLimit, 1)
+    let lines = ["SET 1 early", clear, "SET 7 new", "HSET h g w", "KEYS *", "HGETALL h", "GET 1"]
+    let before = log.snapshot
+    #expect(log.run(lines + [clear, Self.endless], marks: .transaction).count == 1)
+    #expect(log.snapshot == before)
+    var plain = log
+    let replies = log.run(lines, marks: .transaction)
+    #expect(replies == plain.run(lines))
+    #expect(replies.contains(.array([.bulk("7"), .bulk("h")])))
+    #expect(log.snapshot == plain.snapshot)
+  }
+
+  private static let templates = [
+    "SET s# % EX 100", "APPEND s# %", "DEL s# h# z#", "HSET h# f% %", "RPUSH l# % %", "LPOP l#",
+    "SADD e# % %", "SPOP e#",
+    "ZADD z# % m%", "ZUNIONSTORE z# 2 z0 z1", "XADD x# * n %", "RENAME h0 h1", "COPY z0 z1 REPLACE",
+    "PUBLISH c %",
+    "FLUSHALL", "FLUSHDB", "@other SADD e# %", "@other FLUSHDB", "SCRIPT FLUSH", "SCRIPT LOAD return_%",
+    "KEYS *",
+    "EVAL redis.call('flushall')_return_redis.call('incr','n') 0", "LPUSH s# wrong", "ZRANGE z# 0 -1",
+    "DBSIZE",
+  ]
+
+  @Test(
+    "with tiny limits, a transaction does what a pipeline without limits does, or nothing",
+    arguments: 1...6 as ClosedRange<UInt64>)
+  func wholeOrNothing(_ seed: UInt64) {
+    var random = RandomSource(seed: seed)
+    func draw(_ range: Range<Int>) -> Int { Int.random(in: range, using: &random) }
+    var log = MachineLog()
+    log.set(.workLimit, 1)
+    log.set(.replyLimit, 1_024)
+    var undoneCount = 0
+    for _ in 0..<40 {
+      let lines = (0..<draw(1..<48)).map { _ in
+        Self.templates[draw(0..<Self.templates.count)]
+          .map { $0 == "#" ? "\(draw(0..<2))" : $0 == "%" ? "\(draw(1..<10))" : "\($0)" }.joined()
+      }
+      var expected = log
+      expected.machine.settings = ClusterSettings()
+      let replies = log.run(lines, marks: .transaction)
+      let isUndone = replies[0].isOverSetting
+      if isUndone { undoneCount += 1 }
+      #expect(expected.run(isUndone ? [] : lines) == (isUndone ? [] : replies))
+      // The amount of reclaiming that an entry does follows its attempted changes.
+      log.apply(.tick)
+      expected.apply(.tick)
+      #expect(log.snapshot == expected.snapshot)
+      #expect(log.events == expected.events)
+      #expect(log.machine.keyspace.counts == expected.machine.keyspace.counts)
+    }
+    #expect((3...37).contains(undoneCount))
+  }
+
+  @Test("below level 6, the log has no transactions, and the limits are the old ones")
+  func earlierLevel() {
+    #expect(KeyValueMachine.level(of: .run([MachineLog.call("SET a 1")], marks: .transaction)) == 6)
+    #expect(KeyValueMachine.level(of: .set([SettingChange(.workLimit, to: 1)])) == 6)
+    var log = MachineLog(level: 5)
+    #expect(log.run(["SET a 1", Self.endless]) == [.ok, .error(CommandError.tooMuchWork.text)])
+    log.set(.workLimit, 1)
+    #expect(log.machine.settings == ClusterSettings())
+  }
+
+  @Test(
+    "hidden ranges read like removed ones, and undoing shows them again",
+    arguments: 1...20 as ClosedRange<UInt64>)
+  func clearedRanges(_ seed: UInt64) {
+    var random = RandomSource(seed: seed)
+    func key() -> Bytes { [UInt8.random(in: 0..<24, using: &random)] }
+    func pairs(_ backend: NodeBackend, from lower: Bytes = [], to upper: Bytes? = nil) -> [[Bytes]] {
+      var pairs: [[Bytes]] = []
+      backend.scan(from: lower, to: upper) {
+        pairs.append([$0, $1])
+        return true
+      }
+      return pairs
+    }
+    var plain = NodeBackend()
+    for _ in 0..<16 { plain.put([0], for: key()) }
+    var undoable = plain
+    undoable.undoLog.open(with: KeyspaceCounts())
+    var marks = [(undoable.undoLog.mark(with: KeyspaceCounts()), pairs(plain))]
+    for step in 1...30 as ClosedRange<UInt8> {
+      let (one, other) = (key(), key())
+      let (lower, upper) = ([min(one[0], other[0])], [max(one[0], other[0]) + 1])
+      func change(_ backend: inout NodeBackend) {
+        switch step % 5 {
+        case 0: backend.delete(from: lower, to: upper)
+        case 1: backend.delete(one)
+        case 2: _ = backend.replace([step], for: one)
+        default: backend.put([step], for: one)
+        }
+      }
+      change(&plain)
+      change(&undoable)
+      #expect(pairs(undoable, from: lower, to: upper) == pairs(plain, from: lower, to: upper))
+      #expect(undoable.get(other) == plain.get(other))
+      marks.append((undoable.undoLog.mark(with: KeyspaceCounts()), pairs(plain)))
+    }
+    var kept = undoable
+    kept.keepChanges()
+    #expect(pairs(kept) == pairs(plain))
+    for (mark, expected) in marks.reversed() {
+      undoable.undo(to: mark)
+      #expect(pairs(undoable) == expected)
+    }
+  }
+}
