@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify apps redis-tests docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -81,6 +81,10 @@ test-package: package ## Install the package on three minimal Debian machines, a
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
 	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
+
+redis-compare: release ## Compare with redis-server 7.0 on 100,000 generated commands and 2,000 scripts; SEED is the first of ten seeds
+	@Scripts/prerequisites.sh python3 redis-server
+	@Scripts/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1)
 
 apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill a node halfway; ONLY=NAME runs one
 	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq php=php-cli php-predis php-redis

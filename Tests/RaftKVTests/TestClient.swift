@@ -176,10 +176,11 @@ struct TestClient {
 }
 
 extension NodeBackend {
+  /// The number of pairs, without the traces of removed keys.
   var count: Int {
     var count = 0
-    scan(from: [], to: nil, upTo: 0) { _, _ in
-      count += 1
+    scan(from: [], to: nil, upTo: 0) { key, _ in
+      if StoredTable(of: key) != .removals { count += 1 }
       return true
     }
     return count

@@ -5,7 +5,7 @@ import Testing
 private let library = LuaLibrary()
 
 /// The result of a script, as `tostring` and `..` would show it, or the error that ends it.
-private func result(of script: String, units: Int = 128 << 20) -> String {
+private func result(of script: String, units: Int = 128 << 20, in library: LuaLibrary = library) -> String {
   do throws(LuaSyntaxError) {
     let script = try LuaScript(Bytes(script.utf8))
     let run = LuaRun(library, units: units, seed: 1)
@@ -234,10 +234,12 @@ struct ScriptBudgetTests {
   func hiddenWork() {
     let fields = String(repeating: "1,", count: 2_000)
     for script in [
-      "string.format(('%.......%'):rep(2e4))",
       "local function f() return {\(fields) error()} end for i = 1, 50 do pcall(f) end",
       "local function f(n) if n == 0 then return ('x'):rep(7e3):byte(1, -1) end return 1, f(n - 1) end f(90)",
     ] { #expect(result(of: script, units: 8 << 20) == "exhausted") }
+    #expect(
+      result(of: "string.format(('%.......%'):rep(2e4))", units: 8 << 20, in: LuaLibrary(.first))
+        == "exhausted")
     #expect(result(of: "return struct.size('i' .. ('0'):rep(1e4) .. 1)").hasPrefix("error: "))
   }
 
@@ -264,4 +266,71 @@ struct ScriptBudgetTests {
 
 extension String {
   fileprivate func split(by length: Int) -> [String] { map { String($0) } }
+}
+
+@Suite("The editions of Lua's library")
+struct EditionTests {
+  private static let first = LuaLibrary(.first)
+
+  @Test(
+    "the second has the results of Redis, and the first keeps its own",
+    arguments: [
+      ("string.format('%010d', 42)", "0000000042"), ("string.format('%016x', 2^63)", "8000000000000000"),
+      ("math.floor(math.log10(1000))", "3"), ("4^1.5 == 8", "true"),
+      ("math.pow(0.1, 255) == 1.0000000000000142e-255", "true"),
+      ("math.tan(1e15) == -1.672414782127583", "true"), ("math.atan2(1/0, 1/0) == math.pi / 4", "true"),
+      ("cmsgpack.unpack(cmsgpack.pack({10, nil, 30, name = 'n'})).name", "n"),
+      ("tonumber('0xff', 16)", "255"),
+      ("struct.pack('>L', 2^63 + 2^62):byte()", "192"), ("struct.size('!4 b i4')", "8"),
+      ("math.mod(7, 4)", "3"),
+      ("table.foreach({a = 1}, function(k) return k end)", "a"),
+      ("getmetatable('').__index == string", "true"),
+      (
+        "(function() local function f(n) return n == 0 and 0 or 1 + f(n - 1) end return f(1000) end)()",
+        "1000"
+      ),
+      ("cjson.encode_number_precision(3) and cjson.encode(1/3)", "0.333"),
+      ("cjson.encode_sparse_array(true) and cjson.encode({[99] = 1})", #"{"99":1}"#),
+      ("cjson.encode_invalid_numbers('null') and cjson.encode(1/0)", "null"),
+    ])
+  func results(_ expression: String, _ expected: String) {
+    #expect(result(of: "return " + expression) == expected)
+    #expect(result(of: "return " + expression, in: Self.first) != expected)
+  }
+
+  @Test("exact powers and their logarithms are exact")
+  func exactness() {
+    let script = """
+      for n = -300, 300 do if math.log10(tonumber('1e' .. n)) ~= n then return 'log10 ' .. n end end
+      for n = -300, 300 do if 10^n ~= tonumber('1e' .. n) then return '10^' .. n end end
+      for n = 1, 300 do if (n * n)^1.5 ~= n * n * n or (n * n)^0.5 ~= n then return 'root ' .. n end end
+      return 2^-1074 > 0 and 2^1023 < 1/0 and 2^1024 == 1/0 and (-2)^65 == -(2^65) and (-1)^(1/0) == 1
+      """
+    #expect(result(of: script) == "true")
+  }
+
+  @Test("no function of math traps")
+  func extremes() {
+    let script = """
+      local values = {0, -0, 1, -1, 0.5, -2.5, 710, -746, 5e-324, 2^59, -2^60, 1.7e308, -1.7e308, 1/0, -1/0, 0/0}
+      for name, f in pairs(math) do
+        for _, x in ipairs(values) do
+          pcall(f, x)
+          if name == 'pow' or name == 'atan2' then for _, y in ipairs(values) do f(x, y) end end
+        end
+      end
+      return 'done'
+      """
+    #expect(result(of: script) == "done")
+  }
+
+  @Test(
+    "the deepest recursion fits its stacks",
+    arguments: [
+      "return f(f(f(f(f(f(f()))))))", "return (string.gsub('a', 'a', f))", "table.sort({1, 2}, f)",
+      "for i = 1, 1 do local a = {{{f()}}} end",
+    ])
+  func recursion(_ body: String) {
+    #expect(result(of: "local function f() \(body) end f()").hasSuffix("stack overflow"))
+  }
 }

@@ -45,7 +45,7 @@ extension KeyValueReplica {
 extension BackupState {
   /// Returns the problem with the scheduled backups at a time of the log; nil if there is none.
   func problem(at now: UInt64) -> ClusterVerdict.Problem? {
-    guard let schedule else { return nil }
+    guard let schedule, !isPaused else { return nil }
     if isFailing, let failure {
       return .init(
         "backup_failed", at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")

@@ -106,6 +106,7 @@ struct AccessGate: Sendable {
       return request
     case .loggedIn(.success(let login)):
       session.login = login
+      if let user = users?.entry(for: login)?.user { session.enterOnlyDatabase(of: user) }
       guard let place = placeOfCredentials(inHello: request) else {
         writer.write(.ok)
         return nil

@@ -20,7 +20,9 @@ enum CommandCatalog {
   }
 
   private static func keys(of words: [Bytes]) -> Reply {
-    guard let info = CommandTable.find(words[0]) else { return .error("ERR Invalid command specified") }
+    guard let info = CommandTable.find(words[0])?.part(for: Words(words)) else {
+      return .error("ERR Invalid command specified")
+    }
     guard info.accepts(argumentCount: words.count) else {
       return .error("ERR Invalid number of arguments specified for command")
     }

@@ -239,7 +239,10 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
           answer.map { if case .replies(let replies) = $0 { .replies(replies) } else { .done } }, count,
           reads: count)
       }
-    case .watch(let keys):
+    case .watch(var keys):
+      if replica.currentStatus.level >= WatchedKey.levelOfAbsence {
+        for index in keys.indices { keys[index].version = WatchedKey.absence }
+      }
       replica.read(login.marking(.versions(keys)), .linearizable, within: nil) { [self] answer in
         guard !isOver else { return }
         client.answer(versions: answer.map { if case .versions(let keys) = $0 { keys } else { [] } })
@@ -254,6 +257,9 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     case .access(let step):
       context.access.carryOut(step, as: login, from: connection.origin) { [self] answer in
         guard !isOver else { return }
+        if case .loggedIn(.success(let login)) = answer {
+          client.users = context.access.users(for: login, at: connection.loop.milliseconds)
+        }
         client.answer(access: answer)
         pump()
       }

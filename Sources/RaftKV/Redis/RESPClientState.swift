@@ -193,6 +193,9 @@ struct RESPClientState: Sendable {
 
   private mutating func enqueue(_ request: Words, _ name: String) {
     if let fault = transaction.fault(adding: request, options) { return refuse(fault) }
+    if let part = lastCommand, !part.accepts(argumentCount: request.count) {
+      return refuse("ERR wrong number of arguments for '\(part.name)' command")
+    }
     guard name != "namespaces", name != "acl", name != "monitor", !gate.needsPassword(request, name, session)
     else {
       return refuse("ERR \(name.uppercased()) is not allowed in transactions")

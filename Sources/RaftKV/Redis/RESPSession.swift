@@ -56,6 +56,15 @@ extension RESPSession {
     return .ok
   }
 
+  /// Selects the only database that a user may use, unless the client has chosen one. A URL can't name a namespace.
+  mutating func enterOnlyDatabase(of user: User) {
+    guard namespace == Databases.namespace(of: 0), !user.flags.contains(.allDatabases),
+      user.databases.count == 1
+    else { return }
+    namespace = user.databases[0]
+    database = Databases.number(of: namespace) ?? 0
+  }
+
   mutating func hello(_ request: Words, id: UInt64, isLoggedIn: Bool) -> Reply {
     var version = self.version
     if request.count > 1 {

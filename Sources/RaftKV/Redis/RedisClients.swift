@@ -54,13 +54,16 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     let notices = settings.notices
     var round = Round()
+    var sequencer = KeyspaceNotice.Sequencer()
     for event in events ?? [] {
       if case .published(let message) = event.content {
         guard let channel = Channel(event.key, publishedBy: event.command) else { continue }
         deliver(message, on: channel, about: nil, &round)
       } else if !notices.isEmpty {
-        for (channel, message) in notices.messages(of: event) {
-          deliver(message, on: Channel(channel), about: event, &round)
+        for notice in sequencer.notices(after: event) {
+          for (channel, message) in notices.messages(of: notice) {
+            deliver(message, on: Channel(channel), about: notice.event, &round)
+          }
         }
       }
     }

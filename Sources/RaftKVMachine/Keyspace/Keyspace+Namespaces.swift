@@ -61,6 +61,9 @@ extension Keyspace {
       return emptyAll(noting: namespace)
     }
     let range = KeyLayout.range(of: namespace)
+    if rules.notesRemovals {
+      RemovedKeys.note(from: range.lower, to: range.upper, at: revision, in: &backend)
+    }
     if count > Self.removedSingly {
       ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
       backend.delete(from: range.lower, to: range.upper)
@@ -85,6 +88,10 @@ extension Keyspace {
 
   /// Removes all keys of all namespaces.
   mutating func emptyAll(noting namespace: Bytes? = nil) {
+    if rules.notesRemovals {
+      RemovedKeys.note(
+        from: StoredTable.values.prefix, to: StoredTable.values.end, at: revision, in: &backend)
+    }
     backend.delete(from: StoredTable.values.prefix, to: StoredTable.keyCounts.end)
     backend.delete(from: StoredTable.members.prefix, to: StoredTable.latestCollection.end)
     counts.clear()

@@ -32,12 +32,13 @@ package struct Keyspace: Sendable {
   var storedBytes = 0
   /// The statistics about the data.
   var counts = KeyspaceCounts()
-  /// The name of the running command.
+  /// The name under which changes are announced. It is that of the running command, unless the command sets one
+  /// that says more, such as `set|expire`.
   var command = ""
   /// The removed collections whose members still exist.
   var garbage = CollectionGarbage()
   /// The pending changes of the running command.
-  private var changes: [Change] = []
+  private var changes: [(change: Change, command: String)] = []
   /// The keys of blocks that were found recently.
   var blockHints = BlockHints()
   /// The changes of the current log entry so far.
@@ -211,7 +212,7 @@ extension Keyspace {
     if !isUpdate { try chargeForUndo(namespace, key) }
     if !rules.limitsWork, expiry ?? .max > time { storedBytes &+= payload.count }
     let record = StoredValue.encoded(kind, payload, expiry: expiry, version: revision)
-    changes.append(.set(record: record, expiry: expiry, namespace: namespace, key: key))
+    changes.append((.set(record: record, expiry: expiry, namespace: namespace, key: key), command))
   }
 
   /// Removes `key`.
@@ -224,7 +225,7 @@ extension Keyspace {
     guard isThere || !changes.isEmpty || !rules.leavesExpiredKeys else { return false }
     try meter.charge(WorkMeter.changeUnits + key.count)
     try chargeForUndo(namespace, key)
-    changes.append(.remove(namespace: namespace, key: key))
+    changes.append((.remove(namespace: namespace, key: key), command))
     return isThere
   }
 
@@ -232,7 +233,7 @@ extension Keyspace {
   mutating func removeRecord(namespace: Bytes, key: Bytes) throws(CommandError) {
     try meter.charge(WorkMeter.changeUnits + key.count)
     try chargeForUndo(namespace, key)
-    changes.append(.remove(namespace: namespace, key: key, keepsMembers: true))
+    changes.append((.remove(namespace: namespace, key: key, keepsMembers: true), command))
   }
 
   /// Removes all keys of `namespace`, or of all namespaces if it's nil.
@@ -241,7 +242,7 @@ extension Keyspace {
     let count = namespace.map { self.count(namespace: $0) } ?? 0
     let single = count > Self.removedSingly ? 0 : count
     try meter.charge(WorkMeter.clearUnits + single * WorkMeter.changeUnits)
-    changes.append(.clear(namespace: namespace))
+    changes.append((.clear(namespace: namespace), command))
   }
 
   /// Ends a command. Applies the pending changes, and makes those of a script permanent, unless it's part of a
@@ -278,9 +279,10 @@ extension Keyspace {
     forgetChanges()
   }
 
-  private mutating func make(_ change: Change) {
+  private mutating func make(_ pending: (change: Change, command: String)) {
     tally.keys += 1
-    switch change {
+    command = pending.command
+    switch pending.change {
     case .set(let record, let expiry, let namespace, let key): store(record, expiry: expiry, namespace, key)
     case .remove(let namespace, let key, let keepsMembers):
       erase(namespace, key, keepsMembers: keepsMembers)
@@ -333,6 +335,7 @@ extension Keyspace {
     let header = StoredValue.Header(old.bytes)
     if let due = ExpiryIndex.time(of: old.bytes) { ExpiryIndex.remove(stored, at: due, in: &backend) }
     backend.delete(stored)
+    if rules.notesRemovals { RemovedKeys.note(stored, version: header?.version ?? 0, in: &backend) }
     if !keepsMembers, let id = StoredCollection.id(ofRecord: old.bytes) {
       garbage.add(id, of: namespace, in: &backend)
     }

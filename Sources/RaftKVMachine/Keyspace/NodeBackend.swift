@@ -10,6 +10,8 @@ public struct NodeBackend: Sendable {
   private var memory = MemoryBackend()
   /// Whether it discards everything, to validate a snapshot without keeping it.
   private var isBlank = false
+  /// The memory use of ``RemovedKeys``. It is bounded, and isn't data that a client could free.
+  private var removalBytes = 0
   private var state: MachineState?
   private var view: MachineStateView?
   /// The former values of the pairs that change while it's open.
@@ -91,6 +93,8 @@ public struct NodeBackend: Sendable {
       return cleared.layers[layer].pairs.put(value, for: key)
     }
     heads?.note(written: value, for: key)
+    let before = memory.bytes
+    defer { if StoredTable(of: key) == .removals { removalBytes += memory.bytes - before } }
     if let value {
       if let state { state.put(value, for: key) } else if !isBlank { memory.put(value, for: key) }
     } else {
@@ -165,7 +169,7 @@ public struct NodeBackend: Sendable {
   }
 
   /// The memory use of all pairs; nil if they are in the node's store.
-  package var memoryBytes: Int? { state == nil ? memory.bytes : nil }
+  package var memoryBytes: Int? { state == nil ? memory.bytes - removalBytes : nil }
 
   /// Saves statistics in the node's store, together with the pairs.
   func keep(_ counts: KeyspaceCounts, at time: UInt64) {

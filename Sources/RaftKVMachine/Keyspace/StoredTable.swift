@@ -33,6 +33,8 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case functions = 12
   /// The settings of the cluster. See ``StoredSettings``.
   case settings = 13
+  /// The traces of removed keys, for WATCH. See ``RemovedKeys``.
+  case removals = 14
 
   /// The length of the group and the table number in bytes.
   static var prefixBytes: Int { 5 }

@@ -27,8 +27,8 @@ extension KeyValueMachine {
   ) -> KeyValueOutcome {
     for key in watched {
       // If these checks take too much work, the commands fail for the same reason.
-      guard let version = try? keyspace.version(of: key) else { break }
-      guard version == key.version else { return .changed }
+      guard let isUnchanged = try? keyspace.isUnchanged(key) else { break }
+      guard isUnchanged else { return .changed }
     }
     keyspace.isFull = marks.contains(.whileFull)
     defer { keyspace.isFull = false }

@@ -68,6 +68,7 @@ private struct RestoredPairs {
       isKnown = key == StoredTable.latestCollection.prefix && Self.isNumber(value, upTo: 1 << 62 - 1)
     // The content isn't checked here, because a library is parsed again each time it runs.
     case .libraries, .functions: isKnown = key.count > StoredTable.prefixBytes
+    case .removals: isKnown = RemovedKeys.isReadable(key, value)
     case nil: isKnown = false
     }
     guard isKnown else {

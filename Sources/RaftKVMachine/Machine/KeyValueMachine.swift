@@ -138,7 +138,8 @@ public struct KeyValueMachine: StateMachine {
       return .versions(
         keys.map { key in
           view.meter = WorkMeter()
-          let version = (try? view.version(of: key)) ?? 0
+          var version = (try? view.version(of: key)) ?? 0
+          if version == 0, key.version == WatchedKey.absence { version = WatchedKey.absence | revision }
           return WatchedKey(namespace: key.namespace, key: key.key, version: version)
         })
     case .clock:

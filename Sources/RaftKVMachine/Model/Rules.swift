@@ -62,4 +62,13 @@ struct Rules: Hashable, Sendable {
   var undoesCheaply: Bool { level >= 6 }
   /// Whether a script that the cluster has stored isn't charged for compiling.
   var compilesKnownScriptsFree: Bool { level >= 6 }
+
+  // MARK: - Closer to Redis, since version 0.4
+
+  /// Whether scripts run in the second edition of Lua's library.
+  var runsSecondEdition: Bool { level >= 6 }
+  /// Whether ``RemovedKeys`` notes removals. Before, WATCH missed a key that was set and removed again.
+  var notesRemovals: Bool { level >= WatchedKey.levelOfAbsence }
+  /// Whether a range of ranks ignores the offset of LIMIT. Before, it skipped that many members.
+  var ignoresOffsetOfRanks: Bool { level >= 6 }
 }

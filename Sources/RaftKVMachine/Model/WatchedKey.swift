@@ -7,6 +7,12 @@ public struct WatchedKey: ByteCodable, Hashable {
   /// The revision of its last change; 0 if there was no such key.
   public var version: UInt64
 
+  /// The mark in a version that says: the key was absent at the revision in the other bits. A query for versions asks
+  /// for such answers by this version.
+  package static let absence: UInt64 = 1 << 63
+  /// The first feature level whose transactions understand that mark.
+  package static let levelOfAbsence: UInt8 = 6
+
   /// Creates a watched key.
   public init(namespace: Bytes, key: Bytes, version: UInt64) {
     self.namespace = namespace

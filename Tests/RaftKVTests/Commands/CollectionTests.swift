@@ -12,8 +12,8 @@ struct CollectionTests {
 
   private func pairs(_ prefix: Bytes = []) -> Int {
     var count = 0
-    bench.keyspace.backend.scan(from: prefix, to: prefix.afterAllWithPrefix) { _, _ in
-      count += 1
+    bench.keyspace.backend.scan(from: prefix, to: prefix.afterAllWithPrefix) { key, _ in
+      if StoredTable(of: key) != .removals { count += 1 }
       return true
     }
     return count

@@ -95,6 +95,8 @@ struct CommandTableTests {
       found.append([key, value])
       return true
     }
-    #expect(found == expected)
+    // Only the traces of removed keys remember more.
+    let isData = { (pair: [Bytes]) in StoredTable(of: pair[0]) != .removals }
+    #expect(found.filter(isData) == expected.filter(isData))
   }
 }

@@ -78,11 +78,15 @@ enum ListCommands {
     guard var source = try list(call[1], call, &store) else { return .null }
     let target = try list(call[2], call, &store)
     let element = try source.pop(1, end, &store).first ?? []
+    let (pop, push) = (end == .left ? "lpop" : "rpop", other == .left ? "lpush" : "rpush")
     if call[1] == call[2] {
       try source.push(element, other, &store)
+      store.command = "\(push)|\(pop)"
       try source.save(&store)
     } else {
+      store.command = "lmove|\(pop)"
       try source.save(&store)
+      store.command = push
       var filled = try target.orNew(call[2], in: call.namespace, &store)
       try filled.push(element, other, &store)
       try filled.save(&store)

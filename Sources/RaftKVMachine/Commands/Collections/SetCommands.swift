@@ -114,7 +114,9 @@ enum SetCommands {
     guard try source.contains(member, &store) else { return .integer(0) }
     guard call[1] != call[2] else { return .integer(1) }
     try source.remove(member, &store)
+    store.command = "srem"
     try source.save(&store)
+    store.command = "sadd"
     var filled = try target.orNew(call[2], in: call.namespace, &store)
     if try filled.add(member, &store) { try filled.save(&store) }
     return .integer(1)

@@ -80,6 +80,7 @@ enum SortedRangeCommands {
         throw CommandError(
           "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
       }
+      if kind == .ranks, call.rules.ignoresOffsetOfRanks { offset = 0 }
       guard !hasScores || kind != .texts else {
         throw CommandError("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
       }

@@ -112,6 +112,7 @@ enum SortedSetCommands {
       if old == nil { added += 1 } else if old != member.score { changed += 1 }
       try set.set(member, formerly: old, &store)
     }
+    if options.increases { store.command = "zincrby" }
     if added + changed > 0 { try set.save(&store) }
     if options.increases { return last.map(ScoreText.reply) ?? .null }
     return .integer(Int64(added + (options.countsChanges ? changed : 0)))

@@ -113,6 +113,7 @@ enum TakingCommands {
     _ call: CommandCall, from first: Int, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let request = try Request(call, from: first, ("LEFT", "RIGHT"))
+    store.command = request.isSecond ? "rpop" : "lpop"
     for key in request.keys {
       guard var list = try ListCommands.list(key, call, &store) else { continue }
       let elements = try list.pop(request.count, request.isSecond ? .right : .left, &store)
@@ -126,6 +127,7 @@ enum TakingCommands {
     _ call: CommandCall, from first: Int, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let request = try Request(call, from: first, ("MIN", "MAX"))
+    store.command = request.isSecond ? "zpopmax" : "zpopmin"
     for key in request.keys {
       guard let set = try StoredSortedSet.find(key, in: call.namespace, &store) else { continue }
       let members = try set.pop(request.count, isHighest: request.isSecond, &store)

@@ -90,7 +90,8 @@ final class ScriptHost {
     _ body: (LuaRun, () -> Int) throws(LuaError) -> Reply
   ) throws(CommandError) -> Reply {
     let run = LuaRun(
-      ScriptLibrary.shared, units: keyspace.meter.unitsLeft, seed: keyspace.revision ^ keyspace.time,
+      ScriptLibrary.shared(by: keyspace.rules), units: keyspace.meter.unitsLeft,
+      seed: keyspace.revision ^ keyspace.time,
       host: self)
     run.bytesLeft = keyspace.meter.memoryBytesLeft
     let reply: Reply

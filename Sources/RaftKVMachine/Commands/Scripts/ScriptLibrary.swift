@@ -3,7 +3,10 @@ import RaftScript
 
 /// The functions of the `redis` table, which scripts use to run commands.
 enum ScriptLibrary {
-  static let shared = LuaLibrary(adding: [("redis", table)])
+  private static let first = LuaLibrary(.first, adding: [("redis", table)])
+  private static let second = LuaLibrary(.second, adding: [("redis", table)])
+
+  static func shared(by rules: Rules) -> LuaLibrary { rules.runsSecondEdition ? second : first }
 
   private static var table: LuaTable {
     let table = LuaLibrary.table([
@@ -79,6 +82,9 @@ enum ScriptLibrary {
   }
 
   private static func setVersion(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    guard arguments.count == 1 || run.isFirstEdition else {
+      throw run.failure("redis.setresp() requires one argument.")
+    }
     let version = try run.number(arguments, 0)
     guard version == 2 || version == 3 else {
       throw run.failure("RESP version must be 2 or 3.")

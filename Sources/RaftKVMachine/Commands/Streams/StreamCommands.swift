@@ -122,7 +122,7 @@ enum StreamCommands {
     var stream = try found.orNew(call.key, in: call.namespace, &store)
     let id = try request.id(after: stream.state.last, at: store.time)
     try stream.append(StreamEntry.encoded(call.arguments[(index + 1)...]), as: id, &store)
-    _ = try trim(&stream, trimming, &store)
+    if try trim(&stream, trimming, &store) > 0 { store.command = "xadd|xtrim" }
     try stream.save(&store)
     return .bulk(id.text)
   }

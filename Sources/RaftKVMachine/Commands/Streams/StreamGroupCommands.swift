@@ -111,7 +111,7 @@ enum StreamGroupCommands {
       throw CommandError("BUSYGROUP Consumer Group name already exists")
     }
     try stream.save(StreamGroup(name, last: position.last, read: position.read), &store)
-    stream.note("xgroup-create", &store)
+    stream.note(found == nil ? "xgroup|mkstream" : "xgroup-create", &store)
     if found == nil {
       stream.state = StreamState()
       try stream.save(&store)

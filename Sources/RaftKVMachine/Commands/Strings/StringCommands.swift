@@ -99,6 +99,7 @@ enum StringCommands {
     }
     let payload = call.arguments.slice(2)
     try StoredString.checkLength(payload.count, store)
+    if expiry != nil { store.command = "set|expire" }
     try store.set(
       .string, payload, expiry: options.keepsExpiry ? found?.expiry : expiry, namespace: call.namespace,
       key: call.key)
@@ -144,6 +145,7 @@ enum StringCommands {
     let answer = Reply.bulk(value.payload)
     guard expiry != nil || options.persists && value.expiry != nil else { return answer }
     value.expiry = expiry
+    store.command = expiry == nil ? "persist" : "expire"
     try store.set(value, namespace: call.namespace, key: call.key)
     return answer
   }

@@ -25,9 +25,11 @@ struct UserCommand: ParsableCommand {
     /// libraries send when they connect.
     var rules: [String] {
       let common = ["+@connection", "+@transaction", "-@dangerous", "+info", "+acl|whoami"]
+      // Libraries load a script when a node doesn't know its digest, and locks and rate limits ask for the time.
+      let scripts = ["+script|exists", "+time"]
       return switch self {
-      case .read: ["~*", "+@read"] + common
-      case .write: ["~*", "+@read", "+@write"] + common
+      case .read: ["~*", "+@read"] + scripts + common
+      case .write: ["~*", "+@read", "+@write", "+script|load"] + scripts + common
       case .admin: ["~*", "&*", "+@all"]
       case .monitor: ["+dbsize"] + common
       }

@@ -14,6 +14,9 @@ enum LuaBase {
     ]
   }
 
+  /// The functions that the first edition lacks.
+  static var laterFunctions: LuaLibrary.Functions { [("gcinfo", collectGarbage), ("load", load)] }
+
   // MARK: - Errors
 
   private static func assert(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
@@ -53,7 +56,12 @@ enum LuaBase {
       return [.boolean(true)] + (try run.copying(run.call(function, [])))
     } catch {
       guard case .thrown(let value) = error else { throw error }
-      return [.boolean(false)] + (try run.copying(run.call(handler, [value])))
+      do throws(LuaError) {
+        return [.boolean(false)] + (try run.copying(run.call(handler, [value])))
+      } catch {
+        guard case .thrown = error, !run.isFirstEdition else { throw error }
+        return [.boolean(false), .text("error in error handling")]
+      }
     }
   }
 
@@ -83,6 +91,7 @@ enum LuaBase {
   }
 
   private static func getMetatable(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    if case .string? = arguments.first, !run.isFirstEdition { return [.table(run.library.stringMetatable)] }
     guard case .table(let table) = try run.any(arguments, 0), let metatable = table.metatable else {
       return [.nil]
     }
@@ -157,10 +166,22 @@ enum LuaBase {
     if base == 10 { return [try run.number(value).map { .number($0) } ?? .nil] }
     guard (2...36).contains(base) else { throw run.badArgument(1, "base out of range") }
     let text = try run.string(arguments, 0)
+    if !run.isFirstEdition { try run.charge(128 * min(text.count, 256)) }
     guard text.count <= 256, text.allSatisfy({ $0 < 0x80 }) else { return [.nil] }
     let digits = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
-    guard digits.count == 1, let number = UInt64(digits[0], radix: base) else { return [.nil] }
+    guard digits.count == 1,
+      let number = run.isFirstEdition ? UInt64(digits[0], radix: base) : unsigned(digits[0], base: base)
+    else { return [.nil] }
     return [.number(Double(number))]
+  }
+
+  /// Parses a word as C's `strtoul` does.
+  private static func unsigned(_ word: Substring, base: Int) -> UInt64? {
+    var digits = word.first == "-" || word.first == "+" ? word.dropFirst() : word
+    if base == 16, digits.hasPrefix("0x") || digits.hasPrefix("0X") { digits = digits.dropFirst(2) }
+    guard !digits.isEmpty, digits.allSatisfy({ UInt8(String($0), radix: base) != nil }) else { return nil }
+    guard let number = UInt64(digits, radix: base) else { return .max }
+    return word.first == "-" ? 0 &- number : number
   }
 
   // MARK: - Others
@@ -168,6 +189,20 @@ enum LuaBase {
   /// Does nothing, because all memory is freed when the run ends.
   private static func collectGarbage(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     [.number(0)]
+  }
+
+  /// Compiles the pieces that a function returns.
+  private static func load(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    guard case .function? = arguments.first else { throw run.badArgument(0, "function expected") }
+    var text: Bytes = []
+    while let piece = try run.call(arguments[0], []).first, !piece.isNil {
+      try run.charge(piece.textUnits)
+      guard let bytes = piece.bytes else { return [.nil, .text("reader function must return a string")] }
+      if bytes.isEmpty { break }
+      try run.allocate(bytes.count)
+      text += bytes
+    }
+    return try loadString(run, [.string(text)])
   }
 
   private static func loadString(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {

@@ -11,14 +11,6 @@ enum LuaJSON {
     ]
   }
 
-  /// The settings that a script can change.
-  struct Settings {
-    var encodingDepthMax = depthMax
-    var decodingDepthMax = depthMax
-    var allowsInvalidNumbers = false
-  }
-
-  private static let depthMax = 1_000
   private static let escapeStart = Bytes("\\u00".utf8)
 
   // MARK: - Settings
@@ -28,7 +20,7 @@ enum LuaJSON {
   }
 
   private static func depth(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> Int {
-    min(max(1, LuaNumber.int(try run.number(arguments, 0))), depthMax)
+    min(max(1, LuaNumber.int(try run.number(arguments, 0))), JSONSettings.depthMax)
   }
 
   private static func setEncodingDepth(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue]
@@ -69,7 +61,11 @@ enum LuaJSON {
       guard number.isFinite || run.json.allowsInvalidNumbers else {
         throw run.failure("Cannot serialise number: must not be NaN or Infinity")
       }
-      text += LuaNumber.text(number)
+      guard number.isFinite || !run.json.writesInvalidNumbersAsNull else {
+        text += Bytes("null".utf8)
+        return
+      }
+      text += try run.json.text(number, run)
     case .string(let bytes): write(bytes, into: &text)
     case .table(let table):
       guard depth < run.json.encodingDepthMax else {
@@ -119,10 +115,13 @@ enum LuaJSON {
       highest = max(highest, number)
     }
     guard highest > 0 else { return nil }
-    guard highest <= 10 || highest <= 2 * Double(pairs.count) else {
+    let sparse = run.json.sparse
+    guard sparse.ratio == 0 || highest <= Double(sparse.safe) || highest <= Double(sparse.ratio * pairs.count)
+    else {
+      if sparse.becomesObject { return nil }
       throw run.failure("Cannot serialise table: excessively sparse array")
     }
-    return Int(highest)
+    return LuaNumber.int(highest)
   }
 
   private static func write(_ string: Bytes, into text: inout Bytes) {
@@ -234,7 +233,8 @@ enum LuaJSON {
       case "true": return .boolean(true)
       case "false": return .boolean(false)
       default:
-        guard let first = word.first, "-0123456789".utf8.contains(first), let number = LuaNumber.parse(word)
+        guard let first = word.first, !run.isFirstEdition || "-0123456789".utf8.contains(first),
+          let number = LuaNumber.parse(word)
         else {
           place = start
           throw failure("value")
@@ -263,8 +263,13 @@ enum LuaJSON {
         case UInt8(ascii: "n"): bytes.append(10)
         case UInt8(ascii: "f"): bytes.append(12)
         case UInt8(ascii: "r"): bytes.append(13)
-        case UInt8(ascii: "u"): bytes += String(UnicodeScalar(try readScalar()) ?? "\u{FFFD}").utf8
-        default: bytes.append(escaped)
+        case UInt8(ascii: "u"):
+          let scalar = UnicodeScalar(try readScalar())
+          guard scalar != nil || run.isFirstEdition else { throw failure("a whole surrogate pair") }
+          bytes += String(scalar ?? "\u{FFFD}").utf8
+        default:
+          guard run.isFirstEdition || #""\/"#.utf8.contains(escaped) else { throw failure("an escape code") }
+          bytes.append(escaped)
         }
       }
       guard place < text.count else { throw failure("string end") }

@@ -4,14 +4,28 @@ import RaftCore
 package final class LuaLibrary: @unchecked Sendable {
   typealias Functions = [(name: String, body: LuaNative.Body)]
 
+  /// The behavior of scripts. Logs hold scripts that ran in the first edition, so its results and charges must never
+  /// change.
+  package enum Edition: Sendable {
+    case first
+    /// It is closer to Redis: it rounds correctly, recurses deeper, and has more names and formats.
+    case second
+  }
+
+  let edition: Edition
   let globals = LuaTable()
+  /// The metatable of strings.
+  let stringMetatable = LuaTable()
   /// The functions that serve as methods of strings.
   let strings: LuaValue
 
   /// Creates a library with Lua's own functions and those of `cjson`, `cmsgpack`, `struct` and `bit`.
   ///
-  /// - Parameter additions: Tables with the host's functions, by name.
-  package init(adding additions: [(name: String, table: LuaTable)] = []) {
+  /// - Parameters:
+  ///   - edition: The behavior of the runs that use it.
+  ///   - additions: Tables with the host's functions, by name.
+  package init(_ edition: Edition = .second, adding additions: [(name: String, table: LuaTable)] = []) {
+    self.edition = edition
     let strings = Self.table(LuaStrings.functions)
     self.strings = .table(strings)
     Self.fill(globals, LuaBase.functions)
@@ -29,9 +43,29 @@ package final class LuaLibrary: @unchecked Sendable {
       math["huge"] = .number(.infinity)
     }
     globals["_VERSION"] = .text("Lua 5.1")
+    if edition == .second { addSecondEdition() }
     for addition in additions { globals[addition.name] = .table(addition.table) }
     globals["_G"] = .table(globals)
     globals.protect()
+    stringMetatable["__index"] = self.strings
+    stringMetatable.protect()
+  }
+
+  /// Adds the names that the first edition lacks, and replaces its inexact functions.
+  private func addSecondEdition() {
+    func library(_ name: String) -> LuaTable {
+      if case .table(let table) = globals[name] { table } else { LuaTable() }
+    }
+    Self.fill(globals, LuaBase.laterFunctions)
+    Self.fill(library("table"), LuaTables.laterFunctions)
+    Self.fill(library("math"), RoundedMath.functions)
+    Self.fill(library("cjson"), JSONSettings.laterFunctions)
+    library("math")["mod"] = library("math")["fmod"]
+    library("string")["gfind"] = library("string")["gmatch"]
+    for (name, version) in [("cjson", "2.1.0"), ("cmsgpack", "lua-cmsgpack 0.4.0")] {
+      library(name)["_NAME"] = .text(name)
+      library(name)["_VERSION"] = .text(version)
+    }
   }
 
   /// Returns a table of functions.

@@ -128,7 +128,8 @@ package enum LuaMath {
   private static func parts(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let number = try run.number(arguments, 0)
     let whole = number.rounded(.towardZero)
-    return [.number(whole), .number(number.isInfinite ? 0 : number - whole)]
+    let rest = number.isInfinite ? 0 : number - whole
+    return [.number(whole), .number(run.isFirstEdition ? rest : Double(signOf: number, magnitudeOf: rest))]
   }
 
   private static func split(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
@@ -167,6 +168,7 @@ package enum LuaMath {
 
   /// Returns random numbers. They follow from the seed of the run, so they are the same on all machines.
   private static func random(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    guard arguments.count <= 2 || run.isFirstEdition else { throw run.failure("wrong number of arguments") }
     run.random &+= 0x9E37_79B9_7F4A_7C15
     var bits = run.random
     bits = (bits ^ bits >> 30) &* 0xBF58_476D_1CE4_E5B9

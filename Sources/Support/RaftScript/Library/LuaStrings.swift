@@ -244,14 +244,15 @@ enum LuaStrings {
       }
       place += 1
       var options = "%"
-      while place < template.count, options.utf8.count < 8, "-+ #0123456789.".utf8.contains(template[place]) {
+      let end = place + (run.isFirstEdition ? 7 : 11)
+      while place < min(template.count, end), "-+ #0123456789.".utf8.contains(template[place]) {
         options.unicodeScalars.append(UnicodeScalar(template[place]))
         place += 1
       }
       guard place < template.count else { throw run.failure("invalid option '%' to 'format'") }
       let conversion = template[place]
       place += 1
-      if conversion == UInt8(ascii: "%") {
+      if conversion == UInt8(ascii: "%"), options == "%" || run.isFirstEdition {
         try run.charge(Work.item * (options.utf8.count - 1))
         result.append(conversion)
         continue
@@ -270,7 +271,11 @@ enum LuaStrings {
   ) throws(LuaError) -> Bytes {
     // C accepts two digits each for width and precision, and its buffer has no room for more.
     let widths = options.dropFirst().split(separator: ".", omittingEmptySubsequences: false)
-    guard widths.allSatisfy({ $0.filter(\.isNumber).count <= 2 }), widths.count <= 2 else {
+    // Zeros before the width are a flag.
+    let numbers = run.isFirstEdition ? widths : [widths[0].drop { "-+ #0".contains($0) }] + widths.dropFirst()
+    guard numbers.allSatisfy({ $0.filter(\.isNumber).count <= 2 }), widths.count <= 2,
+      run.isFirstEdition || numbers.allSatisfy({ $0.allSatisfy(\.isNumber) })
+    else {
       throw run.failure("invalid format (width or precision too long)")
     }
     let letter = String(UnicodeScalar(conversion))
@@ -278,12 +283,17 @@ enum LuaStrings {
     case "d", "i":
       return LuaNumber.formatted("\(options)lld", LuaNumber.integer(try run.number(arguments, place)))
     case "u", "x", "X", "o":
-      return LuaNumber.formatted("\(options)ll\(letter)", LuaNumber.integer(try run.number(arguments, place)))
+      return LuaNumber.formatted(
+        "\(options)ll\(letter)", LuaNumber.bits(try run.number(arguments, place), run))
     case "e", "E", "f", "g", "G":
       let number = try run.number(arguments, place)
       try run.charge(4 * LuaNumber.extraUnits(number))
       return LuaNumber.formatted(options + letter, LuaNumber.canonical(number))
-    case "c": return [UInt8(truncatingIfNeeded: try run.integer(arguments, place))]
+    case "c":
+      let byte = UInt8(truncatingIfNeeded: try run.integer(arguments, place))
+      // Lua takes the result as a string of C, which ends at a zero.
+      return run.isFirstEdition
+        ? [byte] : Bytes(LuaNumber.formatted(options + "c", Int32(byte)).prefix { $0 != 0 })
     case "q":
       let text = try run.string(arguments, place)
       try run.charge(128 * text.count)

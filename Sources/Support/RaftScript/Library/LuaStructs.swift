@@ -15,6 +15,8 @@ enum LuaStructs {
     /// the length from the preceding number.
     case fixed(Int)
     case padding
+    /// The padding up to the next multiple of this many bytes.
+    case alignment(Int)
   }
 
   /// Parses a format. Returns each item, and whether it is big-endian.
@@ -32,6 +34,11 @@ enum LuaStructs {
       }
       return hasDigits ? value : standard
     }
+    var alignment = 1
+    func addNumber(_ item: Item, _ bytes: Int) {
+      if min(bytes, alignment) > 1 { items.append((.alignment(min(bytes, alignment)), isBigEndian)) }
+      items.append((item, isBigEndian))
+    }
     while place < format.count {
       try run.charge(Work.node)
       let letter = String(UnicodeScalar(format[place]))
@@ -40,18 +47,23 @@ enum LuaStructs {
       case ">": isBigEndian = true
       case "<", "=": isBigEndian = false
       case " ": break
-      case "b", "B": items.append((.integer(bytes: 1, isSigned: letter == "b"), isBigEndian))
-      case "h", "H": items.append((.integer(bytes: 2, isSigned: letter == "h"), isBigEndian))
-      case "l", "L": items.append((.integer(bytes: 8, isSigned: letter == "l"), isBigEndian))
-      case "T": items.append((.integer(bytes: 8, isSigned: false), isBigEndian))
+      case "!" where !run.isFirstEdition:
+        alignment = number(default: 8)
+        guard alignment.nonzeroBitCount == 1 else {
+          throw run.failure("alignment \(alignment) is not a power of 2")
+        }
+      case "b", "B": addNumber(.integer(bytes: 1, isSigned: letter == "b"), 1)
+      case "h", "H": addNumber(.integer(bytes: 2, isSigned: letter == "h"), 2)
+      case "l", "L": addNumber(.integer(bytes: 8, isSigned: letter == "l"), 8)
+      case "T": addNumber(.integer(bytes: 8, isSigned: false), 8)
       case "i", "I":
         let bytes = number(default: 4)
         guard (1...8).contains(bytes) else {
           throw run.failure("integral size \(bytes) is larger than limit of 8")
         }
-        items.append((.integer(bytes: bytes, isSigned: letter == "i"), isBigEndian))
-      case "f": items.append((.float, isBigEndian))
-      case "d": items.append((.double, isBigEndian))
+        addNumber(.integer(bytes: bytes, isSigned: letter == "i"), bytes)
+      case "f": addNumber(.float, 4)
+      case "d": addNumber(.double, 8)
       case "s": items.append((.terminated, isBigEndian))
       case "c": items.append((.fixed(number(default: 1)), isBigEndian))
       case "x": items.append((.padding, isBigEndian))
@@ -60,6 +72,8 @@ enum LuaStructs {
     }
     return items
   }
+
+  private static func padding(after count: Int, _ size: Int) -> Int { (size - count % size) % size }
 
   private static func append(_ bits: UInt64, _ count: Int, _ isBigEndian: Bool, to bytes: inout Bytes) {
     let places = isBigEndian ? Array((0..<count).reversed()) : Array(0..<count)
@@ -71,8 +85,7 @@ enum LuaStructs {
     for (item, isBigEndian) in try items(try run.string(arguments, 0), run) {
       switch item {
       case .integer(let count, _):
-        let number = LuaNumber.integer(try run.number(arguments, next))
-        append(UInt64(bitPattern: number), count, isBigEndian, to: &bytes)
+        append(LuaNumber.bits(try run.number(arguments, next), run), count, isBigEndian, to: &bytes)
       case .float:
         append(
           UInt64(Float(LuaNumber.canonical(try run.number(arguments, next))).bitPattern), 4, isBigEndian,
@@ -91,6 +104,9 @@ enum LuaStructs {
           if case .terminated = item { bytes.append(0) }
         }
       case .padding: bytes.append(0)
+      case .alignment(let size):
+        bytes += repeatElement(0, count: padding(after: bytes.count, size))
+        continue
       }
       if case .padding = item { continue }
       next += 1
@@ -106,6 +122,7 @@ enum LuaStructs {
       case .float: total += 4
       case .double: total += 8
       case .padding: total += 1
+      case .alignment(let size): total += padding(after: total, size)
       case .fixed(let count) where count > 0: total += count
       case .terminated, .fixed: throw run.badArgument(0, "variable-length format")
       }
@@ -154,6 +171,7 @@ enum LuaStructs {
         values.append(.string(Bytes(try take(max(0, LuaNumber.int(length))))))
       case .fixed(let count): values.append(.string(Bytes(try take(count))))
       case .padding: _ = try take(1)
+      case .alignment(let size): _ = try take(padding(after: place, size))
       }
     }
     return values + [.number(Double(place + 1))]

@@ -9,6 +9,30 @@ enum LuaTables {
     ]
   }
 
+  /// The functions that the first edition lacks.
+  static var laterFunctions: LuaLibrary.Functions { [("foreach", visitPairs), ("foreachi", visitItems)] }
+
+  private static func visitPairs(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    let (table, function) = (try run.table(arguments, 0), try run.any(arguments, 1))
+    var key = LuaValue.nil
+    while let (pair, passed) = table.next(after: key) {
+      try run.charge(8 * key.length + 16 * passed)
+      guard let pair else { return [] }
+      if let result = try run.call(function, [pair.key, pair.value]).first, !result.isNil { return [result] }
+      key = pair.key
+    }
+    throw run.failure("invalid key to 'next'")
+  }
+
+  private static func visitItems(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    let (table, function) = (try run.table(arguments, 0), try run.any(arguments, 1))
+    for place in 0..<table.count {
+      let key = LuaValue.number(Double(place + 1))
+      if let result = try run.call(function, [key, table[key]]).first, !result.isNil { return [result] }
+    }
+    return []
+  }
+
   private static func concatenate(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let table = try run.table(arguments, 0)
     let separator = arguments.count > 1 && !arguments[1].isNil ? try run.string(arguments, 1) : []

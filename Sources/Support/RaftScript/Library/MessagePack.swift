@@ -34,13 +34,14 @@ enum MessagePack {
       guard depth < depthMax else { return bytes.append(0xC0) }
       let pairs = table.pairs
       try run.charge(Work.item * table.placeCount)
-      if pairs.count == table.count {
+      let isArray = pairs.count == table.count && (run.isFirstEdition || !table.hasNames)
+      if isArray {
         writeHeader(pairs.count, short: (0x90, 16), nil, 0xDC, 0xDD, into: &bytes)
       } else {
         writeHeader(pairs.count, short: (0x80, 16), nil, 0xDE, 0xDF, into: &bytes)
       }
       for pair in pairs {
-        if pairs.count != table.count { try write(pair.key, into: &bytes, depth: depth + 1, run) }
+        if !isArray { try write(pair.key, into: &bytes, depth: depth + 1, run) }
         try write(pair.value, into: &bytes, depth: depth + 1, run)
       }
     }
@@ -105,6 +106,9 @@ enum MessagePack {
 
   private static func unpackSome(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let limit = try run.integer(arguments, 1)
+    if !run.isFirstEdition, limit == 0, try run.integer(arguments, 2, default: 0) == 0 {
+      return try unpack(run, arguments)
+    }
     let (values, next) = try read(
       run, arguments, limit: limit, from: try run.integer(arguments, 2, default: 0))
     return [.number(Double(next))] + values

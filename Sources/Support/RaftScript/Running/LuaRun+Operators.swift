@@ -23,14 +23,14 @@ enum ArithmeticOperation: String {
   case modulo = "%"
   case power = "^"
 
-  func callAsFunction(_ one: Double, _ two: Double) -> Double {
+  func callAsFunction(_ one: Double, _ two: Double, _ run: LuaRun) throws(LuaError) -> Double {
     switch self {
     case .add: one + two
     case .subtract: one - two
     case .multiply: one * two
     case .divide: one / two
     case .modulo: one - (one / two).rounded(.down) * two
-    case .power: LuaMath.power(one, two)
+    case .power: run.isFirstEdition ? LuaMath.power(one, two) : try RoundedMath.power(one, two, run)
     }
   }
 
@@ -61,7 +61,7 @@ extension LuaRun {
   func calculate(
     _ operation: ArithmeticOperation, _ one: LuaValue, _ two: LuaValue, _ sources: (Expression, Expression)
   ) throws(LuaError) -> LuaValue {
-    if let one = try number(one), let two = try number(two) { return .number(operation(one, two)) }
+    if let one = try number(one), let two = try number(two) { return .number(try operation(one, two, self)) }
     if let result = try callEither(operation.metamethod, one, two) { return result }
     let (wrong, source) = one.double == nil ? (one, sources.0) : (two, sources.1)
     throw failure("attempt to perform arithmetic on \(describe(wrong, source))")

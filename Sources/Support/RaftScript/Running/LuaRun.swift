@@ -14,6 +14,10 @@ enum Work {
   static let call = 4_096
   /// Creating the text of an error.
   static let failure = 32 << 10
+  /// Computing a function of ``RoundedMath``.
+  static let rounded = 6_144
+  /// Continuing on a ``FurtherStack``.
+  static let stack = 1 << 20
 }
 
 /// A single run of a script, from its first statement to its result.
@@ -36,11 +40,13 @@ package final class LuaRun {
   /// The library function that is running, for messages.
   @exclusivity(unchecked) private(set) var functionName = "?"
   /// The script's settings for ``LuaJSON``.
-  var json = LuaJSON.Settings()
+  var json = JSONSettings()
   /// The state of the random numbers in ``LuaMath``.
   var random: UInt64
 
-  private let library: LuaLibrary
+  let library: LuaLibrary
+  /// Whether the run has the results and charges of ``LuaLibrary/Edition/first``.
+  package let isFirstEdition: Bool
   /// Named values that only this run can access.
   @exclusivity(unchecked) private var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
@@ -52,8 +58,13 @@ package final class LuaRun {
   @exclusivity(unchecked) private var tables: [LuaTable] = []
   @exclusivity(unchecked) private var cells: [LuaCell] = []
 
-  /// The maximum total nesting depth of all running functions. It keeps the run within its thread's stack.
-  private static let levelsMax = 2_000
+  /// The total nesting depth of the running functions that the current stack has room for. A level takes up to
+  /// 1.1 KiB in a debug build.
+  @exclusivity(unchecked) private var levelsOfStack = 2_000
+  /// The depth that each further stack adds.
+  private static let levelsOfFurtherStack = 4_000
+  /// The maximum total nesting depth, since the second edition.
+  private static let levelsMax = 18_000
 
   /// Creates a run.
   ///
@@ -66,6 +77,7 @@ package final class LuaRun {
     _ library: LuaLibrary, units: Int, seed: UInt64, host: AnyObject? = nil
   ) {
     self.library = library
+    isFirstEdition = library.edition == .first
     unitsLeft = units
     random = seed
     self.host = host
@@ -259,9 +271,24 @@ package final class LuaRun {
 
   /// Runs `body` with the nesting depth increased by `count`.
   func nested<Result>(_ count: Int, _ body: () throws(LuaError) -> Result) throws(LuaError) -> Result {
-    guard levels + count <= Self.levelsMax else { throw failure("stack overflow") }
+    guard levels + count <= levelsOfStack else { return try onFurtherStack(count, body) }
     levels += count
     defer { levels -= count }
     return try body()
+  }
+
+  @inline(never)
+  private func onFurtherStack<Result>(
+    _ count: Int, _ body: () throws(LuaError) -> Result
+  ) throws(LuaError) -> Result {
+    guard !isFirstEdition, levelsOfStack < Self.levelsMax else { throw failure("stack overflow") }
+    try charge(Work.stack)
+    levelsOfStack += Self.levelsOfFurtherStack
+    defer { levelsOfStack -= Self.levelsOfFurtherStack }
+    var outcome = Swift.Result<Result, LuaError>.failure(.exhausted)
+    FurtherStack.run {
+      do throws(LuaError) { outcome = .success(try nested(count, body)) } catch { outcome = .failure(error) }
+    }
+    return try outcome.get()
   }
 }

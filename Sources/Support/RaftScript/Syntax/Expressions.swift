@@ -195,7 +195,9 @@ final class Arithmetic: Expression {
     let (one, two) = (try left.value(frame, run), try right.value(frame, run))
     run.line = line
     try run.charge(Work.node)
-    if case .number(let one) = one, case .number(let two) = two { return .number(operation(one, two)) }
+    if case .number(let one) = one, case .number(let two) = two {
+      return .number(try operation(one, two, run))
+    }
     return try run.calculate(operation, one, two, (left, right))
   }
 }

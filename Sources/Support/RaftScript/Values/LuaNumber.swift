@@ -83,6 +83,14 @@ package enum LuaNumber {
     return number < -0x1p63 ? .min : Int64(number)
   }
 
+  /// Returns the bits of a number as an unsigned integer. A negative one wraps around.
+  static func bits(_ number: Double, _ run: LuaRun) -> UInt64 {
+    guard !run.isFirstEdition, (0x1p63..<0x1p64).contains(number) else {
+      return UInt64(bitPattern: integer(number))
+    }
+    return UInt64(number)
+  }
+
   /// Returns the same integer as an `Int`, for an index or a length.
   static func int(_ number: Double) -> Int { Int(integer(number)) }
 }

@@ -1,0 +1,175 @@
+#!/usr/bin/env python3
+"""Compares a node with redis-server 7.0 on generated commands and scripts. Exits with 1 if they differ in a way that
+the manual doesn't list. The same seed always produces the same input."""
+
+import argparse
+import os
+import random
+import subprocess
+import sys
+from collections import Counter, deque
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+
+from comparison import known, replies, scripts
+from comparison.commands import Commands
+from harness.clients import RedisClient, Reply
+from harness.cluster import Cluster, eventually, free_ports
+
+
+@contextmanager
+def redis_server(folder: str) -> Iterator[int]:
+    port = free_ports(1)[0]
+    # A high frequency makes timeouts end soon. The locale decides how SORT and Lua compare strings.
+    arguments = ["--port", str(port), "--bind", "127.0.0.1", "--save", "", "--hz", "500", "--dir", folder]
+    with subprocess.Popen(
+        ["redis-server", *arguments], stdout=subprocess.DEVNULL, env={**os.environ, "LC_ALL": "C"}
+    ) as server:
+        try:
+            eventually("redis-server answers", lambda: RedisClient(port)).close()
+            yield port
+        finally:
+            server.kill()
+
+
+class Server:
+    """Two connections for commands, and one that receives all messages and events."""
+
+    def __init__(self, port: int, stack: ExitStack) -> None:
+        self.clients = [stack.enter_context(RedisClient(port)) for _ in range(2)]
+        self.publisher = stack.enter_context(RedisClient(port))
+        self.listener = stack.enter_context(RedisClient(port))
+        self.listener.insist("CONFIG", "SET", "notify-keyspace-events", "KEAn")
+        self.listener.insist("PSUBSCRIBE", "*")
+
+    def events(self, waits: bool = False) -> list[bytes]:
+        """Returns what was published since the last call. With `waits`, that includes what is still on its way."""
+        if waits:
+            self.publisher.insist("PUBLISH", "end", "")
+        events, reply = [], self.listener.read() if waits else self.listener.call("PING")
+        while reply.items[0].text != b"pong" and reply.items[2].text != b"end":
+            events.append(reply.items[2].text + b" " + reply.items[3].text)
+            reply = self.listener.read()
+        return events
+
+    def clear(self) -> None:
+        for client in self.clients:
+            client.insist("RESET")
+        self.clients[0].pipeline([["FLUSHALL"], ["SCRIPT", "FLUSH"], ["FUNCTION", "FLUSH"]])
+        self.events(waits=True)
+
+
+class Comparison:
+    def __init__(self, redis: Server, node: Server, shown: int) -> None:
+        self.servers = (redis, node)
+        self.shown = shown
+        self.unknown: Counter[str] = Counter()
+        self.known = 0
+        self.names: set[str] = set()
+
+    def report(self, name: str, text: str, context: Sequence[str] = ()) -> None:
+        if known.is_known(text):
+            self.known += 1
+            return
+        self.unknown[name] += 1
+        if self.unknown[name] <= self.shown:
+            print(text[:4000], *(f"    after {line[:200]}" for line in context), sep="\n")
+
+    def differences(
+        self, words: list[str], queue: list[list[str]], redis: Reply, node: Reply
+    ) -> Iterator[tuple[str, str]]:
+        """Yields the name and the report of each command whose replies differ."""
+        if words == ["EXEC"] and len(redis.items) == len(node.items) == len(queue) > 0:
+            for queued, one, other in zip(queue, redis.items, node.items, strict=True):
+                yield from self.differences(queued, [], one, other)
+        elif not replies.agree(words, redis, node):
+            yield words[0], f"{' '.join(words)!r}: Redis {redis.raw!r}, node {node.raw!r}"
+        elif words[0] == "SPOP" and len(words) == 2 and redis.raw != node.raw:
+            yield words[0], "SPOP has taken another member"
+
+    def event_differences(self, ran: list[list[str]]) -> list[tuple[str, str]]:
+        """Compares the events of the commands that have just run."""
+        expected, events = (server.events() for server in self.servers)
+        if expected != events:
+            events += self.servers[1].events(waits=True)
+        if expected == events:
+            return []
+        # Each event arrives twice, and the report names only those that one side lacks.
+        one, other = (Counter(e.split(b"@")[-1] for e in each if b"keyevent" not in e) for each in (expected, events))
+        text = f"only Redis {list(one - other)}, only the node {list(other - one)}"
+        text += "" if one != other else f", in the order {list(other)}"
+        return [(f"events of {ran[-1][0]}", f"events: {text}, after {'; '.join(map(' '.join, ran))!r}")]
+
+    def commands(self, seed: int, count: int, context: int, only: str) -> None:
+        source = Commands(seed, only)
+        queues: list[list[list[str]]] = [[], []]
+        history: deque[str] = deque(maxlen=context)
+        is_alike = False
+        for number in range(count):
+            if not is_alike:
+                for server in self.servers:
+                    server.clear()
+                queues = [[], []]
+                history.clear()
+            words, client = source.next(), source.random.randrange(2)
+            self.names.add(words[0])
+            redis, node = (server.clients[client].call(*words) for server in self.servers)
+            # In a transaction, further differences may follow from the first.
+            found = list(self.differences(words, queues[client], redis, node))[:1]
+            # Different data would make later replies differ too.
+            is_alike = not found
+            ran = [*(queues[client] if words == ["EXEC"] else []), words]
+            found = found or self.event_differences(ran)
+            for name, text in found:
+                self.report(name, f"seed {seed}, command {number}: {text}", list(history))
+            history.append(f"{client}: {' '.join(words)!r} {redis.raw!r}")
+            if redis.raw == b"+QUEUED\r\n":
+                queues[client].append(words)
+            elif words == ["MULTI"] and not redis.is_error:
+                queues[client] = []
+
+    def scripts(self, seed: int, count: int) -> None:
+        """Runs scripts that use each name in turn, so 200 of them reach all."""
+        for server in self.servers:
+            server.clear()
+        source = random.Random(seed)
+        names = sorted(item.text.decode() for item in self.servers[0].clients[0].insist("EVAL", scripts.NAMES, 0).items)
+        names += ["operators function"] * 20
+        for number in range(count):
+            name, kind = names[(seed * count + number) % len(names)].split()
+            self.names.add(name)
+            body = scripts.body(name, kind, source)
+            redis, node = (server.clients[0].call("EVAL", scripts.FRAME % body, 0) for server in self.servers)
+            if not scripts.agree(body, redis.text, node.text):
+                self.report(name, f"seed {seed}, script {number}: {body}: Redis {redis.text!r}, node {node.text!r}")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("executable")
+    parser.add_argument("--seed", type=int, default=1, help="the first seed")
+    parser.add_argument("--seeds", type=int, default=10, help="the number of seeds")
+    parser.add_argument("--commands", type=int, default=10_000, help="for each seed")
+    parser.add_argument("--scripts", type=int, default=200, help="for each seed")
+    parser.add_argument("--shown", type=int, default=3, help="the differences to print for each name")
+    parser.add_argument("--context", type=int, default=0, help="the earlier commands to print with a difference")
+    parser.add_argument("--only", default="", help="a regular expression that selects lines of patterns.txt")
+    options = parser.parse_args()
+    if missing := known.missing_from_manual():
+        sys.exit(f"the manual no longer says: {missing}")
+    with Cluster(options.executable, 1, store="memory") as cluster, ExitStack() as stack:
+        redis = Server(stack.enter_context(redis_server(str(cluster.folder))), stack)
+        comparison = Comparison(redis, Server(cluster.nodes[0].port, stack), options.shown)
+        for seed in range(options.seed, options.seed + options.seeds):
+            comparison.commands(seed, options.commands, options.context, options.only)
+            comparison.scripts(seed, options.scripts)
+    print(
+        f"{options.seeds * options.commands} commands and {options.seeds * options.scripts} scripts "
+        f"with {len(comparison.names)} names: {comparison.known} differences that the manual lists, "
+        f"{comparison.unknown.total()} others {dict(comparison.unknown) or ''}"
+    )
+    return 1 if comparison.unknown else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,146 @@
+"""Seeded random commands, from the patterns in `patterns.txt`."""
+
+import hashlib
+import random
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+SCRIPTS = [
+    "return redis.call('get', KEYS[1])",
+    "return {redis.pcall('incr', KEYS[1]), redis.call('type', KEYS[1])}",
+    "redis.call('rpush', KEYS[1], ARGV[1]) return redis.call('lpop', KEYS[1], 2)",
+    "redis.call('set', KEYS[1], ARGV[1]) return redis.call('del', KEYS[1])",
+]
+KEYS = {kind: [f"{kind}:1", f"{kind}:2"] for kind in ("str", "hash", "set", "list", "zset", "stream")}
+SLOTS = {
+    "key": [key for keys in KEYS.values() for key in keys],
+    # The bytes of a HyperLogLog differ, and ranges of names are undefined if scores differ. So these keys stay apart.
+    "hll": ["hll:1", "hll:2"],
+    "lex": ["lex:1"],
+    "geo": ["geo:1", "geo:2"],
+    "distance": ["0", "50", "300", "2000"],
+    "value": ["", "a", "hello world", "0", "7", "-12", "007", "1.5", "9223372036854775807", "é\r\n\0", "x" * 70],
+    "member": ["a", "b", "c", "1", "2", "-3", ""],
+    "index": ["0", "1", "2", "5", "-1", "-1", "-2", "-9"],
+    "count": ["0", "1", "1", "2", "3", "10"],
+    "integer": ["0", "1", "-1", "200", "9223372036854775807", "-9223372036854775808"],
+    "score": ["0", "1", "2", "-1", "1.5", "0.1", "1e3", "3e20", "inf", "-inf"],
+    "bound": ["-inf", "+inf", "0", "1", "(1", "2", "(1.5", "1000"],
+    "edge": ["-", "+", "[a", "(a", "[b", "(c", "["],
+    "offset": ["0", "1", "7", "8", "30", "100"],
+    "width": ["u1", "u8", "i8", "i5", "u63", "i64"],
+    "db": ["0", "0", "0", "1", "16"],
+    "glob": ["*", "a*", "?", "s*:1", "[a-c]", "[^a]*", "\\*"],
+    "type": ["string", "list", "zset", "stream", "none"],
+    "group": ["g", "g", "h"],
+    "consumer": ["ann", "bob"],
+    "channel": ["news", "other"],
+    "setting": ["databases", "maxmemory-policy", "nothing"],
+    "default": ["default"],
+    "script": SCRIPTS,
+    "sha": [hashlib.sha1(script.encode()).hexdigest() for script in SCRIPTS],
+    "library": ["#!lua name=lib\nredis.register_function('f', function(keys) return redis.call('incr', keys[1]) end)"],
+    "libname": ["lib", "other"],
+    "function": ["f", "g"],
+}
+# Wrong words. None is a short time to live, because the two servers would not expire a key between the same commands.
+JUNK = ["", "junk", "-1", "1.5", "nan", " 1", "99999999999999999999"]
+# Commands that get no wrong words: they might wait forever, or an arbitrary word means something else to a node.
+FRAGILE = re.compile(
+    r"B[LRZ].*|XREAD|WAIT|SELECT|SCAN|[HSZ]SCAN|SPOP|HELLO|CONFIG|COMMAND|GEO.*|PF.*|Z.*LEX.*|ZRANGE(STORE)?"
+)
+
+
+@dataclass
+class Part:
+    """A word, or a choice between sequences of parts."""
+
+    word: str = ""
+    choices: list[list["Part"]] = field(default_factory=list)
+    is_optional: bool = False
+    repeats: bool = False
+
+
+def parse(tokens: Iterator[str]) -> list[list[Part]]:
+    """Reads choices up to the closing bracket."""
+    choices: list[list[Part]] = [[]]
+    for token in tokens:
+        if token in ")]":
+            break
+        if token == "|":
+            choices.append([])
+        elif token == "...":
+            choices[-1][-1].repeats = True
+        elif token in "([":
+            choices[-1].append(Part(choices=parse(tokens), is_optional=token == "["))
+        else:
+            choices[-1].append(Part(token))
+    return choices
+
+
+class Commands:
+    """An endless sequence of commands. Most are valid and meet keys of their type."""
+
+    def __init__(self, seed: int, only: str) -> None:
+        self.random = random.Random(seed)
+        self.patterns: list[list[Part]] = []
+        self.weights: list[float] = []
+        self.entry = 0
+        for line in (Path(__file__).parent / "patterns.txt").read_text().splitlines():
+            if (match := re.fullmatch(r"(?:([\d.]+) )?([A-Z(].*)", line)) and re.search(only, line):
+                self.weights.append(float(match[1] or 1))
+                self.patterns.append(parse(iter(re.findall(r"\.\.\.|[][()|]|[\w#$>=-]+(?:\.\d+)?", match[2])))[0])
+        self.computed: dict[str, Callable[[], list[str]]] = {
+            "seconds": lambda: [self.time(0, 1)],
+            "millis": lambda: [self.time(0, 1000)],
+            "date": lambda: [self.time(5_000_000_000, 1)],
+            "datems": lambda: [self.time(5_000_000_000, 1000)],
+            "longitude": lambda: [f"{self.random.uniform(5, 15):.5f}"],
+            "latitude": lambda: [f"{self.random.uniform(45, 55):.5f}"],
+            "newid": lambda: [self.new_id()],
+            "id": lambda: [self.old_id()],
+            "place": lambda: [self.random.choice(["-", "+", "-", "+", self.old_id(), "(" + self.old_id()])],
+            "name": lambda: self.valid()[:1],
+            "request": self.valid,
+        }
+
+    def time(self, start: int, unit: int) -> str:
+        """Returns a time that has passed, or is days away from now and from almost any other."""
+        if self.random.random() < 0.15:
+            return self.random.choice(["0", "-1"])
+        return str((start + self.random.randrange(10**6, 10**9)) * unit)
+
+    def new_id(self) -> str:
+        self.entry += 1
+        return self.random.choice([f"{self.entry}-0", f"{self.entry}-0", f"{self.entry}-*", self.old_id()])
+
+    def old_id(self) -> str:
+        return f"{max(0, self.entry - self.random.randrange(8))}{self.random.choice(['', '-0', '-0', '-1'])}"
+
+    def words(self, parts: list[Part]) -> Iterator[str]:
+        for part in parts:
+            if part.is_optional and self.random.random() < 0.65:
+                continue
+            for _ in range(self.random.choice([1, 1, 2, 3]) if part.repeats else 1):
+                if part.choices:
+                    yield from self.words(self.random.choice(part.choices))
+                elif part.word in KEYS:
+                    yield self.random.choice(KEYS[part.word] if self.random.random() < 0.95 else SLOTS["key"])
+                elif part.word in self.computed:
+                    yield from self.computed[part.word]()
+                else:
+                    yield self.random.choice(SLOTS[part.word]) if part.word.islower() else part.word
+
+    def valid(self) -> list[str]:
+        return list(self.words(self.random.choices(self.patterns, self.weights)[0]))
+
+    def next(self) -> list[str]:
+        """Returns a command. One in twenty has a word too few, too many, or a wrong one."""
+        words = self.valid()
+        if self.random.random() < 0.95 or FRAGILE.fullmatch(words[0]) or "lex:1" in words:
+            return words
+        place = self.random.randrange(1, len(words) + 1)
+        junk = [self.random.choice(JUNK)]
+        return self.random.choice([words[:place], words + junk, words[:place] + junk + words[place + 1 :]])

@@ -1,0 +1,49 @@
+"""The differences from Redis that the manual lists."""
+
+import re
+from pathlib import Path
+
+# Each has words from the manual, and a pattern for the line that reports the difference.
+KNOWN = [
+    ("random members", r": SPOP has taken another member"),
+    ("the encoding depends only on the current value", r": 'OBJECT ENCODING [^']*': Redis b'\$\d.*node b'\$\d"),
+    ("no ACL changes in transactions", r"node b'-ERR (ACL|AUTH) is not allowed in transactions"),
+    ("`EVAL_RO` doesn't store", r": (.EVALSHA.*node b'-NOSCRIPT|'SCRIPT EXISTS.*node b'\*1..\\n:0)"),
+    ("several faults", r": '(X[A-Z]+|[LZ]MPOP|SORT(_RO)?) [^']*': Redis b.-[A-Z]+ .*, node b.-[A-Z]+ "),
+    (
+        "an empty word",
+        r": '(X[A-Z]+|Z[A-Z]+)( [^']*)?( |  1)( [^']*)?': .*node"
+        r" b'-ERR (min or max|Invalid stream ID|Unrecognized XCLAIM)",
+    ),
+    ("changes nothing", r"events: only Redis \[(b'[^']* ltrim'(, )?)+\], only the node \[\]"),
+    ("changes nothing", r"events: only Redis \[\], only the node \[(b'[^']* (zincr|setbit)'(, )?)+\]"),
+    (
+        "`coroutine`, `getfenv`, `setfenv`, `newproxy`, `string.dump`",
+        r": return (coroutine\.|[gs]etfenv|newproxy|string\.dump)",
+    ),
+    (
+        "internal names",
+        r": return (__redis__err__handler|cmsgpack\._(COPYRIGHT|DESCRIPTION))|ignore_error_stats_update",
+    ),
+    ("`redis.set_repl`, `redis.breakpoint`", r": return redis\.(set_repl|breakpoint)\("),
+    ("aren't valid UTF-8", r": return redis\.(error|status)_reply\('\\200"),
+    ("a zero byte", r": return (redis\.\w+_reply|tonumber)\('a\\0"),
+    ("`GETKEYS` accepts", r": 'COMMAND GETKEYS \w+': Redis b.-ERR wrong number of arguments for 'command\|getkeys'"),
+    ("an unknown subcommand", r"Redis b.-ERR unknown subcommand '.*node b'\+QUEUED"),
+    ("The order of members in hashes and sets differs", r": 'SORT(_RO)? \S+ BY NOSORT.*: Redis b'(\*\d+).*node b'\2"),
+    ("omits the key after `STORE`", r": 'COMMAND GETKEYS (SORT|GEORADIUS\w*) .* STORE "),
+    ("no key for shard channels", r": 'COMMAND (INFO|GETKEYS) SPUBLISH"),
+    ("an unknown subcommand", r"Redis b.-ERR wrong number of arguments for '(client|pubsub|slowlog|latency).*QUEUED"),
+    ("positions below 1", r"table\.insert\(t, (0|-\d+), "),
+    ("beyond 32 bits", r": return string\.char\(.*2\^40"),
+]
+
+
+def is_known(report: str) -> bool:
+    return any(re.search(pattern, report) for _, pattern in KNOWN)
+
+
+def missing_from_manual() -> list[str]:
+    folder = Path(__file__).parents[2] / "Docs/reference"
+    manual = "".join(page.read_text() for page in folder.glob("redis-*.md"))
+    return [words for words, _ in KNOWN if words not in manual]

@@ -1,0 +1,73 @@
+"""The parts of replies that two correct servers agree on."""
+
+import re
+from collections.abc import Sequence
+
+from harness.clients import Reply
+
+UNORDERED = {"KEYS", "SMEMBERS", "SUNION", "SINTER", "SDIFF", "HKEYS", "HVALS", "SPOP", "ACL CAT", "PUBSUB CHANNELS"}
+# Random choices, times, and figures of the implementation.
+ONLY_SHAPE = {
+    "RANDOMKEY",
+    "SRANDMEMBER",
+    "HRANDFIELD",
+    "ZRANDMEMBER",
+    "DUMP",
+    "TIME",
+    "HELLO",
+    "CLIENT ID",
+    "MEMORY USAGE",
+}
+ONLY_SHAPE |= {"OBJECT IDLETIME", "OBJECT REFCOUNT"}
+# The manual lists the differences in `lag`.
+MASKED_FIELDS = {b"lag", b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes"}
+# The difference between the clocks of two servers that counts as none, in seconds. Generated times are days apart.
+SLACK = 600
+
+
+def shape(reply: Reply) -> object:
+    if reply.is_error or reply.raw in (b"$-1\r\n", b"*-1\r\n"):
+        return reply.raw
+    return reply.raw[:1], [shape(item) for item in reply.items]
+
+
+def groups(items: Sequence[Reply], size: int) -> list[list[bytes]]:
+    return sorted([item.raw for item in items[start : start + size]] for start in range(0, len(items), size))
+
+
+def without_times(reply: Reply) -> object:
+    """Masks the times and sizes in a description of a stream or its pending entries."""
+    if not reply.items:
+        return b"time" if re.fullmatch(rb":\d{13}\r\n", reply.raw) else reply.raw
+    names = [b"", *(item.text for item in reply.items)]
+    return reply.raw[:1], [
+        name in MASKED_FIELDS or without_times(item) for name, item in zip(names, reply.items, strict=False)
+    ]
+
+
+def essence(words: Sequence[str], reply: Reply) -> object:
+    names = {words[0], " ".join(words[:2])}
+    if names & ONLY_SHAPE or (words[0] == "SPOP" and len(words) == 2):
+        return shape(reply)
+    if not reply.items:
+        return reply.raw
+    if names & UNORDERED or words[0] == "HGETALL":
+        return reply.raw[:1], groups(reply.items, 2 if words[0] == "HGETALL" else 1)
+    if words[0].endswith("SCAN"):
+        return reply.items[0].raw, groups(reply.items[1].items, 2 if words[0] in ("HSCAN", "ZSCAN") else 1)
+    if words[0] == "XINFO":
+        return without_times(reply)
+    if words[0] == "XPENDING" and len(words) > 3:
+        return [[item.raw for place, item in enumerate(entry.items) if place != 2] for entry in reply.items]
+    if "COMMAND INFO" in names:
+        # The name, the arity, and the positions of keys.
+        return [[item.raw for place, item in enumerate(info.items[:6]) if place != 2] for info in reply.items]
+    return reply.raw
+
+
+def agree(words: Sequence[str], redis: Reply, node: Reply) -> bool:
+    if redis.raw == node.raw:
+        return True
+    if re.fullmatch("P?(TTL|EXPIRETIME)", words[0]) and all(re.fullmatch(rb":\d+\r\n", r.raw) for r in (redis, node)):
+        return abs(int(redis.text) - int(node.text)) < SLACK * (1000 if words[0][0] == "P" else 1)
+    return essence(words, redis) == essence(words, node)

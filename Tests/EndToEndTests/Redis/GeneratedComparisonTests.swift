@@ -1,0 +1,30 @@
+import Foundation
+import Testing
+
+private let hasRedis = {
+  guard let process = try? ChildProcess("redis-server", ["--version"]), (try? process.awaitEnd()) != nil
+  else { return false }
+  return process.output.contains("v=7.0.")
+}()
+
+extension EndToEnd {
+  @Suite("Generated commands and scripts beside Redis", .enabled(if: hasRedis))
+  struct GeneratedComparisonTests {
+    static func compare(seeds: Int, commands: Int, scripts: Int) throws {
+      let program = BuiltProduct.packageFolder.appendingPathComponent("Scripts/compare-redis.py").path
+      let sizes = ["--seeds", "\(seeds)", "--commands", "\(commands)", "--scripts", "\(scripts)"]
+      let process = try ChildProcess("python3", [program, try BuiltProduct.path("raftnode")] + sizes)
+      #expect(try process.awaitEnd(within: 900) == .exited(0), "\(process.output)\(process.errors)")
+      #expect(process.output.contains("\(seeds * commands) commands and \(seeds * scripts) scripts"))
+    }
+
+    @Test("differ only where the manual says so")
+    func quick() throws { try Self.compare(seeds: 1, commands: 2_000, scripts: 200) }
+  }
+
+  @Suite("Many generated commands and scripts beside Redis", .enabled(if: hasRedis))
+  struct GeneratedComparisonLongTests {
+    @Test("differ only where the manual says so")
+    func long() throws { try GeneratedComparisonTests.compare(seeds: 10, commands: 2_500, scripts: 100) }
+  }
+}
