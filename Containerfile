@@ -8,7 +8,7 @@ FROM ${BASE}
 
 RUN --mount=type=bind,target=/packages \
   apt-get update \
-  && apt-get install --yes --no-install-recommends /packages/raftnode_*.deb \
+  && apt-get install --yes --no-install-recommends ca-certificates /packages/raftnode_*.deb \
   && rm -rf /var/lib/apt/lists/* \
   && install -d -o 65532 -g 65532 -m 700 /var/lib/raftnode
 

@@ -44,8 +44,17 @@ struct NodeSettings: Settings, Hashable {
     set { (replica.stateBytes, volume.writeBufferBytes) = (newValue, newValue) }
   }
 
+  /// Lowers the defaults of buffers to shares of the memory, in bytes, that the node may use.
+  fileprivate mutating func fit(into memory: Int) {
+    replica.logBytesMax = min(replica.logBytesMax, UInt64(memory / 8))
+    replica.retainedBytesMax = min(replica.retainedBytesMax, UInt64(memory / 16))
+    replica.snapshotBytes = min(replica.snapshotBytes, memory / 16)
+    volume.cacheBytes = min(volume.cacheBytes, memory / 16)
+    writeBufferBytes = min(writeBufferBytes, max(1 << 20, memory / 64))
+  }
+
   /// Derives the settings that depend on others.
-  fileprivate mutating func complete() throws(UsageError) {
+  fileprivate mutating func complete(memory: Int) throws(UsageError) {
     replica.version = RaftNodeCommand.versionNumber
     if let level = Environment.value(of: "RAFTNODE_FEATURE_LEVEL").flatMap({ UInt8($0) }) {
       replica.featureLevel = max(level, FeatureLevel.lowest)
@@ -70,6 +79,9 @@ struct NodeSettings: Settings, Hashable {
     // A command contains a value with its key and namespace. Up to the largest value of version 0.3, it fits into one
     // entry, so that it also works below feature level 6.
     if value <= 16 << 20 { replica.makeRoom(forCommandsOf: value + key + clients.namespaceBytesMax + 1024) }
+    // The largest request still fits, because one client and one write may exceed these.
+    clients.clientBytesMax = min(clients.clientBytesMax, memory / 8)
+    replica.requestBytesMax = min(replica.requestBytesMax, memory / 16)
   }
 }
 
@@ -84,28 +96,33 @@ struct LaunchPlan: Hashable, Sendable {
 
   /// Validates the options from the command line.
   ///
+  /// - Parameter memory: The memory that the node may use, in bytes.
   /// - Throws: ``UsageError`` for the first invalid option.
-  init(_ options: Options) throws(UsageError) {
+  init(_ options: Options, memory: Int = MemoryLimit().bytes) throws(UsageError) {
     guard let ip = options.ip else {
       throw UsageError("--ip is missing; it must be the HOST:PORT at which peers and clients reach this node")
     }
     address = try NodeAddresses.endpoint(ip, of: "--ip")
-    listen = try NodeAddresses.endpoint(options.listen ?? ip, of: "--listen")
+    // `:5000` and `*:5000` stand for all interfaces.
+    let local = options.listen.map { $0.hasPrefix("*:") ? String($0.dropFirst()) : $0 } ?? ip
+    let isEverywhere = local.hasPrefix(":") && !local.hasPrefix("::")
+    listen = try NodeAddresses.endpoint(isEverywhere ? "0.0.0.0\(local)" : local, of: "--listen")
     peers = try Self.peers(options.peers, own: address)
     settings.security = try SecurityFiles(
       key: options.key, certificate: options.certificate, authority: options.authority,
       revoked: options.revoked)
     settings.admission = settings.security == nil ? .open : .ask
     settings.store = try Self.store(options)
-    if let volume = options.volume { settings.volume.path = volume }
+    if let volume = options.volume { settings.volume.path = try TypedText.path(volume) }
     if settings.volume.path.isEmpty { throw UsageError("--volume is empty; it must name a directory") }
     if options.plainPeers { try OptionNeed.key.check("--plain-peers", settings) }
     if options.noSync { try OptionNeed.database.check("--no-sync", settings) }
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
+    settings.fit(into: memory)
     try options.set(&settings)
-    try settings.complete()
+    try settings.complete(memory: memory)
   }
 
   private static func peers(_ list: String?, own: Endpoint) throws(UsageError) -> [Endpoint] {
@@ -140,7 +157,7 @@ struct LaunchPlan: Hashable, Sendable {
 
   private static func store(_ options: Options) throws(UsageError) -> StoreKind {
     let flag = options.databaseFlag ? "-d" : options.database.map { _ in "--database" }
-    switch (options.store, flag) {
+    switch (options.store.map(TypedText.word), flag) {
     case (nil, _) where options.database?.isEmpty == false:
       throw UsageError(
         "--database takes a name ('\(options.database ?? "")') only with --store database")

@@ -1,4 +1,6 @@
+import Dispatch
 import Logging
+import RaftCore
 import RaftKV
 import RaftProcess
 import RaftServer
@@ -23,6 +25,7 @@ struct Launcher {
     let signals = ProcessSignals()
     do {
       if let refusal { throw UsageError(refusal) }
+      ResolverWarnings.send { [logger] text in DispatchQueue.global().async { logger.warning("\(text)") } }
       let security = try settings.security.map { files throws(UsageError) in
         try SecurityWatch(files, of: plan.address, listeningAt: plan.listen, logger) { [settings] in
           TransportSecurity(
@@ -39,7 +42,10 @@ struct Launcher {
       let id = await replica.status().id
       logger.info("node \(id) listens at \(place)")
       tellOfStore()
-      if security == nil { Task { warnOfStrangers() } }
+      warnOfFewFiles()
+      if security == nil { DispatchQueue.global().async { warnOfStrangers() } }
+      let returning = Task { await returnMemory(of: replica) }
+      defer { returning.cancel() }
       return await ReplicaService(
         replica, leavesOnStop: settings.leavesOnStop, security: security, logger
       ).run(at: place, until: signals)
@@ -48,6 +54,30 @@ struct Launcher {
       StandardError.write("raftnode: \(reason)")
       return status
     }
+  }
+
+  /// Checks the files that the options name, without changing any.
+  func checkFiles() throws(UsageError) {
+    if let refusal { throw UsageError(refusal) }
+    guard let files = settings.security else { return }
+    _ = try SecurityWatch(files, of: plan.address, listeningAt: plan.listen, logger) { TransportSecurity($0) }
+  }
+
+  private func returnMemory(of replica: Replica<KeyValueMachine>) async {
+    await MemoryReturn.follow {
+      let status = await replica.status()
+      return (settings.store == .memory ? status.dataBytes : 0, status.appliedIndex.rawValue)
+    }
+  }
+
+  private func warnOfFewFiles() {
+    let files = FileShares.claim()
+    guard files.limit < 1_024 else { return }
+    logger.warning(
+      """
+      the limit of \(files.limit) open files leaves room for \(files.connections) connections, including those of peers; \
+      raise it with ulimit -n or LimitNOFILE
+      """)
   }
 
   private func start(_ security: TransportSecurity?) async throws -> Replica<KeyValueMachine> {

@@ -172,7 +172,7 @@ struct Options: ParsableArguments {
   var masterName: String?
 
   @Option(
-    \.replica.logBytesMax, .bytes(64 << 20...1 << 40),
+    \.replica.logBytesMax, .bytes(64 << 20...1 << 40), default: "an eighth of the memory up to 1073741824",
     "The amount of log to keep for members that are behind. A member that needs more receives a snapshot.")
   var logBytesMax: Setting?
 
@@ -210,6 +210,15 @@ struct Options: ParsableArguments {
 
   @Option(\.logLevel, "Minimum log level. The log goes to standard error.")
   var logLevel: Setting?
+
+  @Option(
+    help: ArgumentHelp(
+      "A file of options, one NAME = VALUE on each line. Variables such as RAFTNODE_LOG_LEVEL override it, and the "
+        + "command line overrides both.", valueName: "file"), completion: .file())
+  var config: String?
+
+  @Flag(help: "Check the options and key files, print each value with its origin, and exit.")
+  var checkConfig = false
 }
 
 extension OptionNeed<NodeSettings> {

@@ -1,4 +1,4 @@
-import RaftOperator
+import RaftProcess
 import RaftSystem
 
 SystemMemory.keepLittle()
@@ -6,4 +6,4 @@ SystemMemory.keepLittle()
 // Only the owner may read stored files, even in a folder that others can read.
 umask(0o077)
 
-Invocation(Array(CommandLine.arguments.dropFirst()), of: RaftNodeCommand.self).perform()
+Startup(Array(CommandLine.arguments.dropFirst()), environment: Environment.all).perform()

@@ -50,7 +50,7 @@ struct HTTPTests {
     arguments: [
       ("POST / HTTP/1.1\r\n", HTTPStatus.badMethod), ("get / HTTP/1.1\r\n", .badMethod),
       ("GET /\r\n", .badRequest), ("GET  / HTTP/1.1\r\n", .badRequest), ("GET / HTTP/2.0\r\n", .badRequest),
-      ("GET http://x/ HTTP/1.1\r\n", .badRequest), ("GET / HTTP/1.1\r\n folded: 1\r\n", .badRequest),
+      ("GET ftp://x/ HTTP/1.1\r\n", .badRequest), ("GET / HTTP/1.1\r\n folded: 1\r\n", .badRequest),
       ("GET / HTTP/1.1\r\nno field\r\n", .badRequest), ("GET / HTTP/1.1\r\nHost : x\r\n", .badRequest),
       ("GET / HTTP/1.1\r\nContent-Length: 3\r\n", .badRequest),
       ("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n", .badRequest),

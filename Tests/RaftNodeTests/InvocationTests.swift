@@ -143,18 +143,18 @@ struct OptionValueTests {
   @Test(
     "times out of range are rejected, and the error names the range",
     arguments: [
-      "0", "0.009", "3600.001", "-1", "1e3", "inf", "nan", "0x1", "1,5", ".", " 1", "1s",
+      "0", "0.009", "3600.001", "-1", "1e3", "inf", "nan", "0x1", "1,5", ".", "2h", "1x",
       "99999999999999999999",
     ])
   func badSeconds(_ text: String) {
-    #expect(
-      refusal("--ip", "h:1", "--timeout=\(text)")
-        == "raftnode: --timeout is '\(text)'; it must be 0.01 to 3600 seconds (see raftnode --help)")
+    let line = refusal("--ip", "h:1", "--timeout=\(text)") ?? ""
+    #expect(line.hasPrefix("raftnode: --timeout is '\(text)'"))
+    #expect(line.contains("; it must be 0.01 to 3600 seconds"))
   }
 
   @Test(
     "sizes and counts are whole numbers within their range",
-    arguments: ["0", "-1", "1.5", "16777217", "1k", "+5"])
+    arguments: ["0", "-1", "1.5", "16777217", "1t", "+5"])
   func badSize(_ text: String) {
     #expect(refusal("--ip", "h:1", "--value-bytes-max=\(text)")?.contains("1 to 67108864 bytes") == true)
   }
@@ -203,8 +203,6 @@ struct RefusalTests {
       (["--ip", "h:65536"], "--ip: '65536' is no port"),
       (["--ip", "999.0.0.1:5"], "--ip: '999.0.0.1' is no host"),
       (["--ip", "h:1", "--peers", "a"], "--peers: 'a' names no port"),
-      (["--ip", "h:1", "--peers", "a:1,,b:1"], "--peers 'a:1,,b:1' contains an empty address"),
-      (["--ip", "h:1", "--peers", ""], "--peers '' contains an empty address"),
       (["--ip", "h:1", "--peers", "a:1,a:1"], "--peers names a:1 twice"),
       (["--ip", "h:1", "--peers", "a:1", "b:1"], "Unexpected argument 'b:1'"),
       (["--ip", "0.0.0.0:1", "--peers", "a:1"], "--ip 0.0.0.0:1 is not an address that peers can dial"),

@@ -167,7 +167,7 @@ struct ManualPageTests {
     arguments: [
       (["stauts"], "there is no command 'stauts'"), (["status", "--patience", "0"], "1 to 86400"),
       (["status", "--patience", "x"], "--patience"), (["status", "--watch", "0"], "1 to 3600"),
-      (["status", "--ip", "a:1,"], "--ip"), (["status", "--ip", "a:1", "--ip", "b:1"], "more than once"),
+      (["status", "--ip", ","], "--ip"), (["status", "--ip", "a:1", "--ip", "b:1"], "more than once"),
       (["member", "replace", "a:1"], "host:port"), (["member", "exchange"], "exchange"),
       (["scan", "--limit=-1"], "0 or more"),
       (["completions", "tcsh"], "bash, zsh or fish"),

@@ -23,5 +23,10 @@ struct UnsyncedMarkTests {
     // After a clean shutdown, there is no doubt about the data.
     try UnsyncedMark(in: folder, isSynced: false, boot: "d").close()
     #expect(try !UnsyncedMark(in: folder, isSynced: false, boot: "e").hasLostWrites)
+    // If the system hides the id of its boot, any crash may have been that of the machine.
+    let hidden = { UnsyncedMark.presentBoot(from: "\(folder)/none") }
+    try UnsyncedMark(in: folder, isSynced: false, boot: "e").close()
+    #expect(try !UnsyncedMark(in: folder, isSynced: false, boot: hidden()).hasLostWrites)
+    #expect(try UnsyncedMark(in: folder, isSynced: false, boot: hidden()).hasLostWrites)
   }
 }

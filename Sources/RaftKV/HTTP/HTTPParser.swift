@@ -20,7 +20,7 @@ package struct HTTPRefusal: Error, Hashable, Sendable {
 }
 
 /// Splits a client's bytes into HTTP/1.0 and HTTP/1.1 requests. It supports only GET and HEAD, which have no
-/// body.
+/// body. OPTIONS counts as GET, because HAProxy checks servers with it.
 package struct HTTPParser {
   /// The maximum size of a request line and its headers, in bytes.
   package static let headBytesMax = 16 << 10
@@ -105,21 +105,31 @@ package struct HTTPParser {
 
   private static func request(_ line: ArraySlice<UInt8>) throws(HTTPRefusal) -> HTTPRequest {
     let words = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)
-    guard words.count == 3, isVersion(words[2]), words[1].first == UInt8(ascii: "/") else {
+    guard words.count == 3, isVersion(words[2]), let path = path(of: words[1]) else {
       throw HTTPRefusal(
         status: .badRequest, reason: "a request begins with METHOD /PATH HTTP/1.1")
     }
     guard isMethod(words[0]) else {
       throw HTTPRefusal(status: .badMethod, reason: "only GET and HEAD are served")
     }
-    let path = words[1].prefix { $0 != UInt8(ascii: "?") }
     return HTTPRequest(
-      isHead: words[0].elementsEqual("HEAD".utf8), path: String(decoding: path, as: UTF8.self),
+      isHead: words[0].elementsEqual("HEAD".utf8), path: path,
       isLast: words[2].last == UInt8(ascii: "0"))
   }
 
+  /// Returns the path of a target, which may be a whole URL, as for a proxy (RFC 9112, section 3.2).
+  private static func path(of target: ArraySlice<UInt8>) -> String? {
+    var path = target.prefix { $0 != UInt8(ascii: "?") }
+    guard !path.elementsEqual("*".utf8) else { return "/livez" }
+    if let scheme = ["http://", "https://"].first(where: { lowered(path.prefix($0.count)) == $0 }) {
+      path = path.dropFirst(scheme.count).drop { $0 != UInt8(ascii: "/") }
+      if path.isEmpty { return "/" }
+    }
+    return path.first == UInt8(ascii: "/") ? String(decoding: path, as: UTF8.self) : nil
+  }
+
   private static func isMethod(_ word: some Sequence<UInt8>) -> Bool {
-    word.elementsEqual("GET".utf8) || word.elementsEqual("HEAD".utf8)
+    word.elementsEqual("GET".utf8) || word.elementsEqual("HEAD".utf8) || word.elementsEqual("OPTIONS".utf8)
   }
 
   private static func isVersion(_ word: some Sequence<UInt8>) -> Bool {
@@ -134,7 +144,7 @@ package struct HTTPParser {
   ///
   /// `GET` is also a Redis command, so the method alone isn't enough.
   package static func speaksHTTP(_ bytes: Bytes) -> Bool? {
-    let methods = [Bytes("GET ".utf8), Bytes("HEAD ".utf8)]
+    let methods = ["GET ", "HEAD ", "OPTIONS ", "PUT ", "DELETE ", "PATCH ", "TRACE "].map { Bytes($0.utf8) }
     guard methods.contains(where: { $0.starts(with: bytes.prefix($0.count)) }) else { return false }
     guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else {
       return bytes.count < headBytesMax ? nil : false

@@ -74,6 +74,8 @@ struct ReplyTemplate: Hashable, Sendable {
   let bytes: Int
   /// The arrival time of the request's last byte, as passed to the connection.
   var arrivedAt: UInt64 = 0
+  /// The remark on a field that is ignored; nil if there is none.
+  let warning: String?
 
   /// The request's type as JSON text.
   var typeText: Bytes { Bytes("\"\(kind.rawValue)\"".utf8) }
@@ -81,6 +83,7 @@ struct ReplyTemplate: Hashable, Sendable {
   init(kind: JSONRequest.Kind, document: JSONDocument, bytes: Int) {
     self.bytes = bytes
     self.kind = kind
+    warning = FieldWarning.text(for: document, kind)
     self.document =
       switch kind {
       case .get, .ping: document

@@ -193,13 +193,15 @@ package struct JSONConnection: Sendable {
     case 0x0A:
       lastStaysOpen = true
       unparsedStart += 1
-    case 0x20, 0x09, 0x0D:
+    // The last three are a byte order mark, with which some editors begin a file.
+    case 0x20, 0x09, 0x0D, 0xEF, 0xBB, 0xBF:
       unparsedStart += 1
     default:
       lastStaysOpen = true
       guard !isFull else { return false }
       guard byte == UInt8(ascii: "{") else {
-        refuse(RequestRefusal(.notAnObject, "a request is a JSON object and begins with '{'"))
+        let encoding = byte >= 0xFE ? "; send UTF-8, not UTF-16" : ""
+        refuse(RequestRefusal(.notAnObject, "a request is a JSON object and begins with '{'\(encoding)"))
         return false
       }
       isInRequest = true
@@ -373,7 +375,7 @@ package struct JSONConnection: Sendable {
         if let refusal = watches.note(answer, mayBegin: input == .open) {
           writer.write(refusal)
         } else {
-          writer.write(answer, for: template)
+          writer.write(answer, for: template, warning: template.warning)
         }
       case .refused(let refusal): writer.write(refusal)
       }

@@ -80,6 +80,10 @@ enum DetectedProtocol: Hashable {
     // requests also start with a letter.
     case UInt8(ascii: "*"), 0x41...0x5A, 0x61...0x7A:
       self = HTTPParser.speaksHTTP(bytes).map { .known($0 ? .http : .resp) } ?? .undecided
+    // A byte order mark.
+    case 0xEF: self = .known(.json)
+    case 0xFE... where bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]):
+      self = .known(.json)
     case 0x80...: self = .unknown
     default: self = .known(.json)
     }

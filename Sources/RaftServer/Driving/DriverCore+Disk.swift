@@ -266,6 +266,8 @@ extension DriverCore {
   /// The maximum number of entries and bytes to compact in one step. The bytes may be exceeded by one entry.
   private static var compactedEntriesMax: Int { 16_384 }
   private static var compactedBytesMax: UInt64 { 16 << 20 }
+  /// The size of the longest log that a joining node replays from its start.
+  private static var replayedBytesMax: UInt64 { 256 << 10 }
 
   /// Compacts the log as far as possible, if it is worthwhile.
   ///
@@ -277,6 +279,11 @@ extension DriverCore {
     let limit = node.compactableIndex.rawValue
     var target = LogIndex(limit > kept ? limit - kept : 0)
     var isWorthwhile = base.distance(to: target) >= max(options.retainedEntries, 1)
+    // Without its first entry, the log can't be replayed by a joining node, which gets a snapshot instead. That
+    // takes a time in proportion to the data, whereas a few entries may have taken minutes to apply.
+    if base == .zero, limit > 0, node.appliedBytes > Self.replayedBytesMax {
+      (target, isWorthwhile) = (max(target, LogIndex(1)), true)
+    }
     // The size limits also work in steps, of a half or an eighth.
     if node.appliedBytes > options.retainedBytesMax {
       target = max(

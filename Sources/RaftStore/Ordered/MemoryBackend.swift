@@ -60,7 +60,7 @@ public struct MemoryBackend: OrderedStore {
     memory(of: key) + memory(of: value) + placeBytes
   }
 
-  /// Removes all keys with `lower <= key < upper`. Later changes free their memory gradually.
+  /// Removes all keys with `lower <= key < upper`. Another thread frees their memory.
   ///
   /// - Complexity: O(log n) if few pairs remain. Otherwise, the removed pairs are visited to count their
   ///   bytes.

@@ -36,8 +36,6 @@ struct OrderedTree<Value: Sendable>: Sendable {
   }
 
   private(set) var root = Node()
-  /// Removed nodes whose memory is yet to be freed.
-  private var discarded: [Node] = []
 
   /// The number of pairs.
   ///
@@ -87,7 +85,6 @@ struct OrderedTree<Value: Sendable>: Sendable {
   /// Sets the value of a key. Returns the previous value, or nil if the key is new.
   @discardableResult
   mutating func insert(_ value: Value, for key: Bytes) -> Value? {
-    releaseSome()
     makeUnique(&root)
     if root.keys.count == Self.pairsMax {
       root = Node(children: [root])
@@ -131,7 +128,6 @@ struct OrderedTree<Value: Sendable>: Sendable {
   /// Removes a key. Returns its value, or nil if there was none.
   @discardableResult
   mutating func remove(_ key: Bytes) -> Value? {
-    releaseSome()
     makeUnique(&root)
     guard let former = Self.remove(key, from: root) else { return nil }
     if root.keys.isEmpty, !root.isLeaf { root = root.children[0] }
@@ -222,11 +218,15 @@ extension OrderedTree {
   /// Removes all keys with `lower <= key < upper`. It first removes whole subtrees, then the few remaining
   /// pairs that connected them.
   ///
-  /// - Complexity: O(log n). Later changes do the work of freeing the memory.
+  /// - Complexity: O(log n). Another thread does the work of freeing the memory.
   mutating func remove(from lower: Bytes, to upper: Bytes) {
     guard compare(lower, upper) < 0 else { return }
     makeUnique(&root)
+    var discarded: [Node] = []
     Self.prune(root, from: lower, to: upper, into: &discarded)
+    // Counter-example to freeing them here: a million pairs take a tenth of a second. Counter-example to freeing
+    // a few with each later change: a node that is idle after `FLUSHALL` keeps them forever.
+    if !discarded.isEmpty { SystemMemory.releaseLater(discarded) }
     var rest: [Bytes] = []
     scan(from: lower, to: upper) { key, _ in
       rest.append(key)
@@ -256,20 +256,6 @@ extension OrderedTree {
     prune(node.children[first], from: lower, to: nil, into: &discarded)
     makeUnique(&node.children[first + 1])
     prune(node.children[first + 1], from: nil, to: upper, into: &discarded)
-  }
-
-  /// Frees the memory of a few discarded pairs. Counter-example to freeing everything at once: a million
-  /// pairs take a tenth of a second.
-  private mutating func releaseSome() {
-    guard !discarded.isEmpty, var node = discarded.popLast(), isKnownUniquelyReferenced(&node) else { return }
-    guard !node.keys.isEmpty else {
-      discarded += node.children
-      return
-    }
-    let count = min(node.keys.count, 4)
-    node.keys.removeLast(count)
-    node.values.removeLast(count)
-    discarded.append(node)
   }
 }
 

@@ -46,6 +46,11 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_wal_recovery_mode(options, Int32(rocksdb_tolerate_corrupted_tail_records_recovery))
     rocksdb_options_set_max_background_jobs(options, 2)
     rocksdb_options_set_keep_log_file_num(options, 4)
+    if let tables = FileShares.claim().tables {
+      // The library takes ten for its other files, and rounds the rest up for each shard.
+      rocksdb_options_set_max_open_files(options, Int32(tables + 10))
+      rocksdb_options_set_table_cache_numshardbits(options, 0)
+    }
     // Only fatal messages go into the library's own log, which is on the same disk. If the library was built
     // with assertions, as Debian's is, a second message to a log on a full disk ends the process, before the
     // node can report why it is stopping.

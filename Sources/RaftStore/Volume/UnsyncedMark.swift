@@ -20,7 +20,7 @@ final class UnsyncedMark: Sendable {
   ///   - isSynced: Whether the node now syncs writes before it acknowledges them.
   ///   - boot: The machine's boot id.
   /// - Throws: ``StoreError`` if the file cannot be written.
-  init(in folder: String, isSynced: Bool, boot: String = presentBoot) throws(StoreError) {
+  init(in folder: String, isSynced: Bool, boot: String = presentBoot()) throws(StoreError) {
     (self.folder, self.isSynced, self.boot) = (folder, isSynced, boot)
     if !hasLostWrites { try renew() }
   }
@@ -62,8 +62,12 @@ final class UnsyncedMark: Sendable {
     .failed("the file \(path) cannot be \(verb): \(String(cString: strerror(errno)))")
   }
 
-  /// The system's id for the current boot of the machine.
-  static var presentBoot: String { text(of: "/proc/sys/kernel/random/boot_id") ?? "unknown" }
+  /// Returns the system's id for the current boot of the machine, or a new one if the system hides it.
+  ///
+  /// Counter-example to a fixed text for an unknown boot: it is the same after a power loss.
+  static func presentBoot(from file: String = "/proc/sys/kernel/random/boot_id") -> String {
+    text(of: file).flatMap { $0.isEmpty ? nil : $0 } ?? "unknown \(UInt64.random(in: 0 ... .max))"
+  }
 
   private static func text(of path: String) -> String? {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)

@@ -49,7 +49,10 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// Connections accepted beyond the client limit that are not known to be peers or are about to close. The
   /// first has waited longest.
   private var reserve: [AcceptedConnection] = []
-  package private(set) var clientConnectionsMax: Int
+  /// The number of connections that the process has descriptors for.
+  private var room = Int.max
+  private var shares: ConnectionShares { ConnectionShares(room: room, links: outbound.count, options) }
+  package var clientConnectionsMax: Int { shares.clients }
   /// The number of rejected connections, by reason.
   public internal(set) var refusals = ConnectionRefusals()
   private var isStopping = false
@@ -66,7 +69,6 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     precondition((try? options.validated()) != nil, "the options of a transport are validated before")
     self.loop = loop
     self.options = options
-    clientConnectionsMax = options.clientConnectionsMax
     random = RandomSource(seed: seed)
     dialer = StreamDialer(loop: loop, options: options)
   }
@@ -91,7 +93,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
       }
       accept(descriptor, from: remote)
     }
-    clientConnectionsMax = DescriptorLimit.clients(options)
+    room = FileShares.claim().connections
   }
 
   /// Sets this node's identity. If it differs from the current one, every link is dropped and dialed again
@@ -276,7 +278,7 @@ extension DispatchTransport {
   /// nodes complete their handshake at once.
   func admitPeer(_ link: AcceptedConnection) -> Bool {
     guard !isStopping else { return false }
-    if peers.count >= options.peerConnectionsMax {
+    if peers.count >= shares.peers {
       let other =
         peers.first { $0.peer == nil }
         ?? peers.first { link in link.peer.map { !(delegate?.isMember($0.node) ?? false) } ?? true }
@@ -299,7 +301,7 @@ extension DispatchTransport {
     case .clients: clients.insert(link)
     case .peers: peers.append(link)
     case .reserve:
-      if reserve.count >= options.reserveConnectionsMax { shortenReserve() }
+      if reserve.count >= shares.reserve { shortenReserve() }
       reserve.append(link)
     }
   }
@@ -358,19 +360,4 @@ public struct ConnectionRefusals: Hashable, Sendable {
 
   /// Creates counters that are all 0.
   public init() {}
-}
-
-/// The file descriptor limit that the system sets for this process.
-private enum DescriptorLimit {
-  /// The number of descriptors reserved for everything except connections, such as databases, logs, the
-  /// listener and the loop.
-  private static let kept = 256
-
-  /// Raises the limit as far as possible, and returns the number of clients that fit within it.
-  static func clients(_ options: TransportOptions) -> Int {
-    guard let limit = OpenFileLimit.current else { return options.clientConnectionsMax }
-    let files = limit.now < limit.most && OpenFileLimit.raise(to: limit.most) ? limit.most : limit.now
-    let others = kept + options.reserveConnectionsMax + options.peerConnectionsMax
-    return min(options.clientConnectionsMax, max(16, Int(clamping: files) - others))
-  }
 }

@@ -1,17 +1,16 @@
-import Dispatch
 import RaftSystem
 
-/// Dials TCP connections. It resolves the host on a separate thread, because the resolver blocks, and then
-/// starts to connect to one of the addresses.
+/// Dials TCP connections. It resolves the host, and then starts to connect to one of the addresses.
 ///
-/// `@unchecked Sendable` because it is confined to its loop, except for `resolver`, which is a queue.
+/// `@unchecked Sendable` because it is confined to its loop.
 final class StreamDialer: @unchecked Sendable {
   private let loop: EventLoop
   private let keepAliveSeconds: Int
-  private let resolver = DispatchQueue(label: "raftnode.resolver")
+  private let resolver: NameResolver
 
   init(loop: EventLoop, options: TransportOptions) {
     self.loop = loop
+    resolver = NameResolver(loop: loop)
     keepAliveSeconds = options.keepAliveSeconds
   }
 
@@ -27,17 +26,8 @@ final class StreamDialer: @unchecked Sendable {
       let address = addresses[attempt % addresses.count]
       return completion(connect(endpoint, to: address, unacknowledgedMilliseconds))
     }
-    resolver.async {
-      let result: Result<[SocketAddress], TransportError>
-      do throws(TransportError) {
-        result = .success(try SocketAddress.resolve(endpoint))
-      } catch {
-        result = .failure(error)
-      }
-      self.loop.async {
-        completion(
-          result.flatMap { self.connect(endpoint, to: $0[attempt % $0.count], unacknowledgedMilliseconds) })
-      }
+    resolver.resolve(endpoint) { [self] result in
+      completion(result.flatMap { connect(endpoint, to: $0[attempt % $0.count], unacknowledgedMilliseconds) })
     }
   }
 

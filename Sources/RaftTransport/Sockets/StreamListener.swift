@@ -13,7 +13,9 @@ final class StreamListener: PollTarget, @unchecked Sendable {
   private let accepted: (Int32, SocketAddress) -> Void
 
   private static let backlog: Int32 = 4_096
-  private static let acceptsPerTurn = 64
+  /// The maximum number of connections to accept in one turn. Those that are closed to make room for them keep
+  /// their descriptors until the next turn. Counter-example to a fixed number: it exceeds a low limit of open files.
+  private let acceptsPerTurn = min(64, max(1, FileShares.claim().connections / 64))
   /// The pause in accepting when the system has no descriptors left, in milliseconds. The waiting connection
   /// stays readable, so retrying at once would spin.
   private static let restMilliseconds: UInt64 = 100
@@ -49,7 +51,7 @@ final class StreamListener: PollTarget, @unchecked Sendable {
   }
 
   private func acceptAvailable() {
-    for _ in 0..<Self.acceptsPerTurn {
+    for _ in 0..<acceptsPerTurn {
       guard !isClosed, !isSuspended else { return }
       let remote = SocketAddress.filled { accept(descriptor, $0, $1) }
       guard remote.result < 0 else {
@@ -63,7 +65,6 @@ final class StreamListener: PollTarget, @unchecked Sendable {
       default: continue  // This connection failed before it was accepted. The next may succeed.
       }
     }
-    loop.async { self.acceptAvailable() }
   }
 
   private func rest() {

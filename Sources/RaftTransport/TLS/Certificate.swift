@@ -137,16 +137,40 @@ enum PEM {
     var lists: [RevocationList]
   }
 
-  /// Parses everything in a text. Private keys are parsed only if requested.
+  /// Parses everything in a text, or in a file in DER. Private keys are parsed only if requested.
   ///
   /// - Throws: ``TLSError`` if a part is damaged or a key is protected by a password.
-  static func read(_ text: Bytes, withKey: Bool = true) throws(TLSError) -> Contents {
+  static func read(_ file: Bytes, withKey: Bool = true) throws(TLSError) -> Contents {
+    // DER begins with a sequence, and the length of its length.
+    if file.count > 2, file[0] == 0x30, (0x81...0x84).contains(file[1]) { return try read(binary: file) }
+    // OpenSSL skips a part whose first line is indented, or follows the previous part without a line end.
+    let lines = TextFile.lines(of: file).map { TextFile.trimmed($0) }.filter { !$0.isEmpty }
+    let text = Bytes(
+      (lines.joined(separator: "\n") + "\n").replacing("------BEGIN", with: "-\n-----BEGIN").utf8)
     return Contents(
       certificates: try parts(of: text) { PEM_read_bio_X509($0, nil, noPassword, nil) }
         .map { Certificate(owning: $0) },
       key: withKey ? try key(in: text) : nil,
       lists: try parts(of: text) { PEM_read_bio_X509_CRL($0, nil, noPassword, nil) }
         .map { RevocationList(owning: $0) })
+  }
+
+  /// Parses certificates or revocation lists in DER.
+  private static func read(binary file: Bytes) throws(TLSError) -> Contents {
+    func part(_ parse: (OpaquePointer) -> OpaquePointer?) throws(TLSError) -> [OpaquePointer] {
+      let buffer = try buffer(holding: file)
+      defer { BIO_free(buffer) }
+      defer { ERR_clear_error() }
+      var found: [OpaquePointer] = []
+      while let part = parse(buffer) { found.append(part) }
+      return found
+    }
+    let contents = Contents(
+      certificates: try part { d2i_X509_bio($0, nil) }.map { Certificate(owning: $0) }, key: nil,
+      lists: try part { d2i_X509_CRL_bio($0, nil) }.map { RevocationList(owning: $0) })
+    guard contents.certificates.isEmpty, contents.lists.isEmpty else { return contents }
+    throw TLSError(
+      "it is binary, but no certificate or revocation list; convert keys and PKCS #12 files to PEM")
   }
 
   private static func key(in text: Bytes) throws(TLSError) -> PrivateKey? {

@@ -44,6 +44,8 @@ public final class TLSContext: @unchecked Sendable {
     self.certificate = certificate
     authorityExpirySeconds = authorities.compactMap(\.expirySeconds).min()
     raftnode_restrict(pointer)
+    // An intermediate authority is trusted by itself. Adding its root instead would admit its siblings too.
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
     for authority in authorities {
       guard X509_STORE_add_cert(SSL_CTX_get_cert_store(pointer), authority.pointer) == 1,
         SSL_CTX_add_client_CA(pointer, authority.pointer) == 1

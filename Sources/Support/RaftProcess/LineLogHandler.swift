@@ -1,5 +1,6 @@
 import Logging
 import RaftSystem
+import Synchronization
 
 /// Writes each message as one line to standard error: time in UTC with milliseconds, level, message.
 ///
@@ -19,8 +20,23 @@ package struct LineLogHandler: LogHandler {
   package func log(event: LogEvent) {
     var now = timespec()
     clock_gettime(CLOCK_REALTIME, &now)
-    StandardError.write(Self.line(now, event.level, event.message.description))
+    Self.dropped.withLock { dropped in
+      // If the reader of the log stalls, lines are dropped. Otherwise, the node couldn't even be stopped.
+      var output = pollfd(fd: STDERR_FILENO, events: Int16(POLLOUT), revents: 0)
+      guard poll(&output, 1, dropped == 0 ? 100 : 0) != 0 else {
+        dropped += 1
+        return
+      }
+      let gap =
+        dropped == 0
+        ? "" : Self.line(now, .warning, "\(dropped) lines were not logged: the log was not read") + "\n"
+      dropped = 0
+      StandardError.write(gap + Self.line(now, event.level, event.message.description))
+    }
   }
+
+  /// The number of lines that were dropped since the last one that was written.
+  private static let dropped = Mutex(0)
 
   /// `2026-01-31T23:59:59.042Z warning lost 127.0.0.1:5002`
   static func line(_ now: timespec, _ level: Logger.Level, _ message: String) -> String {

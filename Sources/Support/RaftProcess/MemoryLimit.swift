@@ -9,7 +9,7 @@ package struct MemoryLimit {
   package init(root: String = "/") { self.root = root }
 
   /// The limit in bytes.
-  var bytes: Int { ([machineBytes] + groupLimits).min() ?? machineBytes }
+  package var bytes: Int { ([machineBytes] + groupLimits).min() ?? machineBytes }
 
   /// The part of it that the data of a memory store may use by default. The rest is for the log, clients, and
   /// a snapshot, which is as long as the data, and needs twice that while it is assembled.
@@ -28,7 +28,7 @@ package struct MemoryLimit {
       // Version 2 has a single hierarchy without a name. Version 1 has a separate one for memory.
       let places: [(folder: String, file: String)] =
         if fields[1].isEmpty {
-          [("", "memory.max"), ("/unified", "memory.max")]
+          [("", "memory.max"), ("", "memory.high"), ("/unified", "memory.max")]
         } else if fields[1].split(separator: ",").contains("memory") {
           [("/memory", "memory.limit_in_bytes")]
         } else {
@@ -64,18 +64,23 @@ enum SystemFile {
 }
 
 extension NodeUsage.Process {
-  /// The current resource usage of this process.
-  package static var current: Self {
+  /// The memory that this process uses, in bytes.
+  static var residentBytesNow: Int {
     let pages = SystemFile.text("/proc/self/statm").split(separator: " ").dropFirst().first.flatMap {
       Int($0)
     }
+    return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
+  }
+
+  /// The current resource usage of this process.
+  package static var current: Self {
     var usage = rusage()
     getrusage(RUSAGE_SELF.rawValue, &usage)
     func microseconds(_ time: timeval) -> UInt64 {
       UInt64(max(time.tv_sec, 0)) * 1_000_000 + UInt64(time.tv_usec)
     }
     var process = Self(
-      id: Int(getpid()), residentBytes: (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE)),
+      id: Int(getpid()), residentBytes: residentBytesNow,
       userMicroseconds: microseconds(usage.ru_utime), systemMicroseconds: microseconds(usage.ru_stime))
     process.countFiles()
     return process

@@ -46,7 +46,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
       guard number != SIGHUP else {
         if let security {
           logger.info("reloading the certificate and key files on SIGHUP")
-          await security.look { replica.protect(by: $0) }
+          Task { await security.look { replica.protect(by: $0) } }
         } else {
           logger.notice("SIGHUP changes nothing: options are read only when the node starts")
         }

@@ -1,5 +1,4 @@
 import RaftCore
-import RaftSystem
 import RaftTransport
 
 /// The files that protect a node's connections, as named on the command line.
@@ -26,26 +25,20 @@ package struct SecurityFiles: Hashable, Sendable {
         throw UsageError("--revoked requires --key or --certificate")
       }
       return nil
-    case (let key?, nil, nil): proof = .key(key)
-    case (nil, let certificate?, let authority?): proof = .certificate(certificate, authority: authority)
+    case (let key?, nil, nil): proof = .key(try TypedText.path(key))
+    case (nil, let certificate?, let authority?):
+      proof = .certificate(try TypedText.path(certificate), authority: try TypedText.path(authority))
     case (.some, _, _):
       throw UsageError(
         "--key replaces --certificate and --authority; use either --key or the other two")
     default: throw UsageError("--certificate and --authority belong together; use both, or --key")
     }
-    self.revoked = revoked
+    self.revoked = try revoked.map(TypedText.path)
   }
 
   /// Returns the bytes of the files. Callers compare them to detect changes.
   package func contents() throws(UsageError) -> [Bytes] {
-    var contents: [Bytes] = []
-    for path in paths {
-      guard let bytes = FileContent.bytes(of: path) else {
-        throw UsageError("\(path) cannot be read: \(String(cString: strerror(errno)))")
-      }
-      contents.append(bytes)
-    }
-    return contents
+    try paths.map(FileContent.smallFile)
   }
 
   private var paths: [String] {
@@ -65,6 +58,9 @@ package struct SecurityFiles: Hashable, Sendable {
       : try named(paths.count - 1) { () throws(TLSError) in
         try RevokedCertificates(contents[paths.count - 1])
       }
+    if case .certificate = proof {
+      _ = try named(1) { () throws(TLSError) in try TLSContext(authority: contents[1]) }
+    }
     return try named(0) { () throws(TLSError) in
       switch proof {
       case .key: try ClusterKey(contents[0]).context(hosts: hosts, revoked: revoked)

@@ -1,3 +1,4 @@
+import Dispatch
 import Logging
 import RaftCore
 import RaftSystem
@@ -13,6 +14,7 @@ package actor SecurityWatch {
   private var contents: [Bytes]
   private var renewal: ContinuousClock.Instant
   private var fault: String?
+  private let reader = DispatchQueue(label: "raftnode.certificates")
   /// The protection that the node uses when it starts.
   package nonisolated let first: TransportSecurity
 
@@ -57,14 +59,20 @@ package actor SecurityWatch {
 
   /// Checks the files every ten seconds, until the task is cancelled.
   func follow(_ change: @Sendable (TransportSecurity) -> Void) async {
-    while (try? await Task.sleep(for: Self.lookPause)) != nil { look(change) }
+    while (try? await Task.sleep(for: Self.lookPause)) != nil { await look(change) }
   }
 
   /// Reloads the files if they have changed or the certificate needs renewal. Unusable files change nothing,
   /// and are reported once.
-  func look(_ change: @Sendable (TransportSecurity) -> Void) {
+  func look(_ change: @Sendable (TransportSecurity) -> Void) async {
+    // A file system that hangs must not take one of the few threads of tasks.
+    let result = await withCheckedContinuation { [files] continuation in
+      reader.async {
+        continuation.resume(returning: Result { () throws(UsageError) in try files.contents() })
+      }
+    }
     do throws(UsageError) {
-      let found = try files.contents()
+      let found = try result.get()
       let isChanged = found != contents
       guard isChanged || renewal <= .now else {
         fault = nil

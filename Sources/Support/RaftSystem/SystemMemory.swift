@@ -1,3 +1,4 @@
+import Dispatch
 import RaftCSystem
 
 /// The process's handling of free memory.
@@ -11,6 +12,20 @@ package enum SystemMemory {
     mallopt(M_ARENA_MAX, 2)
     mallopt(M_MMAP_THRESHOLD, 256 << 10)
     mallopt(M_TRIM_THRESHOLD, 1 << 20)
+    #endif
+  }
+
+  private static let releasing = DispatchQueue(label: "raftnode.releasing")
+
+  /// Releases a large value on another thread. That waits a second, so that the caller's copies are gone first.
+  package static func releaseLater(_ value: some Sendable) {
+    releasing.asyncAfter(deadline: .now() + 1) { withExtendedLifetime(value) {} }
+  }
+
+  /// Returns the pages that the allocator holds but doesn't use to the system.
+  package static func returnFreed() {
+    #if canImport(Glibc)
+    malloc_trim(0)
     #endif
   }
 }

@@ -1,6 +1,5 @@
 import ArgumentParser
 import RaftProcess
-import RaftSystem
 import RaftTransport
 import Synchronization
 
@@ -27,11 +26,15 @@ struct NodeSecurity: Sendable {
 
   /// Uses the files named on the command line, or else in the environment.
   static func use(key: String?, certificate: String?, authority: String?) throws {
-    let standard = Environment.value(of: variable).flatMap { $0.isEmpty ? nil : $0 }
+    var (key, certificate, authority) = (key, certificate, authority)
+    if key == nil, certificate == nil, authority == nil {
+      key = Environment.text(of: variable)
+      certificate = key == nil ? Environment.text(of: "RAFTNODE_CERTIFICATE") : nil
+      authority = key == nil ? Environment.text(of: "RAFTNODE_AUTHORITY") : nil
+    }
     if key == nil, certificate == nil, let authority {
       return NodeSecurity(context: try trusting(authority)).use()
     }
-    let key = key ?? (certificate == nil && authority == nil ? standard : nil)
     guard let files = try SecurityFiles(key: key, certificate: certificate, authority: authority) else {
       return
     }
@@ -41,9 +44,7 @@ struct NodeSecurity: Sendable {
 
   /// Returns a context that verifies nodes by their authority, without a certificate of its own.
   private static func trusting(_ path: String) throws(UsageError) -> TLSContext {
-    guard let text = FileContent.bytes(of: path) else {
-      throw UsageError("\(path) cannot be read: \(String(cString: strerror(errno)))")
-    }
+    let text = try FileContent.smallFile(at: try TypedText.path(path))
     do { return try TLSContext(authority: text) } catch { throw UsageError("\(path): \(error)") }
   }
 }

@@ -20,7 +20,7 @@ struct StatusCommand: OperatorCommand {
     name: .shortAndLong, defaultAsFlag: 1, parsing: .next,
     help: ArgumentHelp(
       "Show leader, throughput, latency, disks and clocks until interrupted. Updates every second, or at the given interval, 1 to 3600.",
-      valueName: "seconds"))
+      valueName: "seconds"), transform: Quantity.seconds)
   var watch: Int?
 
   @Option(

@@ -84,7 +84,7 @@ package enum Invocation {
     return name
   }
 
-  private static let shortNames = [
+  static let shortNames = [
     "-d": "--database", "-v": "--volume", "-t": "--timeout", "-n": "--namespace", "-l": "--limit",
     "-w": "--watch",
   ]

@@ -126,6 +126,10 @@ struct ManualPage {
       NodeAddresses.variable,
       "Nodes of the cluster, separated by commas, for commands without --ip. Running a node ignores it."
     )
+    item(
+      "RAFTNODE_IP, RAFTNODE_KEY, ...",
+      "Each option of a node, in capitals and with underscores. The command line overrides them, and they override the file of --config."
+    )
     section("FILES")
     item("data", "The directory of a node without --volume, below the one where the node was started.")
     item(

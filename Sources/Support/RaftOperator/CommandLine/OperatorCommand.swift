@@ -15,12 +15,12 @@ struct NodeOptions: ParsableArguments {
         + NodeAddresses.defaultHelp, valueName: "host:port,..."))
   var givenIP: String?
 
-  var ip: String { givenIP ?? NodeAddresses.standard }
+  var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
 
   @Flag(help: "Print the answer as a JSON object.")
   var json = false
 
-  @Option(help: ArgumentHelp("How long to wait for an answer; 1 to 86400.", valueName: "seconds"))
+  @Option("How long to wait for an answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
   var patience = 15
 
   @OptionGroup var login: LoginOptions
@@ -94,39 +94,39 @@ package enum NodeAddresses {
 
   static let defaultHelp = "(default: \(variable) in the environment, or 127.0.0.1:5000)"
 
-  /// The addresses that a command queries without `--ip`.
+  /// The addresses that a command queries without `--ip`. In a node's container, that is the node.
   static var standard: String {
-    let text = Environment.value(of: variable) ?? ""
-    return text.isEmpty ? "127.0.0.1:5000" : text
+    Environment.text(of: variable) ?? Environment.text(of: "RAFTNODE_IP") ?? "127.0.0.1:5000"
   }
 
-  static func list(_ text: String) -> [String] {
-    text.split(separator: ",", omittingEmptySubsequences: false).map(\.trimmingBlanks)
+  /// Returns the addresses in a list, each as nodes write it.
+  static func list(_ text: String) -> [String] { TypedText.list(text).map(member) }
+
+  /// Returns an address as nodes write it. Any other text, such as the id of a member, stays.
+  static func member(_ text: String) -> String {
+    (try? TypedText.endpoint(text))?.description ?? TextFile.trimmed(text)
   }
 
   /// Parses one address.
   ///
   /// - Parameter option: The option that an error names.
   package static func endpoint(_ text: String, of option: String) throws(UsageError) -> Endpoint {
-    do { return try Endpoint(text) } catch { throw UsageError("\(option): \(error)") }
+    do { return try TypedText.endpoint(text) } catch { throw UsageError("\(option): \(error)") }
   }
 
-  /// Parses several addresses, separated by commas.
+  /// Parses a list of addresses, which may be empty.
   package static func endpoints(_ text: String, of option: String) throws(UsageError) -> [Endpoint] {
-    var endpoints: [Endpoint] = []
-    for address in list(text) {
-      guard !address.isEmpty else {
-        throw UsageError(
-          "\(option) '\(text)' contains an empty address; write HOST:PORT,HOST:PORT,...")
-      }
-      endpoints.append(try endpoint(address, of: option))
-    }
-    return endpoints
+    try TypedText.list(text).map { address throws(UsageError) in try endpoint(address, of: option) }
   }
 
   /// Returns the nodes that a command queries, from `--ip` or else from the environment.
   static func endpoints(_ ip: String?) throws(UsageError) -> [Endpoint] {
-    try endpoints(ip ?? standard, of: ip == nil ? variable : "--ip")
+    let source = ip != nil ? "--ip" : Environment.text(of: variable) != nil ? variable : "RAFTNODE_IP"
+    let endpoints = try endpoints(ip ?? standard, of: source)
+    guard !endpoints.isEmpty else {
+      throw UsageError("\(source) names no node; write HOST:PORT,HOST:PORT,...")
+    }
+    return endpoints
   }
 
   static func validate(_ ip: String?, _ patience: Int) throws(UsageError) {
@@ -194,7 +194,7 @@ struct TransferCommand: OperatorCommand {
   var member: String?
 
   func perform() throws {
-    let request = NodeRequest("transfer", [("addr", member)])
+    let request = NodeRequest("transfer", [("addr", member.map(NodeAddresses.member))])
     let status = Words.command("raftnode", "status", "--ip", node.ip)
     node.show(try node.ask(request), "leadership is being transferred; see \(status)")
   }

@@ -8,6 +8,8 @@ package protocol Settings: Sendable {
 
 /// The change that a given option makes to the settings.
 package struct Setting<Target: Settings>: Sendable {
+  /// The value as it is understood, in the unit of the help.
+  fileprivate let value: String?
   fileprivate let set: @Sendable (_ option: String, _ target: inout Target) throws(UsageError) -> Void
 }
 
@@ -55,7 +57,7 @@ extension Option {
   ) where Value == Setting<Target>? {
     let help = ArgumentHelp("\(help) (\(range); default: \(fallback))", valueName: range.valueName)
     self.init(name: name, help: help) { text in
-      Setting { option, target throws(UsageError) in
+      Setting(value: (try? range.read(text, of: "")).map(range.text)) { option, target throws(UsageError) in
         try need?.check(option, target)
         set(&target, try range.read(text, of: option))
       }
@@ -71,9 +73,9 @@ extension Option {
     let list = words.dropLast().joined(separator: ", ") + " or " + (words.last ?? "")
     let fallback = fallback ?? Target()[keyPath: path].rawValue
     self.init(help: "\(help) (\(list); default: \(fallback))", completion: .list(words)) { text in
-      Setting { option, target throws(UsageError) in
+      Setting(value: TypedText.word(text)) { option, target throws(UsageError) in
         try need?.check(option, target)
-        guard let choice = Choice(rawValue: text) else {
+        guard let choice = Choice(rawValue: TypedText.word(text)) else {
           throw UsageError("\(option) is '\(text)'; it must be \(list)")
         }
         target[keyPath: path] = choice
@@ -82,13 +84,57 @@ extension Option {
   }
 }
 
+extension Option where Value == Int {
+  /// Creates an option of a command whose value is a count, a size, or a time in whole seconds or days.
+  package init(
+    wrappedValue: Int, name: NameSpecification = .long, _ help: String, valueName: String? = nil,
+    read: @escaping @Sendable (String) throws -> Int
+  ) {
+    self.init(
+      wrappedValue: wrappedValue, name: name,
+      help: ArgumentHelp("\(help) (default: \(wrappedValue))", valueName: valueName), transform: read)
+  }
+}
+
+extension Quantity {
+  /// Parses a time, and rounds it up to whole seconds.
+  package static func seconds(_ text: String) throws(UsageError) -> Int {
+    let (seconds, rest) = try milliseconds(text).quotientAndRemainder(dividingBy: 1_000)
+    return seconds + rest.signum()
+  }
+
+  /// Parses a time whose plain number counts days, and rounds it up to whole days.
+  static func days(_ text: String) throws(UsageError) -> Int {
+    let (days, rest) = try milliseconds(text, plain: day).quotientAndRemainder(dividingBy: day)
+    return days + rest.signum()
+  }
+
+  /// Parses a time in seconds. A plain number may have any form and precision that `Double` has.
+  static func fractionalSeconds(_ text: String) throws(UsageError) -> Double {
+    if let seconds = Double(text) { return seconds }
+    return Double(try milliseconds(text)) / 1_000
+  }
+}
+
+/// Returns the name of the option that a property declares: `log-level` for `_logLevel`.
+func optionName(ofProperty property: String) -> String {
+  property.dropFirst().map { $0.isUppercase ? "-\($0.lowercased())" : "\($0)" }.joined()
+}
+
 extension ParsableArguments {
   /// Applies all given options to the settings, in the order of their declaration.
   package func set<Target: Settings>(_ target: inout Target) throws(UsageError) {
-    for case (let property?, let option as Option<Setting<Target>?>) in Mirror(reflecting: self).children {
-      // `_logLevel` is `--log-level`.
-      let name = property.dropFirst().map { $0.isUppercase ? "-\($0.lowercased())" : "\($0)" }.joined()
-      try option.wrappedValue?.set("--\(name)", &target)
+    for (name, setting) in given(Target.self) { try setting.set("--\(name)", &target) }
+  }
+
+  /// Returns the values of the given options as they are understood, by name.
+  package func values<Target: Settings>(_ type: Target.Type) -> [String: String] {
+    Dictionary(given(type).compactMap { name, setting in setting.value.map { (name, $0) } }) { $1 }
+  }
+
+  private func given<Target: Settings>(_ type: Target.Type) -> [(String, Setting<Target>)] {
+    Mirror(reflecting: self).children.compactMap { property, option in
+      (option as? Option<Setting<Target>?>)?.wrappedValue.map { (optionName(ofProperty: property ?? ""), $0) }
     }
   }
 }
@@ -101,8 +147,7 @@ package struct OptionRange: CustomStringConvertible, Sendable {
   /// The placeholder for the value in the help.
   fileprivate let valueName: String
 
-  /// Returns the range of a time. Users write it in seconds, with or without decimals, and the program stores
-  /// milliseconds.
+  /// Returns the range of a time. A plain number counts seconds, and the program stores milliseconds.
   package static func milliseconds(_ values: ClosedRange<Int>) -> Self {
     Self(values: values, unit: "seconds", valueName: "seconds")
   }
@@ -132,31 +177,19 @@ package struct OptionRange: CustomStringConvertible, Sendable {
 
   /// Parses the value of an option.
   fileprivate func read(_ text: String, of option: String) throws(UsageError) -> Int {
-    guard let value = isTime ? Self.milliseconds(text) : Self.count(text), values.contains(value)
-    else {
-      throw UsageError("\(option) is '\(text)'; it must be \(self)")
+    let value: Int
+    do {
+      value =
+        try isTime
+        ? Quantity.milliseconds(text) : unit == "bytes" ? Quantity.bytes(text) : Quantity.count(text)
+    } catch {
+      throw UsageError("\(option) is '\(text)'; it must be \(self): \(error)")
+    }
+    guard values.contains(value) else {
+      let understood =
+        text.contains(where: \.isLetter) && value < .max ? ", which is \(self.text(value))" : ""
+      throw UsageError("\(option) is '\(text)'\(understood); it must be \(self)")
     }
     return value
-  }
-
-  private static func count(_ text: String) -> Int? {
-    guard !text.isEmpty, text.utf8.allSatisfy({ (48...57).contains($0) }) else { return nil }
-    return Int(text)
-  }
-
-  /// Parses `2`, `0.25`, `.5` or `1.`, and drops fractions of a millisecond. The standard library's parser
-  /// would also accept `inf`, `nan`, `1e3` and `0x1p4`.
-  private static func milliseconds(_ text: String) -> Int? {
-    let parts = text.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
-    guard let whole = parts.first else { return nil }
-    let decimals = parts.count > 1 ? parts[1] : ""
-    guard !(whole + decimals).isEmpty, (whole + decimals).utf8.allSatisfy({ (48...57).contains($0) }) else {
-      return nil
-    }
-    guard whole.count <= 9, let seconds = Int("0" + whole), let rest = Int((decimals + "000").prefix(3))
-    else {
-      return nil
-    }
-    return seconds * 1000 + rest
   }
 }

@@ -44,13 +44,13 @@ struct BackupCommand: ParsableCommand {
     @Option(
       help: ArgumentHelp("The time between two backups: 1m to 366d, in s, m, h or d.", valueName: "time"))
     var every = "1h"
-    @Option(help: ArgumentHelp("The number of backups to keep; 3 to 10000.", valueName: "count"))
+    @Option("The number of backups to keep; 3 to 10000.", valueName: "count", read: Quantity.count)
     var keep = 48
     @Argument(help: "s3://BUCKET/PREFIX, file:///FOLDER for a folder that all nodes share, or off.")
     var place: String
 
     func validate() throws {
-      guard place != "off" else { return }
+      guard TypedText.word(place) != "off" else { return }
       do { _ = try BackupAddress(place) } catch { throw ValidationError("\(error)") }
       let allowed = BackupState.Schedule.keepAllowed
       guard let count = UInt64(exactly: keep), allowed.contains(count) else {
@@ -58,22 +58,19 @@ struct BackupCommand: ParsableCommand {
           "--keep is '\(keep)'; it must be \(allowed.lowerBound) to \(allowed.upperBound) backups")
       }
       guard Self.seconds(every) != nil else {
-        throw ValidationError("--every is '\(every)'; it must be 1m to 366d, in s, m, h or d")
+        throw ValidationError(
+          "--every is '\(every)'; it must be 1m to 366d, with a unit, as in 90min or 1h30m")
       }
     }
 
-    /// Reads `90s`, `15m`, `1h` or `7d`.
+    /// Reads a time with a unit. A plain number could mean seconds as well as minutes or hours.
     static func seconds(_ text: String) -> UInt64? {
-      let units: [(Character, UInt64)] = [("s", 1), ("m", 60), ("h", 3_600), ("d", 86_400)]
-      guard let unit = units.first(where: { $0.0 == text.last })?.1,
-        text.dropLast().allSatisfy({ $0.isASCII && $0.isNumber }), let count = UInt64(text.dropLast())
-      else { return nil }
-      let (seconds, isOverflow) = count.multipliedReportingOverflow(by: unit)
-      return !isOverflow && BackupState.Schedule.secondsAllowed.contains(seconds) ? seconds : nil
+      let seconds = (try? Quantity.milliseconds(text, plain: nil)).map { UInt64($0 / 1_000) }
+      return seconds.flatMap { BackupState.Schedule.secondsAllowed.contains($0) ? $0 : nil }
     }
 
     func perform() throws {
-      guard place != "off" else {
+      guard TypedText.word(place) != "off" else {
         let reply = try node.ask(NodeRequest("backup", [("action", "off")]))
         return node.show(reply, "backups are no longer scheduled; existing ones are kept")
       }

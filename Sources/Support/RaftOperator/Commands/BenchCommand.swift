@@ -35,30 +35,35 @@ struct BenchCommand: OperatorCommand {
   @Option(help: ArgumentHelp("The command for reads, in the same form.", valueName: "words"))
   var readCommand = BenchPlan().readCommand
 
-  @Option(help: "The number of connections.")
+  @Option("The number of connections.", read: Quantity.count)
   var clients = 64
 
-  @Option(help: "The number of requests that a connection sends at once.")
+  @Option("The number of requests that a connection sends at once.", read: Quantity.count)
   var pipeline = 1
 
   @Option(
-    help: ArgumentHelp("Requests per second, for all clients together. (default: no limit)"))
+    help: ArgumentHelp("Requests per second, for all clients together. (default: no limit)"),
+    transform: { try Double($0) ?? Double(Quantity.count($0)) })
   var rate: Double?
 
-  @Option(help: ArgumentHelp("How long to measure.", valueName: "seconds"))
+  @Option(
+    help: ArgumentHelp("How long to measure. (default: 10)", valueName: "seconds"),
+    transform: Quantity.fractionalSeconds)
   var duration = 10.0
 
   @Option(
-    help: ArgumentHelp("How long to run before measuring. Ignored with --requests.", valueName: "seconds"))
+    help: ArgumentHelp(
+      "How long to run before measuring. Ignored with --requests. (default: 1)", valueName: "seconds"),
+    transform: Quantity.fractionalSeconds)
   var warmup = 1.0
 
-  @Option(help: "Stop after this number of requests, instead of after --duration.")
+  @Option(help: "Stop after this number of requests, instead of after --duration.", transform: Quantity.count)
   var requests: Int?
 
-  @Option(help: "The size of a value, in bytes.")
+  @Option("The size of a value, in bytes.", read: Quantity.bytes)
   var valueBytes = 100
 
-  @Option(help: "The number of different keys.")
+  @Option("The number of different keys.", read: Quantity.count)
   var keys = 100_000
 
   @Option(help: "The distribution of keys: uniform, zipfian or sequential.")
@@ -75,7 +80,8 @@ struct BenchCommand: OperatorCommand {
 
   @Option(
     help: ArgumentHelp(
-      "How long a client waits for an answer before it tries the next node.", valueName: "seconds"))
+      "How long a client waits for an answer before it tries the next node. (default: 10)",
+      valueName: "seconds"), transform: Quantity.fractionalSeconds)
   var timeout = 10.0
 
   @Option(help: "The seed for choosing keys.")
@@ -128,6 +134,14 @@ struct BenchCommand: OperatorCommand {
   }
 }
 
-extension BenchPlan.WireProtocol: ExpressibleByArgument {}
-extension BenchPlan.Distribution: ExpressibleByArgument {}
-extension BenchPlan.Order: ExpressibleByArgument {}
+extension BenchPlan.WireProtocol: ExpressibleByArgument {
+  public init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+}
+
+extension BenchPlan.Distribution: ExpressibleByArgument {
+  public init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+}
+
+extension BenchPlan.Order: ExpressibleByArgument {
+  public init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+}

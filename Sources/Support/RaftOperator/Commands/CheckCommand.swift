@@ -11,7 +11,7 @@ struct CheckCommand: OperatorCommand {
     commandName: "check", abstract: "Verify the directory of a stopped node, without changing it.",
     discussion: "Exits with status 1 if the directory has a problem.")
 
-  @Argument(help: "The node's directory.") var volume: String
+  @Argument(help: "The node's directory.", transform: TypedText.path) var volume: String
 
   @Flag(help: "Print the result as JSON.")
   var json = false

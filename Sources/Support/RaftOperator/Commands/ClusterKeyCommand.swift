@@ -18,7 +18,7 @@ struct ClusterKeyCommand: ParsableCommand {
   struct New: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Create a key in a new file.")
 
-    @Argument(help: "The file.", completion: .file()) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws {
       try SecretFile(file).create(try ClusterKey().text)
@@ -33,7 +33,7 @@ struct ClusterKeyCommand: ParsableCommand {
         Copy the file to all nodes, in any order. They read it within ten seconds. Once all of them have it, retire the old key.
         """)
 
-    @Argument(help: "The file.", completion: .file()) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws {
       let secret = SecretFile(file)
@@ -52,7 +52,7 @@ struct ClusterKeyCommand: ParsableCommand {
 
     @OptionGroup var node: NodeOptions
     @Flag(help: "Do not check the cluster. Nodes with the old key will be locked out.") var unchecked = false
-    @Argument(help: "The file.", completion: .file()) var file: String
+    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws {
       let secret = SecretFile(file)
@@ -82,7 +82,7 @@ struct ClusterKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Print the certificates that clients need to verify the nodes. They are not secret.")
 
-    @Argument(help: "The key file.", completion: .file()) var file: String
+    @Argument(help: "The key file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws { print(String(decoding: try SecretFile(file).key().authorities, as: UTF8.self)) }
   }
@@ -94,8 +94,8 @@ struct ClusterKeyCommand: ParsableCommand {
       discussion:
         "Start the node with --certificate, and with the output of raftnode key authority as --authority.")
 
-    @Option(help: "The key file.", completion: .file()) var key: String
-    @Option(help: "The number of days for which it is valid; 1 to 3650.") var days = 365
+    @Option(help: "The key file.", completion: .file(), transform: TypedText.path) var key: String
+    @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
     @Argument(help: "The host names and addresses of the node.") var hosts: [String]
 
     func validate() throws {
@@ -112,8 +112,8 @@ struct ClusterKeyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
       abstract: "Print a certificate, with its private key, for a client.")
 
-    @Option(help: "The key file.", completion: .file()) var key: String
-    @Option(help: "The number of days for which it is valid; 1 to 3650.") var days = 365
+    @Option(help: "The key file.", completion: .file(), transform: TypedText.path) var key: String
+    @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
     @Argument(help: "The name of the client.") var name: String
 
     func validate() throws {
@@ -142,9 +142,8 @@ struct SecretFile {
   init(_ path: String) { self.path = path }
 
   func key() throws(NodeError) -> ClusterKey {
-    guard let bytes = FileContent.bytes(of: path) else {
-      throw .senseless("\(path) cannot be read: \(String(cString: strerror(errno)))")
-    }
+    let bytes: Bytes
+    do { bytes = try FileContent.smallFile(at: path) } catch { throw .senseless("\(error)") }
     do { return try ClusterKey(bytes) } catch { throw .senseless("\(path): \(error)") }
   }
 

@@ -63,7 +63,8 @@ struct MemberCommand: ParsableCommand {
   fileprivate static func change(
     _ action: String, _ member: String, _ node: NodeOptions, _ result: String
   ) throws {
-    let reply = try node.ask(NodeRequest("member", [("action", action), ("addr", member)]))
+    let reply = try node.ask(
+      NodeRequest("member", [("action", action), ("addr", NodeAddresses.member(member))]))
     node.show(reply, "\(member) \(result)")
   }
 }

@@ -13,12 +13,12 @@ struct WaitingOptions: ParsableArguments {
         + NodeAddresses.defaultHelp, valueName: "host:port,..."))
   var givenIP: String?
 
-  var ip: String { givenIP ?? NodeAddresses.standard }
+  var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
 
   @Flag(help: "Print the answer as a JSON object.")
   var json = false
 
-  @Option(help: ArgumentHelp("How long to wait for the change; 1 to 86400.", valueName: "seconds"))
+  @Option("How long to wait for the change; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
   var patience = 300
 
   @OptionGroup var login: LoginOptions
@@ -102,7 +102,7 @@ extension MemberCommand {
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var address: String
 
     func perform() throws {
-      let address = try Endpoint(self.address).description
+      let address = try TypedText.endpoint(self.address).description
       var id = ""
       try node.wait(for: "\(address) does not vote") { () throws(NodeError) in
         let view = try node.view()
@@ -173,11 +173,12 @@ extension MemberCommand {
         """)
 
     @OptionGroup var node: WaitingOptions
-    @Argument(help: "Address or id of the member to replace.") var old: String
+    @Argument(help: "Address or id of the member to replace.", transform: NodeAddresses.member) var old:
+      String
     @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var new: String
 
     func perform() throws {
-      let place = try Endpoint(new).description
+      let place = try TypedText.endpoint(new).description
       let before = try node.view()
       let named = before.members.filter { $0.address == old || "\($0.id)" == old }
       // The new node may already be a member, at the same address.

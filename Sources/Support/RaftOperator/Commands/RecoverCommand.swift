@@ -19,7 +19,8 @@ struct RecoverCommand: OperatorCommand {
   var forceNewCluster = false
 
   @Option(
-    name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"))
+    name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
+    transform: TypedText.path)
   var volume: String
 
   @Option(
@@ -43,7 +44,7 @@ struct RecoverCommand: OperatorCommand {
       throw UsageError(
         "--force-new-cluster is missing; it makes the node the only voter of a new cluster")
     }
-    let endpoint = try ip.map { try Endpoint($0).description }
+    let endpoint = try ip.map { try NodeAddresses.endpoint($0, of: "--ip").description }
     try FolderOwner.become(of: volume)
     let report = try VolumeReport.looking(at: volume)
     guard report.isSound, let known = report.identity, let last = report.last else {
@@ -75,8 +76,7 @@ struct RecoverCommand: OperatorCommand {
     print(
       """
       done: entry \(entry) makes \(new.node) the only voter of cluster \(new.cluster.map { "\($0)" } ?? "")
-      start it:         raftnode --ip \(new.address) --store database --volume \(volume)
-      start others:     each with an empty directory, and --peers \(new.address)
+      \(StartAdvice.text(address: new.address, volume: volume))
       """)
   }
 
@@ -104,6 +104,6 @@ struct RecoverCommand: OperatorCommand {
     }
     print("type the node's address to continue: ", terminator: "")
     fflush(nil)
-    return readLine() == address
+    return readLine().map(NodeAddresses.member) == address
   }
 }

@@ -40,7 +40,8 @@ struct SnapshotCommand: ParsableCommand {
 
     @Option(
       name: .shortAndLong,
-      help: ArgumentHelp("The new node's directory. It must be empty, or not exist.", valueName: "dir"))
+      help: ArgumentHelp("The new node's directory. It must be empty, or not exist.", valueName: "dir"),
+      transform: TypedText.path)
     var volume: String
 
     @Option(help: ArgumentHelp("The address of the new node.", valueName: "host:port"))
@@ -50,7 +51,7 @@ struct SnapshotCommand: ParsableCommand {
     var json = false
 
     func perform() throws {
-      let address = try Endpoint(ip).description
+      let address = try NodeAddresses.endpoint(ip, of: "--ip").description
       let copy = try FetchedBackup(source, beside: volume)
       defer { copy.remove() }
       let file = copy.file
@@ -79,8 +80,7 @@ struct SnapshotCommand: ParsableCommand {
         """
         done: \(volume) holds \(report.stateKeys) records, up to entry \(head.last), for cluster \
         \(identity.cluster.map { "\($0)" } ?? "")
-        start it:         raftnode --ip \(address) --store database --volume \(volume)
-        start others:     each with an empty directory, and --peers \(address)
+        \(StartAdvice.text(address: address, volume: volume))
         """)
     }
 

@@ -13,7 +13,7 @@ extension SnapshotCommand {
       discussion:
         "The file contains everything written before the command started. The cluster keeps running.")
 
-    @Argument(help: "The file. It must not exist yet.") var file: String
+    @Argument(help: "The file. It must not exist yet.", transform: TypedText.path) var file: String
 
     @Option(
       name: .customLong("ip"),
@@ -23,9 +23,9 @@ extension SnapshotCommand {
         valueName: "host:port"))
     var givenIP: String?
 
-    var ip: String { givenIP ?? NodeAddresses.list(NodeAddresses.standard).first ?? "" }
+    var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).first ?? "" }
 
-    @Option(help: ArgumentHelp("How long to wait for each answer; 1 to 86400.", valueName: "seconds"))
+    @Option("How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
     var patience = 600
 
     @OptionGroup var login: LoginOptions
@@ -36,7 +36,9 @@ extension SnapshotCommand {
     var json = false
 
     func validate() throws {
-      guard !ip.contains(",") else { throw ValidationError("--ip must name one node, which makes the copy") }
+      guard NodeAddresses.list(givenIP ?? "").count <= 1 else {
+        throw ValidationError("--ip must name one node, which makes the copy")
+      }
       try NodeAddresses.validate(givenIP, patience)
     }
 

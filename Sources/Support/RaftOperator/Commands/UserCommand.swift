@@ -21,6 +21,8 @@ struct UserCommand: ParsableCommand {
     case admin
     case monitor
 
+    init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+
     /// The rules of the role. All roles allow INFO and commands of the category `connection`, which client
     /// libraries send when they connect.
     var rules: [String] {
@@ -152,13 +154,23 @@ enum Password {
 
   /// The user and password from the environment; nil without a password.
   static var login: (user: String, password: String)? {
-    Environment.value(of: variable).map { (Environment.value(of: userVariable) ?? "default", $0) }
+    Environment.value(of: variable).map {
+      (Environment.text(of: userVariable) ?? "default", firstLine(of: Bytes($0.utf8)))
+    }
   }
+
+  /// Returns the password in a file or variable, without what an editor has added. Blanks belong to it.
+  static func firstLine(of bytes: Bytes) -> String { String(TextFile.lines(of: bytes).first ?? "") }
 
   /// Asks twice for a new password on a terminal, or else reads the first line of standard input.
   static func read(for name: String) throws(NodeError) -> String {
     guard isatty(STDIN_FILENO) == 1 else {
-      guard let line = readLine(), !line.isEmpty else {
+      var bytes = Bytes()
+      while bytes.count < 1 << 20, bytes.last != 0x0A, let byte = UInt8(exactly: getchar()) {
+        bytes.append(byte)
+      }
+      let line = firstLine(of: bytes)
+      guard !line.isEmpty else {
         throw .senseless("standard input has no password for \(name)")
       }
       return line

@@ -1,0 +1,69 @@
+# Three nodes on one machine. Build the image first, as the Containerfile says, then:
+#
+#   docker compose --file Packaging/compose.yaml up --detach --wait
+#   redis-cli -p 5001 set color blue
+#   docker compose --file Packaging/compose.yaml exec node1 raftnode status
+name: raftnode
+
+x-options: &options
+  RAFTNODE_LISTEN: 0.0.0.0:5000
+  RAFTNODE_PEERS: node1:5000,node2:5000,node3:5000
+  RAFTNODE_STORE: database
+  RAFTNODE_VOLUME: /var/lib/raftnode/data
+  RAFTNODE_KEY: /run/cluster/cluster.key
+  # Clients need no TLS, because the ports are published on this machine only.
+  RAFTNODE_PLAIN_CLIENTS: all
+
+x-node: &node
+  image: raftnode
+  pull_policy: never
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  mem_limit: 1g
+  ulimits:
+    nofile: 65536
+  depends_on:
+    key:
+      condition: service_completed_successfully
+  # A read succeeds only if the node reaches a majority.
+  healthcheck:
+    test: [CMD, raftnode, scan, --limit, "1", --patience, 3s, healthcheck]
+    interval: 5s
+    timeout: 5s
+    start_period: 60s
+
+services:
+  # Creates the cluster's key once. A new volume belongs to the image's user only if it is mounted at this path.
+  key:
+    image: raftnode
+    pull_policy: never
+    entrypoint: [sh, -c, test -e cluster.key || raftnode key new cluster.key]
+    volumes: ["key:/var/lib/raftnode"]
+  node1:
+    <<: *node
+    environment:
+      <<: *options
+      RAFTNODE_IP: node1:5000
+    ports: ["127.0.0.1:5001:5000"]
+    volumes: ["node1:/var/lib/raftnode", "key:/run/cluster:ro"]
+  node2:
+    <<: *node
+    environment:
+      <<: *options
+      RAFTNODE_IP: node2:5000
+    ports: ["127.0.0.1:5002:5000"]
+    volumes: ["node2:/var/lib/raftnode", "key:/run/cluster:ro"]
+  node3:
+    <<: *node
+    environment:
+      <<: *options
+      RAFTNODE_IP: node3:5000
+    ports: ["127.0.0.1:5003:5000"]
+    volumes: ["node3:/var/lib/raftnode", "key:/run/cluster:ro"]
+
+volumes:
+  key:
+  node1:
+  node2:
+  node3:

@@ -1,0 +1,180 @@
+import ArgumentParser
+import RaftProcess
+import RaftSystem
+
+/// The options of a node from all sources. The command line overrides the environment, which overrides the
+/// file of `--config`. The result is one command line, so all values pass the same checks.
+package struct OptionSources {
+  /// The value of an option, and where it comes from.
+  package struct Given: Hashable {
+    package let name: String
+    /// The value; `true` or `false` for a flag.
+    package let value: String
+    package let origin: String
+  }
+
+  /// The options that are in force, in the order of their sources.
+  package private(set) var given: [Given] = []
+  /// The command line with the options of the other sources.
+  package private(set) var arguments: [String]
+  /// Remarks on variables that have no effect.
+  package private(set) var warnings: [String] = []
+  /// The names of all options without dashes, in the order of their declaration.
+  package let names: [String]
+  private let flags: [String]
+
+  package static let commandLine = "command line"
+  private static let prefix = "RAFTNODE_"
+  /// Options that replace each other. A shell may have `RAFTNODE_KEY` for its commands, and start a node
+  /// with `--certificate`.
+  private static let rivals = [
+    "key": ["certificate", "authority"], "certificate": ["key"], "store": ["database"], "database": ["store"],
+  ]
+
+  /// Collects the options that `type` declares.
+  package init(
+    of type: any ParsableArguments.Type, _ arguments: [String], environment: [String: String]
+  ) throws(UsageError) {
+    let declared = Mirror(reflecting: type.init()).children
+      .map { (name: optionName(ofProperty: $0.label ?? ""), isFlag: $0.value is Flag<Bool>) }
+      .filter { !["database-flag", "check-config"].contains($0.name) }
+    (names, flags) = (declared.map(\.name), declared.filter(\.isFlag).map(\.name) + ["database"])
+    self.arguments = arguments
+    given = options(in: arguments)
+    try add(options(in: environment))
+    if let path = given.first(where: { $0.name == "config" })?.value {
+      try add(try options(in: try ConfigurationFile(at: try TypedText.path(path))))
+    }
+  }
+
+  /// Returns the variable of an option.
+  package static func variable(of name: String) -> String {
+    prefix + name.uppercased().replacing("-", with: "_")
+  }
+
+  /// Returns the origins of the options that a message names, unless they are on the command line.
+  package func origins(namedIn message: String) -> [String] {
+    let words = message.split { !$0.isLetter && $0 != "-" }
+    return given.filter { $0.origin != Self.commandLine && words.contains("--\($0.name)") }
+      .map { "--\($0.name) is from \($0.origin)" }
+  }
+
+  /// Adds the options that no earlier source has decided.
+  private mutating func add(_ options: [Given]) throws(UsageError) {
+    let decided = given.flatMap { [$0.name] + ($0.value == "false" ? [] : Self.rivals[$0.name] ?? []) }
+    for option in options where !decided.contains(option.name) {
+      guard !option.value.isEmpty else {
+        // Templates leave unused values empty. But a secret that wasn't filled in must not go unnoticed.
+        if ["key", "certificate"].contains(option.name) {
+          warnings.append("--\(option.name) is empty in \(option.origin), and has no effect")
+        }
+        continue
+      }
+      guard flags.contains(option.name) else {
+        given.append(option)
+        arguments.append("--\(option.name)=\(option.value)")
+        continue
+      }
+      guard let isOn = TypedText.isOn(option.value) else {
+        throw UsageError("\(option.origin): \(option.name) is '\(option.value)'; it must be true or false")
+      }
+      given.append(Given(name: option.name, value: "\(isOn)", origin: option.origin))
+      if isOn { arguments.append("--\(option.name)") }
+    }
+  }
+
+  /// Returns the options of a command line. The parser reports its faults.
+  private func options(in arguments: [String]) -> [Given] {
+    arguments.indices.compactMap { position in
+      let parts = arguments[position].split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+      let spelling = Invocation.shortNames[String(parts[0])] ?? String(parts[0])
+      let name = String(spelling.dropFirst(2))
+      guard spelling.hasPrefix("--"), names.contains(name) else { return nil }
+      let value = parts.count > 1 ? String(parts[1]) : arguments.dropFirst(position + 1).first
+      return (flags.contains(name) ? "true" : value).map {
+        Given(name: name, value: $0, origin: Self.commandLine)
+      }
+    }
+  }
+
+  private mutating func options(in environment: [String: String]) -> [Given] {
+    environment.sorted { $0.key < $1.key }.compactMap { variable, value in
+      guard variable.hasPrefix(Self.prefix) else { return nil }
+      if let name = names.first(where: { Self.variable(of: $0) == variable }) {
+        // Docker keeps the quotes of a file of variables.
+        return Given(name: name, value: TypedText.unquoted(TextFile.trimmed(value)), origin: variable)
+      }
+      if !Self.hasOtherUse(variable, value) {
+        let advice = similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
+        warnings.append("\(variable) is no option, and has no effect\(advice)")
+      }
+      return nil
+    }
+  }
+
+  /// Whether a variable is for commands, the service or tests, or describes a service of Kubernetes.
+  private static func hasOtherUse(_ variable: String, _ value: String) -> Bool {
+    let words = variable.split(separator: "_").dropFirst()
+    let others: [Substring] = [
+      "ADDRS", "USER", "PASSWORD", "OPTIONS", "SOCKETS", "FEATURE", "TEST", "CHURN", "DOCS", "VERSION",
+    ]
+    return others.contains(words.first ?? "") || words.contains("SERVICE") || value.hasPrefix("tcp://")
+      || (words.contains("PORT") && words.contains("TCP"))
+  }
+
+  private func options(in file: ConfigurationFile) throws(UsageError) -> [Given] {
+    var options: [Given] = []
+    for entry in file.entries {
+      guard let name = names.first(where: { Self.letters($0) == Self.letters(entry.name) }), name != "config"
+      else {
+        let advice = similar(to: entry.name).map { "; did you mean \($0)?" } ?? ""
+        throw UsageError("\(entry.place): '\(entry.name)' is no option of a file\(advice)")
+      }
+      if let first = options.first(where: { $0.name == name }) {
+        throw UsageError("\(entry.place): \(name) is already set at \(first.origin)")
+      }
+      guard let value = entry.value ?? (flags.contains(name) ? "true" : nil) else {
+        throw UsageError("\(entry.place): \(name) has no value")
+      }
+      options.append(Given(name: name, value: TextFile.trimmed(value), origin: entry.place))
+    }
+    return options
+  }
+
+  /// Returns what `--log-level`, `logLevel` and `RAFTNODE_LOG_LEVEL` have in common.
+  private static func letters(_ name: String) -> String {
+    name.dropFirst(name.hasPrefix(prefix) ? prefix.count : 0).lowercased().filter { $0 != "-" && $0 != "_" }
+  }
+
+  /// Returns the option whose name differs least, if it is close.
+  private func similar(to name: String) -> String? {
+    let letters = Self.letters(name)
+    let distances = names.filter { $0 != "config" }.map { option in
+      let other = Self.letters(option)
+      let isPart =
+        min(letters.count, other.count) >= 3 && (letters.hasPrefix(other) || other.hasPrefix(letters))
+      return (option, min(Array(letters.prefix(64)).difference(from: Array(other)).count, isPart ? 2 : .max))
+    }
+    return distances.min { $0.1 < $1.1 }.flatMap { $0.1 <= 2 ? $0.0 : nil }
+  }
+}
+
+extension OptionSources {
+  /// Returns a table of all options, with their values and origins.
+  ///
+  /// - Parameter values: The values as the node understands them, by the name of the option. The others are
+  ///   shown as given, or as the help of the program describes their defaults.
+  package func table(of program: any DescribedProgram.Type, values: [String: String]) -> String {
+    let help = ManualPage(of: program).root.shownArguments
+    let rows = names.filter { $0 != "database" }.map { name in
+      let option = given.first { $0.name == name || (name == "store" && $0.name == "database") }
+      let abstract = help.first { $0.spellings.contains("--\(name)") }?.abstract ?? ""
+      let described = abstract.ranges(of: "default: ").last.map {
+        String(abstract[$0.upperBound...].dropLast())
+      }
+      let value = values[name] ?? option?.value ?? (flags.contains(name) ? "false" : described ?? "none")
+      return [name, value, option?.origin ?? "default"]
+    }
+    return TextTable(["OPTION", "VALUE", "ORIGIN"], rows).text
+  }
+}

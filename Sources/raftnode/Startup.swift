@@ -1,0 +1,64 @@
+import ArgumentParser
+import RaftKV
+import RaftOperator
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftTransport
+
+/// The outcome of the command line together with the environment and the file of `--config`.
+struct Startup {
+  private(set) var invocation: Invocation
+  /// The lines to print to standard error first.
+  private(set) var warnings: [String] = []
+
+  init(_ arguments: [String], environment: [String: String]) {
+    let isNode = arguments.first.map { $0 == "run" || $0.hasPrefix("-") } ?? true
+    let questions = ["--help", "-h", "--version", "--generate-completion-script"]
+    guard isNode, !arguments.contains(where: questions.contains) else {
+      invocation = Invocation(arguments, of: RaftNodeCommand.self)
+      return
+    }
+    do throws(UsageError) {
+      let sources = try OptionSources(of: Options.self, arguments, environment: environment)
+      warnings = sources.warnings.map { "raftnode: \($0)" }
+      invocation = try Self.invocation(of: sources)
+    } catch {
+      invocation = .refuse("raftnode: \(error)")
+    }
+  }
+
+  func perform() {
+    for line in warnings { StandardError.write(line) }
+    invocation.perform()
+  }
+
+  private static func invocation(of sources: OptionSources) throws(UsageError) -> Invocation {
+    switch Invocation(sources.arguments, of: RaftNodeCommand.self) {
+    case .refuse(let line): return .refuse(([line] + sources.origins(namedIn: line)).joined(separator: "; "))
+    case .run(let options as Options) where options.checkConfig:
+      let plan = try LaunchPlan(options)
+      try Launcher(plan).checkFiles()
+      return .print(
+        sources.table(
+          of: DescribedCommand.self, values: options.values(NodeSettings.self).merging(plan.values) { $1 }))
+    case let other: return other
+    }
+  }
+}
+
+extension LaunchPlan {
+  /// The values that are normalized, or derived from others or from the machine, by the name of their option.
+  fileprivate var values: [String: String] {
+    [
+      "ip": "\(address)", "listen": "\(listen)",
+      "peers": peers.isEmpty ? "none" : peers.map(\.description).joined(separator: ","),
+      "store": settings.store == .memory ? "memory" : "database", "volume": settings.volume.path,
+      "admission": settings.admission.rawValue, "cache-bytes": "\(settings.volume.cacheBytes)",
+      "write-buffer-bytes": "\(settings.writeBufferBytes)",
+      "log-bytes-max": "\(settings.replica.logBytesMax)",
+      "request-bytes-max": "\(settings.clients.requestBytesMax)",
+      "data-bytes-max": settings.replica.dataBytesMax.map { "\($0)" } ?? "no limit",
+    ]
+  }
+}

@@ -1,0 +1,206 @@
+"""Runs the commands, variables and probes of a file in Packaging, with namespaces instead of containers.
+
+    unshare --net --mount --pid --mount-proc --kill-child python3 deployment.py compose|kubernetes RAFTNODE
+"""
+
+import http.client
+import os
+import re
+import socket
+import ssl
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+PACKAGING = Path(__file__).resolve().parents[3] / "Packaging"
+WORK = Path("/run/work")
+HOME = "/var/lib/raftnode"
+USER = 65532
+GATEWAY = "10.99.0.254"
+
+
+def shell(command: str) -> None:
+    subprocess.run(["sh", "-ec", command], check=True)
+
+
+@dataclass
+class Container:
+    """A process of the image's user, with its own network and volumes."""
+
+    host: str
+    variables: dict[str, str]
+    volumes: dict[str, str]
+    health_command: list[str] = field(default_factory=list)
+    probes: list[tuple[int, str]] = field(default_factory=list)
+    number: int = 0
+
+    @property
+    def address(self) -> str:
+        return f"10.99.0.{self.number}"
+
+    @property
+    def log(self) -> Path:
+        return WORK / f"{self.host}.log"
+
+    def connect(self, number: int) -> None:
+        self.number = number
+        shell(f"""ip netns add c{number}
+            ip link add v{number} type veth peer name eth0 netns c{number}
+            ip link set v{number} master bridge0 up
+            ip -n c{number} address add {self.address}/24 dev eth0
+            ip -n c{number} link set eth0 up
+            ip -n c{number} link set lo up""")
+        for volume in self.volumes.values():
+            shell(f"install -d -o {USER} -g {USER} -m 700 {WORK / volume}")
+
+    def start(self, command: list[str]) -> "subprocess.Popen[bytes]":
+        mounts = "".join(f"mount --bind {WORK / volume} {path}; " for path, volume in self.volumes.items())
+        script = f'{mounts}cd {HOME}; exec setpriv --reuid {USER} --regid {USER} --clear-groups "$@"'
+        with self.log.open("ab") as log:
+            return subprocess.Popen(
+                ["ip", "netns", "exec", f"c{self.number}", "sh", "-ec", script, "sh", *command],
+                env={"PATH": f"{WORK}:/usr/sbin:/usr/bin:/sbin:/bin", **self.variables},
+                stdout=log,
+                stderr=log,
+            )
+
+    def run(self, *command: str) -> bool:
+        return self.start(list(command)).wait() == 0
+
+    def is_healthy(self) -> bool:
+        if self.health_command:
+            return self.run(*self.health_command)
+        # The kubelet doesn't verify certificates.
+        context = ssl.create_default_context()
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.set_alpn_protocols(["h2", "http/1.1"])
+        for port, path in self.probes:
+            connection = http.client.HTTPSConnection(self.address, port, timeout=5, context=context)
+            try:
+                connection.request("GET", path)
+                if connection.getresponse().status != 200:
+                    return False
+            except OSError:
+                return False
+            finally:
+                connection.close()
+        return True
+
+    def answers(self, command: str, reply: str) -> bool:
+        try:
+            with socket.create_connection((self.address, 5000), 5) as client:
+                client.sendall(f"{command}\r\n".encode())
+                return client.recv(100) == f"{reply}\r\n".encode()
+        except OSError:
+            return False
+
+
+def compose() -> tuple[Container, list[str], list[Container]]:
+    """Returns the container that creates the key, its command, and the nodes."""
+    services = yaml.safe_load((PACKAGING / "compose.yaml").read_text())["services"]
+    containers = {
+        name: Container(
+            name,
+            service.get("environment", {}),
+            {mount.split(":")[1]: mount.split(":")[0] for mount in service["volumes"]},
+            health_command=service.get("healthcheck", {}).get("test", [])[1:],
+        )
+        for name, service in services.items()
+    }
+    return containers.pop("key"), services["key"]["entrypoint"], list(containers.values())
+
+
+def pod(name: str, stateful_set: dict[str, Any]) -> Container:
+    container = stateful_set["template"]["spec"]["containers"][0]
+    fields = {"metadata.name": name, "metadata.namespace": "shop"}
+    # Kubernetes adds these for the service named raftnode.
+    variables = {
+        "RAFTNODE_SERVICE_HOST": "10.99.0.200",
+        "RAFTNODE_SERVICE_PORT_RAFTNODE": "5000",
+        "RAFTNODE_PORT": "tcp://10.99.0.200:5000",
+        "RAFTNODE_PORT_5000_TCP_PROTO": "tcp",
+    }
+    for entry in container["env"]:
+        value = entry["value"] if "value" in entry else fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
+        variables[entry["name"]] = re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], value)
+    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+    probes = [container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness", "readiness")]
+    assert all(probe["scheme"] == "HTTPS" for probe in probes)
+    return Container(
+        f"{name}.{stateful_set['serviceName']}.shop.svc",
+        variables,
+        {mount["mountPath"]: "key" if mount["name"] == "key" else name for mount in container["volumeMounts"]},
+        probes=[(ports[probe["port"]], probe["path"]) for probe in probes],
+    )
+
+
+def kubernetes() -> tuple[Container, list[str], list[Container]]:
+    """Returns a container that creates the secret, its command, and the pods."""
+    documents = list(yaml.safe_load_all((PACKAGING / "kubernetes.yaml").read_text()))
+    stateful_set = next(document for document in documents if document["kind"] == "StatefulSet")
+    spec = stateful_set["spec"]
+    for document in documents:
+        selector = document["spec"]["selector"]
+        assert selector.get("matchLabels", selector) == spec["template"]["metadata"]["labels"], document["kind"]
+    pods = [pod(f"{stateful_set['metadata']['name']}-{number}", spec) for number in range(spec["replicas"])]
+    return Container("key", {}, {HOME: "key"}), ["raftnode", "key", "new", "cluster.key"], pods
+
+
+def await_that(what: str, condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 40
+    while not condition():
+        if time.monotonic() > deadline:
+            logs = "".join(f"--- {log.name}\n{log.read_text()[-3000:]}" for log in sorted(WORK.glob("*.log")))
+            sys.exit(f"it never happened that {what}\n{logs}")
+        time.sleep(0.1)
+
+
+def publish(nodes: list[Container]) -> None:
+    (WORK / "hosts").write_text("".join(f"{node.address} {node.host}\n" for node in nodes))
+
+
+def main() -> None:
+    if os.getpid() != 1:
+        sys.exit(__doc__)
+    creator, creation, nodes = {"compose": compose, "kubernetes": kubernetes}[sys.argv[1]]()
+    shell(f"""mount -t tmpfs none /run; mount -t tmpfs none /var/lib; mkdir -m 755 {WORK} /run/cluster {HOME}
+        install -m 755 '{sys.argv[2]}' {WORK}/raftnode
+        install -m 644 /dev/null {WORK}/hosts; mount --bind {WORK}/hosts /etc/hosts
+        ip link set lo up; ip link add bridge0 up type bridge; ip address add {GATEWAY}/24 dev bridge0""")
+    # A name that is not in the hosts file takes ten seconds to fail, because this name server never answers.
+    resolver = Path("/etc/resolv.conf").resolve()
+    shell(f"""echo nameserver {GATEWAY} >{WORK}/resolver; chmod 644 {WORK}/resolver
+        test -e {resolver} || install -D /dev/null {resolver}; mount --bind {WORK}/resolver {resolver}""")
+    with socket.socket(type=socket.SOCK_DGRAM) as name_server:
+        name_server.bind((GATEWAY, 53))
+        for number, container in enumerate([creator, *nodes], 1):
+            container.connect(number)
+        publish(nodes)
+        assert creator.run(*creation), creator.log.read_text()
+        processes = [node.start(["raftnode"]) for node in nodes]
+        await_that("all nodes are healthy", lambda: all(node.is_healthy() for node in nodes))
+        await_that("a client writes", lambda: nodes[0].answers("SET color blue", "+OK"))
+        await_that("status finds no problem", lambda: nodes[0].run("raftnode", "status"))
+        assert not any("no effect" in node.log.read_text() for node in nodes)
+
+        publish(nodes[1:])
+        for process in processes[:2]:
+            process.kill()
+            process.wait()
+        await_that("the last node is not healthy", lambda: not nodes[2].is_healthy())
+        nodes[1].start(["raftnode"])
+        started = time.monotonic()
+        await_that("the restarted node serves", lambda: nodes[1].answers("EXPIRE color 1000", ":1"))
+        print(f"a write succeeded {time.monotonic() - started:.1f} s after the restart")
+        warning = f"looking up the host '{nodes[0].host}'"
+        await_that("the log names the slow look-up", lambda: warning in nodes[1].log.read_text())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,151 @@
+import ArgumentParser
+import Foundation
+import RaftCore
+import RaftKV
+import RaftServer
+import RaftStore
+import RaftTransport
+import Testing
+
+@testable import RaftOperator
+@testable import RaftProcess
+@testable import raftnode
+
+@Suite("Options from the environment and from a file")
+struct OptionSourceTests {
+  private func startup(_ arguments: [String] = [], _ variables: [String: String] = [:], file: Bytes? = nil)
+    throws -> Startup
+  {
+    let url = FileManager.default.temporaryDirectory.appending(path: "raftnode-\(UUID().uuidString).conf")
+    defer { try? FileManager.default.removeItem(at: url) }
+    try file.map { try Data($0).write(to: url) }
+    return Startup(arguments + (file == nil ? [] : ["--config", url.path]), environment: variables)
+  }
+
+  private func node(_ arguments: [String] = [], _ variables: [String: String] = [:], file: Bytes? = nil)
+    throws
+    -> LaunchPlan
+  {
+    let invocation = try startup(arguments, variables, file: file).invocation
+    guard case .run(let options as Options) = invocation else { throw Refusal(line: "\(invocation)") }
+    return try LaunchPlan(options)
+  }
+
+  @Test("every option of a node has a variable")
+  func everyOption() throws {
+    let spellings = ManualPage(of: DescribedCommand.self).root.shownArguments.flatMap(\.spellings)
+    let names = try OptionSources(of: Options.self, [], environment: [:]).names.map { "--\($0)" }
+    #expect(
+      Set(spellings.filter { $0.hasPrefix("--") }).subtracting(names) == [
+        "--help", "--version", "--check-config",
+      ])
+  }
+
+  @Test("RAFTNODE_KEY protects a node, unless the command line has a certificate")
+  func key() throws {
+    let variables = ["RAFTNODE_IP": "h:1", "RAFTNODE_KEY": "cluster.key\n"]
+    #expect(try node([], variables) == plan("--ip", "h:1", "--key", "cluster.key"))
+    let own = ["--certificate", "c", "--authority", "a"]
+    #expect(try node(own, variables) == plan(["--ip", "h:1"] + own))
+    #expect(try startup(["--ip", "h:1"], ["RAFTNODE_KEY": ""]).warnings.count == 1)
+  }
+
+  @Test("the command line overrides the environment, which overrides the file")
+  func order() throws {
+    let file = Bytes("ip = f:1\ntimeout = 3\nlog-level = debug\nlease-reads\nleave-on-stop = yes\n".utf8)
+    let variables = ["RAFTNODE_IP": "e:1", "RAFTNODE_TIMEOUT": "2", "RAFTNODE_LEASE_READS": "false"]
+    #expect(
+      try node(["-t", "4"], variables, file: file)
+        == plan("--ip=e:1", "-t=4", "--log-level=debug", "--leave-on-stop"))
+    #expect(try node(["--ip=h:1", "-d"], ["RAFTNODE_STORE": "memory"]).settings.store == .durable)
+  }
+
+  @Test("the variables of Kubernetes and of commands are left alone, and a typo gets a warning")
+  func otherVariables() throws {
+    var variables = [
+      "RAFTNODE_PORT": "tcp://10.0.0.1:5000", "RAFTNODE_SERVICE_HOST": "10.0.0.1", "RAFTNODE_ADDRS": "a:1",
+      "RAFTNODE_PORT_5000_TCP_PROTO": "tcp", "RAFTNODE_PEERS_SERVICE_PORT": "5000", "RAFTNODE_PEERS": "",
+      "RAFTNODE_SOCKETS": "dispatch", "RAFTNODE_TEST_STORE": "database", "RAFTNODE_OPTIONS": "--ip a:1",
+    ]
+    #expect(try node(["--ip=h:1"], variables) == plan("--ip=h:1"))
+    #expect(try startup(["--ip=h:1"], variables).warnings == [])
+    variables["RAFTNODE_KEY_FILE"] = "k"
+    #expect(
+      try startup(["--ip=h:1"], variables).warnings.first?.hasSuffix("did you mean RAFTNODE_KEY?") == true)
+  }
+
+  @Test(
+    "the flat forms of common formats mean the same, however they are saved",
+    arguments: [
+      "# one\nip = h:1 # own\npeers = a:1,b:2\n\nvolume = 'my #1'\nlease-reads\n",
+      "[raftnode]\nip = \"h:1\"\npeers = [\n  \"a:1\",\n  \"b:2\",\n]\nvolume = \"my #1\"\nlease_reads = true\n",
+      "---\nip: h:1\npeers:\n  - a:1\n  - \"b:2\"\nvolume: 'my #1'\nleaseReads: yes\n",
+      "{\n\"ip\": \"h:1\", \"peers\": [\"a:1\", \"b:2\"],\n\"volume\": \"my #1\", \"lease-reads\": true}\n",
+      "export RAFTNODE_IP=h:1\nRAFTNODE_PEERS=\"a:1 b:2\"\nRAFTNODE_VOLUME='my #1'\nRAFTNODE_LEASE_READS=1",
+      "--ip h:1\n\tpeers a:1 b:2  \n; old\n--volume=\"my #1\"\n--lease-reads\n",
+    ])
+  func formats(_ text: String) throws {
+    let expected = try plan("--ip=h:1", "--peers=a:1,b:2", "--volume=my #1", "--lease-reads")
+    for file in savedForms(of: text) { #expect(try node(file: file) == expected) }
+  }
+
+  @Test("an error names the line or the variable")
+  func errors() throws {
+    for (text, part) in [
+      ("ip=h:1\nlog-levle=info", ".conf:2: 'log-levle' is no option of a file; did you mean log-level?"),
+      ("ip=h:1\nip=h:2", ".conf:2: ip is already set at"), ("key", ".conf:1: key has no value"),
+      ("ip=h:1\n\ntimeout=0", ".conf:3"), ("no-sync=maybe", "it must be true or false"),
+      ("[cluster]", ".conf:1: the line is no option"), ("peers=[a:1", "no closing ]"),
+      ("ip=\"h:1", "no closing quote"), ("{\"ip\":", "not one JSON object"),
+    ] {
+      let invocation = try startup(file: Bytes(text.utf8)).invocation
+      guard case .refuse(let line) = invocation else { throw Refusal(line: "\(text) is taken") }
+      #expect(line.contains(part), "\(line)")
+    }
+    #expect("\(try startup([], ["RAFTNODE_IP": "h"]).invocation)".contains("--ip is from RAFTNODE_IP"))
+  }
+
+  @Test("--check-config prints each value as it is understood, with its origin, and reads the key")
+  func check() throws {
+    let invocation = try startup(
+      ["--check-config", "--ip", "redis://h:1"], ["RAFTNODE_ELECTION_TIMEOUT": "500ms"],
+      file: Bytes("data-bytes-max = 1GB".utf8)
+    ).invocation
+    guard case .print(let table) = invocation else { throw Refusal(line: "\(invocation)") }
+    let rows = table.split(separator: "\n").map { $0.split(separator: " ").joined(separator: " ") }
+    for row in ["ip h:1 command line", "election-timeout 0.5 RAFTNODE_ELECTION_TIMEOUT", "timeout 1 default"]
+    {
+      #expect(rows.contains(row), "\(table)")
+    }
+    #expect(rows.contains { $0.hasPrefix("data-bytes-max 1073741824 /") && $0.hasSuffix(".conf:1") })
+    #expect(
+      "\(try startup(["--check-config", "--ip=h:1", "--key=/none"]).invocation)".contains("cannot be read"))
+  }
+
+  @Test("buffers follow the memory that the node may use, unless an option sets them")
+  func memory() throws {
+    func settings(_ memory: Int, _ options: String...) throws -> NodeSettings {
+      try LaunchPlan(try Options.parse(["--ip=h:1", "-d"] + options), memory: memory).settings
+    }
+    let small = try settings(256 << 20)
+    #expect(small.replica.logBytesMax == 32 << 20 && small.volume.cacheBytes == 16 << 20)
+    #expect(small.clients.clientBytesMax == 32 << 20)
+    _ = try small.replica.validated()
+    #expect(try settings(256 << 20, "--log-bytes-max=1GB").replica.logBytesMax == 1 << 30)
+    #expect(try settings(64 << 30).replica.logBytesMax == 1 << 30)
+  }
+
+  @Test("memory is returned after deletions and when the node is idle, but not while the data grows")
+  func memoryReturn() {
+    var rule = MemoryReturn()
+    let growing = (1...50).map {
+      rule.isDue(resident: ($0 * 10 + 20) << 20, data: ($0 * 10) << 20, progress: UInt64($0))
+    }
+    #expect(!growing.contains(true))
+    let deleted = rule.isDue(resident: 520 << 20, data: 0, progress: 51)
+    #expect(deleted)
+    rule.didReturn(resident: 90 << 20, data: 0)
+    let idle = (1...100).filter { _ in rule.isDue(resident: 90 << 20, data: 0, progress: 51) }
+    #expect(idle == [1, 2, 15])
+  }
+}
