@@ -21,6 +21,8 @@ public struct SimulationPlan: Hashable, Sendable {
   public var isOverloaded = false
   /// The size in bytes above which the commands of sessions travel in parts of that size; nil if none do.
   package var partBytes: Int?
+  /// The longest time for which applying entries sometimes takes, in ticks; 0 if it never takes any.
+  package var applyTicksMax: UInt64 = 0
   /// Whether the replicas compare their states every two seconds, as `ReplicaOptions.checks` makes them. A
   /// difference is then a violation. ``RegisterSimulation`` also plants differences, and repairs them.
   public var checksStates = false

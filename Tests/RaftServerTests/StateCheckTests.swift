@@ -77,8 +77,7 @@ struct StateCheckTests {
     #expect(try cluster.status(roles[2]).difference?.members.map(\.isOutvoted) == (0..<3).map { $0 == wrong })
     let write = cluster.network.add(1, at: wrong)
     let read = cluster.network.drivers[wrong].core.submitRead(deadline: Ticks(.max))
-    let stale = try? cluster.network.drivers[wrong].ask(()).get().value
-    #expect(!read.isTaken && stale == nil)
+    #expect(!read.isTaken)
     let served = cluster.network.add(1, at: roles[0])
     try cluster.run(10, without: roles[2])
     #expect(cluster.network.ending(write, at: wrong) == refused)

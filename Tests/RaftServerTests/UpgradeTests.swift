@@ -102,7 +102,8 @@ struct UpgradeTests {
     // The follower runs a version that can read it.
     let ticket = network.drivers[follower].core.takeTicket()
     _ = network.drivers[follower].core.writes.add(
-      .command, .none, ticket: ticket, deadline: Ticks(.max), bytesMax: 1, isReadable: { _ in true },
+      .command, .none, ticket: ticket, deadline: Deadline(ticks: Ticks(.max)), bytesMax: 1,
+      isReadable: { _ in true },
       { $0.write(UInt8(1)) })
     try network.serve(follower)
     let next = network.add(1, at: follower)

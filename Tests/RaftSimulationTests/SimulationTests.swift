@@ -30,6 +30,16 @@ struct SimulationTests {
     #expect(report.acknowledged > 0)
   }
 
+  @Test("slow applying breaks no guarantee", arguments: 1...6 as ClosedRange<UInt64>)
+  func slowApplying(seed: UInt64) {
+    var plan = SimulationPlan(seed: seed, profile: seed % 2 == 0 ? .rough : .hostile, nodes: 3, ticks: 1_500)
+    plan.applyTicksMax = seed <= 3 ? 10 : 120
+    if seed % 3 == 0 { plan.partBytes = 5 }
+    let report = RegisterSimulation(plan).run()
+    #expect(report.violations == [])
+    #expect(report.acknowledged > 0)
+  }
+
   @Test("equal seeds give equal runs, and different seeds different ones")
   func sameSeedSameRun() {
     let first = RegisterSimulation(SimulationPlan(seed: 42, nodes: 3, ticks: 1_000)).run()

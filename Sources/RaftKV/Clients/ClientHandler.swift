@@ -17,6 +17,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
   private(set) var isReadingPaused = false
+  /// The time at which reading was last resumed, in milliseconds.
+  private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
   private(set) var isOver = false
 
@@ -107,6 +109,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func settle(wantsReading: Bool, deadline: UInt64?) {
     if wantsReading == isReadingPaused {
       isReadingPaused.toggle()
+      readingSince = connection.loop.milliseconds
       if isReadingPaused { connection.pauseReading() } else { connection.resumeReading() }
     }
     guard deadline != timerDeadline else { return }

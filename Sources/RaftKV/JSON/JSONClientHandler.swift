@@ -17,6 +17,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
   private(set) var arrival: UInt64 = 0
   /// Whether a watch was woken and its changes have not been sent yet.
   private var isWoken = false
+  private var isAwaitingMachine = false
   private var isPumping = false
   private var isPumpScheduled = false
 
@@ -116,6 +117,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
 
   /// Sends changes to a client that watches them, as fast as the client reads.
   private func tellChanges() {
+    if replica.isMachineBusy { return awaitMachine() }
     while takesEvents, let query = client.nextChanges() {
       var lines: Bytes?
       var isForbidden = false
@@ -131,6 +133,16 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
       guard let lines else { break }
       connection.write(lines)
       countMemory()
+    }
+  }
+
+  /// Sends the changes once the state machine is free, because reading them now would hold up the loop.
+  private func awaitMachine() {
+    guard !client.watches.isEmpty, !isAwaitingMachine else { return }
+    isAwaitingMachine = true
+    replica.whenMachineIsFree { [weak self] in
+      self?.isAwaitingMachine = false
+      self?.pump()
     }
   }
 
@@ -167,7 +179,7 @@ final class JSONClientHandler: ClientHandler, @unchecked Sendable {
     case .readStale(let query):
       context.limiter.noteUse(by: query)
       let age = replica.ageMilliseconds
-      replica.read(query, .stale, within: nil) { [weak self] in
+      replica.readStaleSoon(query) { [weak self] in
         self?.answer(number, .readStale($0, age: age))
       }
       clients.refreshAge(of: replica)

@@ -34,7 +34,7 @@ public final class ExpiryClock: @unchecked Sendable {
     timer = replica.loop.schedule(after: period) { [weak self] in self?.look() }
     evictor.refresh(from: replica)
     evictor.start(on: replica)
-    guard !isProposing, replica.isLeader else { return }
+    guard !isProposing, replica.isLeader, !replica.isMachineBusy else { return }
     replica.read(.clock, .stale, within: nil) { [weak self] answer in
       guard let self, case .success(.clock(let now, let nextExpiry?)) = answer else { return }
       let time = replica.proposalTime

@@ -65,7 +65,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   }
 
   override func deadlinePassed() {
-    client.advance(to: connection.loop.milliseconds, isReading: !isReadingPaused)
+    // Counter-example to counting from the request's first byte: the node stops reading for ten seconds to slow a
+    // client down, resumes, and closes the connection before it has read the rest.
+    let now = connection.loop.milliseconds
+    client.advance(
+      to: now, isReading: !isReadingPaused && now - readingSince >= client.options.receiveMillisecondsMax)
     pump()
   }
 

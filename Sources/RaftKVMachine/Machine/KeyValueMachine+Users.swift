@@ -90,10 +90,10 @@ extension KeyValueMachine {
   }
 
   /// Answers the parts of a query that its user has the right to ask.
-  func answer(_ query: KeyValueQuery, by login: Login) -> KeyValueAnswer {
+  func answer(_ query: KeyValueQuery, by login: Login, isBrief: Bool = false) -> KeyValueAnswer {
     guard query.isOfClient else { return answer(query) }
     let entry = users.entry(for: login)
-    if let entry, entry.rights.isUnrestricted { return answer(query) }
+    if let entry, entry.rights.isUnrestricted { return answer(query, isBrief: isBrief) }
     var meter = WorkMeter(settings)
     guard case .run(let calls) = query else {
       guard let entry else { return .forbidden(needsLogin: true) }
@@ -110,12 +110,12 @@ extension KeyValueMachine {
       if let denial, position == denials.count {
         denials.append(.error(denial.text))
       } else if denial != nil {
-        return answer(.run(Array(calls[..<position])), with: entry?.rights)
+        return answer(.run(Array(calls[..<position])), with: entry?.rights, isBrief: isBrief)
       } else if !denials.isEmpty {
         break
       }
     }
-    return denials.isEmpty ? answer(query, with: entry?.rights) : .replies(denials)
+    return denials.isEmpty ? answer(query, with: entry?.rights, isBrief: isBrief) : .replies(denials)
   }
 }
 

@@ -102,7 +102,9 @@ public struct KeyValueMachine: StateMachine {
   }
 
   /// Answers a query. Only scripts are checked against the user's rights.
-  func answer(_ query: KeyValueQuery, with rights: Rights? = nil) -> KeyValueAnswer {
+  ///
+  /// - Parameter isBrief: Whether to answer only the calls that fit into ``briefUnits``, which may be none.
+  func answer(_ query: KeyValueQuery, with rights: Rights? = nil, isBrief: Bool = false) -> KeyValueAnswer {
     let revision = keyspace.revision
     var view = keyspace
     (view.meter, view.rules) = (WorkMeter(settings), .latest)
@@ -117,6 +119,7 @@ public struct KeyValueMachine: StateMachine {
       let context = readContext.limited(to: rights)
       var replies: [Reply] = []
       var bytes = 0
+      if isBrief { view.meter.leave(min(2 * Self.briefUnits, view.meter.unitsLeft)) }
       for call in calls where bytes < AnswerLimit.readBytes {
         let info = CommandTable.command(of: call.arguments)
         guard info?.isWrite != true else {
@@ -125,6 +128,7 @@ public struct KeyValueMachine: StateMachine {
         }
         let reply = CommandInterpreter.execute(
           call.arguments, info, namespace: call.namespace, in: context, on: &view)
+        if isBrief, view.meter.unitsLeft < Self.briefUnits { break }
         // The next batch starts with it, and has its own budget.
         if view.meter.refusal != nil, !replies.isEmpty { break }
         bytes += reply.bytes

@@ -18,12 +18,15 @@ package enum Completion<Machine: StateMachine>: Sendable {
 /// ``DriverCore``.
 package struct Driver<Machine: StateMachine>: Sendable {
   var core: DriverCore
-  package internal(set) var applier: Applier<Machine>
+  /// The applier, or a blank one while that is lent out.
+  var ownApplier: Applier<Machine>
+  /// The applier from a snapshot that was installed while the state machine was busy.
+  var replacement: Applier<Machine>?
   /// An applier in its initial state, into which snapshots are installed.
-  private let blank: Applier<Machine>
+  let blank: Applier<Machine>
   /// The queries of pending reads, by ticket, in ascending order.
   private var queries = TicketTable<Machine.Query>()
-  private var completions: [Completion<Machine>] = []
+  var completions: [Completion<Machine>] = []
 
   /// Starts a replica from the state recovered from its store.
   ///
@@ -46,9 +49,9 @@ package struct Driver<Machine: StateMachine>: Sendable {
     seed: UInt64, now: Moment, isTracing: Bool = false
   ) throws(RecoveryError) {
     self.blank = blank
-    self.applier = applier ?? blank
+    ownApplier = applier ?? blank
     core = try DriverCore(
-      id: id, boot: boot, address: address, recovered: recovered, applied: self.applier.last,
+      id: id, boot: boot, address: address, recovered: recovered, applied: ownApplier.last,
       keepsLogBehindSnapshot: keepsLogBehindSnapshot, options: options, seed: seed, now: now,
       isTracing: isTracing,
       isReadable: { reader in
@@ -56,7 +59,8 @@ package struct Driver<Machine: StateMachine>: Sendable {
         return (try? Machine.Command(from: &reader)) != nil && reader.remaining == 0
       })
     core.appliedTime = self.applier.time
-    resumeVersion(from: core.node.configuration(at: self.applier.last.index))
+    core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
+    core.machine.dataBytes = ownApplier.machine.dataBytes
     core.keepUp(with: self.applier.time)
     if self.applier.state != nil { core.disk.flushed = self.applier.last.index }
   }
@@ -65,6 +69,17 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   package var id: NodeID { core.id }
   package var boot: UInt64 { core.boot }
+  /// The applier. It must not be used while ``isMachineBusy``.
+  package internal(set) var applier: Applier<Machine> {
+    _read {
+      precondition(!core.machine.isBusy, "the state machine is used by one thread at a time")
+      yield ownApplier
+    }
+    _modify {
+      precondition(!core.machine.isBusy, "the state machine is used by one thread at a time")
+      yield &ownApplier
+    }
+  }
   /// The state of the protocol.
   package var node: RaftNode<Bytes> { _read { yield core.node } }
   /// The effects for the shell to carry out.
@@ -88,9 +103,9 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// Whether there is a known leader.
   var hasLeader: Bool { mutating get { core.node.leader != nil } }
   /// The index of the last entry that was applied.
-  var appliedIndex: LogIndex { mutating get { applier.last.index } }
+  var appliedIndex: LogIndex { mutating get { core.lastApplied.index } }
   /// The size of the state machine's data.
-  var dataBytes: Int { mutating get { applier.machine.dataBytes } }
+  var dataBytes: Int { mutating get { core.machine.dataBytes } }
 
   // MARK: - Inputs
 
@@ -172,10 +187,19 @@ package struct Driver<Machine: StateMachine>: Sendable {
   }
 
   /// Accepts a linearizable read that the caller answers itself. Once ``takeAnswerable()`` returns its
-  /// ticket, the caller calls ``ask(_:)``. If the read ends in any other way, a completion follows.
+  /// ticket, the caller queries the applier. If the read ends in any other way, a completion follows.
   ///
   /// This way, the driver doesn't have to store and copy the query, whose type depends on the state machine.
-  mutating func submitRead(deadline: Ticks) -> UInt64 { core.submitRead(deadline: deadline).ticket }
+  mutating func submitRead(deadline: Ticks, pauses: Bool = false) -> UInt64 {
+    core.submitRead(deadline: deadline, pauses: pauses).ticket
+  }
+
+  /// Accepts a read that the caller answers in the same way, but that waits for no other node.
+  mutating func submitStaleRead() -> UInt64 {
+    let ticket = core.takeTicket()
+    core.answerable.append(ticket)
+    return ticket
+  }
 
   /// Removes and returns the tickets of reads that can be answered now or at any later time.
   mutating func takeAnswerable() -> [UInt64] {
@@ -220,7 +244,9 @@ package struct Driver<Machine: StateMachine>: Sendable {
   mutating func prepareToStop() { core.isStopping = true }
 
   /// Whether the current state may be stored.
-  var isStorable: Bool { mutating get { applier.isBetweenEntries && !core.isAheadOfDisk } }
+  var isStorable: Bool {
+    mutating get { !core.machine.isBusy && applier.isBetweenEntries && !core.isAheadOfDisk }
+  }
 
   /// Completes the requests that only a member can finish, because this node no longer is one.
   mutating func endAsNoMember() { core.endAsNoMember() }
@@ -237,28 +263,29 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// - Returns: Whether more work is ready. If so, the shell calls again after it has handled other work.
   package mutating func flush(until isOverdue: () -> Bool = { false }) -> Bool {
     flushRequests()
-    return applyCommitted(until: isOverdue)
+    let hasMore = hasJob()
+    if hasMore {
+      var job = makeJob()
+      lend(to: &job)
+      job.run(until: isOverdue)
+      takeBack(&job)
+    }
+    endFlush()
+    return hasMore
   }
 
-  /// Runs the first half of ``flush(until:)``, which doesn't depend on the state machine. Its effects don't
-  /// have to wait for the second half.
+  /// Runs the first step of ``flush(until:)``, which doesn't depend on the state machine. Its effects don't
+  /// have to wait for the others.
   ///
   /// Counter-example to sending everything at the end: while the leader applies a thousand writes, the
   /// followers could already write the next thousand to disk, but haven't received them yet.
   package mutating func flushRequests() { core.flushRequests() }
 
-  /// Runs the second half of ``flush(until:)``.
-  mutating func applyCommitted(until isOverdue: () -> Bool) -> Bool {
-    // Generic code is called only if there is work. In a module that doesn't know the machine's type, the
-    // call costs more than the check.
-    var hasMore = false
-    if core.obstacle == nil, let range = core.takeCommitted() {
-      applyCommitted(after: range.after, through: range.through, until: isOverdue)
-      hasMore = true
-    }
-    if core.reads.hasConfirmed { answerReads() }
+  /// Runs the last step of ``flush(until:)``. A shell that runs jobs itself does so before this step; see
+  /// ``lend(to:)``.
+  package mutating func endFlush() {
+    if core.reads.hasConfirmed, !core.machine.isBusy { answerReads() }
     core.reportChanges()
-    return hasMore
   }
 
   /// Removes and returns the completed requests.
@@ -270,88 +297,17 @@ package struct Driver<Machine: StateMachine>: Sendable {
     return completions
   }
 
-  /// Applies committed entries.
-  private mutating func applyCommitted(
-    after: LogIndex, through: LogIndex, until isOverdue: () -> Bool
-  ) {
-    guard let entries = core.node.entries(after: after, through: through) else {
-      // A snapshot has replaced these entries in the log, and is about to replace the state.
-      core.applyingThrough = nil
-      return
-    }
-    takeEndings()
-    for entry in entries {
-      do throws(MalformedBytes) {
-        // Also checked between entries, because the state can only be stored there.
-        guard try apply(entry, until: isOverdue), !isOverdue() else { break }
-      } catch {
-        core.stop(at: entry.id.index, because: "\(error)")
-        break
-      }
-    }
-    // A state machine in the middle of a long entry isn't stuck.
-    if !applier.isBetweenEntries { core.node.excuseApplier() }
-    guard applier.isBetweenEntries || applier.last.index > after else { return }
-    if applier.last.index == through { core.applyingThrough = nil }
-    if applier.isBetweenEntries {
-      applier.commit()
-      core.disk.recentBytes = applier.state?.recentBytes ?? 0
-    }
-    core.didApply(through: applier.last, time: applier.time)
-  }
-
-  /// Applies an entry, or the rest of it. Completes the operations in it that came from this node's clients.
-  ///
-  /// - Returns: Whether to continue with the next entry.
-  private mutating func apply(
-    _ entry: Entry<Bytes>, until isOverdue: () -> Bool
-  ) throws(MalformedBytes) -> Bool {
-    if applier.isBetweenEntries {
-      core.disk.bytesSinceSnapshot += Int(entry.bytes)
-      try applier.begin(entry)
-      core.didBegin(entry)
-    }
-    guard case .payload(let payload) = entry.content else {
-      settleChanges(through: entry)
-      return true
-    }
-    while let (_, effect) = try applier.next() {
-      if let ticket = core.ticketOfNextOperation() { complete(ticket, effect) }
-      if isOverdue() { return false }
-    }
-    core.didEndBatch()
-    if payload.count == BatchLayout.headerBytes { checkState(after: payload) }
-    settleChanges(through: entry)
-    return true
-  }
-
-  private mutating func complete(_ ticket: UInt64, _ effect: Applier<Machine>.Effect) {
-    if case .part = effect { return core.largeWrites.startOver() }
-    core.hasCompletions = true
-    completions.append(.write(ticket: ticket, effect.result))
-  }
-
-  /// Completes the membership changes up to this entry. Each caller learns whether its change was made.
-  private mutating func settleChanges(through entry: Entry<Bytes>) {
-    guard core.memberChanges.count > 0 else { return }
-    for change in core.memberChanges.takeAll(through: entry.id.index) {
-      core.hasCompletions = true
-      completions.append(
-        .write(
-          ticket: change.ticket,
-          change.entry == entry.id ? .success(.configured) : .failure(.notExecuted(.leaderChanged))))
-    }
-  }
-
   /// The reason why the node must stop; nil if it can continue. Either the state machine's state can no
   /// longer be trusted, or a committed entry can't be read. The shell checks this after every ``flush()``,
   /// before it carries out any effects, because the latest responses may be wrong.
-  package var failure: StoreError? { mutating get { applier.failure ?? core.obstacle } }
+  package var failure: StoreError? {
+    mutating get { (core.machine.isBusy ? nil : applier.failure) ?? core.obstacle }
+  }
 
   /// Revokes the responses that haven't been taken yet. Call this if there is a ``failure``.
   package mutating func disown() {
     // Everything before an unreadable entry is correct.
-    guard applier.failure != nil else { return }
+    guard !core.machine.isBusy, applier.failure != nil else { return }
     core.effects.disown()
     takeEndings()
     completions = completions.map { completion in
@@ -361,13 +317,6 @@ package struct Driver<Machine: StateMachine>: Sendable {
       default: completion
       }
     }
-  }
-
-  /// Queries the current state.
-  mutating func ask(_ query: Machine.Query) -> Result<Machine.Answer, ReplicaError> {
-    guard !core.isWithdrawn else { return .failure(.notExecuted(.notReady)) }
-    let answer = applier.read(query)
-    return failure == nil ? .success(answer) : .failure(.notExecuted(.stopping))
   }
 
   /// Answers the reads that the state machine has caught up with.
@@ -388,7 +337,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   }
 
   /// Adds the requests that ended without the state machine to the completions, in order.
-  private mutating func takeEndings() {
+  mutating func takeEndings() {
     guard !core.endings.isEmpty else { return }
     core.hasCompletions = true
     for ending in core.endings {
@@ -416,6 +365,8 @@ package struct Driver<Machine: StateMachine>: Sendable {
   ///   the entries are copied out of the log, because otherwise the whole log would be copied.
   package mutating func takeDiskTask(isDetached: Bool) -> DiskTask<Machine>? {
     guard core.hasDiskTask() else { return nil }
+    // A state that is in doubt is set aside before a snapshot replaces it.
+    if core.machine.isBusy, core.isWithdrawn, core.node.isInstallDue { return nil }
     // A complete snapshot is installed before anything else. Counter-example: it waits behind a slow write,
     // and the first chunk of another snapshot arrives. If that chunk were stored first, it would replace the
     // snapshot to install.
@@ -437,10 +388,10 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   private mutating func takeWork() -> DiskTask<Machine>? {
     core.disk.isWorksTurn = false
-    guard !core.isStateNext || applier.isBetweenEntries && !core.isAheadOfDisk else { return nil }
-    while let work = core.takeWork() {
+    while !core.isStateNext || isStorable, let work = core.takeWork() {
       if case .flush = work, let state = applier.state {
-        core.disk.recentBytes = 0
+        (core.disk.recentBytes, core.disk.applyMilliseconds, core.disk.isFlushUrgent) = (0, 0, false)
+        core.disk.unflushedSince = nil
         return .flush(state, state.seal(), through: applier.last.index)
       }
       if case .lend = work {
@@ -471,15 +422,21 @@ package struct Driver<Machine: StateMachine>: Sendable {
     case .persisted(let proof, let installed):
       core.didPersist(proof)
       if let installed {
-        applier = installed.applier
-        resumeVersion(from: installed.snapshot.configuration)
-        core.didInstall(installed.snapshot, time: applier.time)
+        var next = installed.applier
+        core.resumeVersion(of: &next, from: installed.snapshot.configuration)
+        core.machine.dataBytes = next.machine.dataBytes
+        if core.machine.isBusy {
+          (replacement, core.machine.hasReplacement) = (next, true)
+        } else {
+          applier = next
+        }
+        core.didInstall(installed.snapshot, time: next.time)
         core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)
       }
     case .saved(let snapshot): core.didSave(snapshot)
     case .copied(let files, let last): core.didCopy(files, last)
     case .flushed(let state, let index):
-      state.didFlush()
+      if core.machine.isBusy { core.machine.flushed.append(state) } else { state.didFlush() }
       core.didFlush(through: index)
     case .received(let piece, let isSound): core.didReceive(piece, isSound: isSound)
     case .read(let message, let bytes): core.send(message, with: bytes)

@@ -24,6 +24,14 @@ struct DiskWork: Sendable {
   var isFlushing = false
   /// The start time of the last flush.
   var flushingSince = Ticks.zero
+  /// The time at which the oldest entry was applied that no flush covers; nil if there is none.
+  var unflushedSince: Ticks?
+  /// The number of flushes that still follow the last one with changes.
+  var followUpsLeft = 0
+  /// The time that applying those entries took, in milliseconds.
+  var applyMilliseconds = 0
+  /// Whether applying waits until the planned flush has begun, because it took so long.
+  var isFlushUrgent = false
   /// The start time of the current write; nil if there is none.
   var writingSince: Ticks?
   /// Whether other work comes before the next write. They take turns.
@@ -62,7 +70,7 @@ extension DriverCore {
       base: node.baseIndex, applied: lastApplied.index, held: node.compactableIndex,
       snapshot: disk.newest?.last.index ?? .zero,
       flushed: disk.flushed)
-    if situation != disk.plannedIn || node.wantsSnapshot {
+    if situation != disk.plannedIn || node.wantsSnapshot || hasOldChanges || isFollowUpDue {
       disk.plannedIn = situation
       planSnapshot()
       planFlush()
@@ -158,6 +166,7 @@ extension DriverCore {
     appliedTime = time
     keepUp(with: time)
     if disk.flushed != nil { disk.flushed = snapshot.last.index }
+    (disk.unflushedSince, disk.applyMilliseconds) = (nil, 0)
     (applyingThrough, isApplyingOwn) = (nil, false)
     didSkipEntries(through: snapshot.last)
     offer(snapshot)
@@ -241,7 +250,7 @@ extension DriverCore {
     guard let flushed = disk.flushed,
       flushed.distance(to: lastApplied.index) >= options.snapshotEntries
         || disk.bytesSinceSnapshot >= options.snapshotBytes || disk.recentBytes >= options.stateBytes
-        || isFlushOverdue(since: flushed)
+        || isFlushOverdue(since: flushed) || hasOldChanges || hasCostlyChanges || isFollowUpDue
     else { return }
     beginFlush()
   }
@@ -253,11 +262,31 @@ extension DriverCore {
       && now.ticks >= disk.flushingSince + Self.flushMilliseconds / options.tickMilliseconds
   }
 
+  /// Whether changes have waited so long that no more seem to come. Counter-example to waiting for more: all data is
+  /// deleted, the node falls idle, and its disk stays full.
+  private var hasOldChanges: Bool {
+    guard disk.flushed != nil, !disk.isFlushing, let since = disk.unflushedSince else { return false }
+    return now.ticks >= since + Self.flushMilliseconds / options.tickMilliseconds
+  }
+
+  /// Whether an idle node flushes once more. Each flush lets the database compact removed ranges by one level.
+  private var isFollowUpDue: Bool {
+    disk.followUpsLeft > 0 && disk.unflushedSince == nil && !disk.isFlushing
+      && now.ticks >= disk.flushingSince + Self.flushMilliseconds / 2 / options.tickMilliseconds
+  }
+
+  /// Whether a restart would need a second to apply the changes again. Counter-example to counting only entries and
+  /// bytes: after 3,000 scripts of 10 ms, a restart takes half a minute.
+  private var hasCostlyChanges: Bool { disk.applyMilliseconds >= 1_000 }
+
   private static var flushMilliseconds: Int { 10_000 }
 
   private mutating func beginFlush() {
-    guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }
-    disk.isFlushing = true
+    guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed || isFollowUpDue else {
+      return
+    }
+    disk.followUpsLeft = lastApplied.index > flushed ? 7 : disk.followUpsLeft - 1
+    (disk.isFlushing, disk.isFlushUrgent) = (true, hasCostlyChanges)
     disk.flushingSince = now.ticks
     disk.bytesSinceSnapshot = 0
     disk.waiting.append(.flush)

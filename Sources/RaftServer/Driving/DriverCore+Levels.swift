@@ -73,7 +73,7 @@ extension DriverCore {
   }
 
   /// Returns whether this node can apply the entries under a configuration. If not, it stops.
-  fileprivate mutating func canFollow(_ indexed: IndexedConfiguration) -> Bool {
+  private mutating func canFollow(_ indexed: IndexedConfiguration) -> Bool {
     guard
       let reason = indexed.configuration.obstacle(
         reading: options.featureLevel, running: options.machineVersion)
@@ -83,12 +83,12 @@ extension DriverCore {
     stop(at: indexed.index, because: reason)
     return false
   }
-}
 
-extension Driver {
-  /// Tells the applier the version of the state that it was loaded with, which only the configuration records.
-  mutating func resumeVersion(from configuration: IndexedConfiguration?) {
-    guard let configuration, core.canFollow(configuration) else { return }
+  /// Tells an applier the version of the state that it was loaded with, which only the configuration records.
+  mutating func resumeVersion<Machine>(
+    of applier: inout Applier<Machine>, from configuration: IndexedConfiguration?
+  ) {
+    guard let configuration, canFollow(configuration) else { return }
     applier.version = configuration.configuration.machineVersion
   }
 }

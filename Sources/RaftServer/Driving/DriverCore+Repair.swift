@@ -188,7 +188,7 @@ extension Driver {
 
   /// Returns whether the disk has room for copies of the state, which also store metadata for each value.
   func hasRoom(forCopies count: Int) -> Bool {
-    let bytes = applier.machine.dataBytes
+    let bytes = core.machine.dataBytes
     return core.space?.hasRoom(for: count * (bytes + bytes / 4)) ?? true
   }
 

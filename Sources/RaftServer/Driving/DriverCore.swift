@@ -68,6 +68,7 @@ struct DriverCore: Sendable {
   /// Whether the state machine waits until the log is written, because its state will be stored when the node
   /// stops.
   var isStopping = false
+  var machine = MachineUse()
 
   // Reads.
   var reads: ReadBatches
@@ -135,11 +136,13 @@ struct DriverCore: Sendable {
   /// Updates the time. Call this before every other input.
   mutating func advance(to moment: Moment) {
     links.excuseSilence(since: now.ticks, now: moment.ticks)
+    noteMachine(until: moment.ticks)
     now = moment
     clock.advance(to: agreedMoment)
     node.advance(to: moment.ticks, into: &outputs)
     if moment.ticks >= nextDeadlineCheck {
       nextDeadlineCheck = moment.ticks + Self.deadlineCheckTicks
+      pauseDeadlines()
       expireRequests()
       reportSilentMembers()
       reportLeftBehind()
@@ -252,6 +255,7 @@ struct DriverCore: Sendable {
 
   /// Records that committed entries were applied, up to `last`.
   mutating func didApply(through last: EntryID, time: UInt64) {
+    if disk.unflushedSince == nil { disk.unflushedSince = now.ticks }
     lastApplied = last
     appliedTime = time
     keepUp(with: time)
@@ -269,7 +273,7 @@ struct DriverCore: Sendable {
   /// The latest time at which the shell must call ``advance(to:)`` again.
   var nextDeadline: Ticks {
     var deadline = now.ticks + Int(clamping: node.ticksUntilNextDeadline)
-    if requestCount > 0 || links.hasUnreportedSilence || repair != nil {
+    if requestCount > 0 || machine.isBusy || links.hasUnreportedSilence || repair != nil {
       deadline = min(deadline, nextDeadlineCheck)
     }
     let isGathering = hasAppended || writes.hasSent && writes.hasWaiting

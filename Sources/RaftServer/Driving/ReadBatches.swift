@@ -5,7 +5,7 @@ import RaftTransport
 struct ReadBatches: Sendable {
   private struct Read: Sendable {
     let ticket: UInt64
-    let deadline: Ticks
+    var deadline: Deadline
   }
 
   private struct Batch: Sendable {
@@ -45,7 +45,7 @@ struct ReadBatches: Sendable {
   /// Whether any reads are waiting only for the state machine.
   var hasConfirmed: Bool { !confirmed.isEmpty }
 
-  mutating func add(_ ticket: UInt64, deadline: Ticks) {
+  mutating func add(_ ticket: UInt64, deadline: Deadline) {
     count += 1
     gathering.append(Read(ticket: ticket, deadline: deadline))
   }
@@ -93,7 +93,17 @@ struct ReadBatches: Sendable {
   }
 
   /// Removes and returns the reads whose deadline has passed.
-  mutating func expire(at now: Ticks) -> [UInt64] { take { $0.deadline <= now } }
+  mutating func expire(at now: Ticks) -> [UInt64] { take { $0.deadline.ticks <= now } }
+
+  /// Moves the deadlines that pause.
+  mutating func pause(for ticks: Int) {
+    func pause(_ reads: inout [Read]) {
+      for place in reads.indices { reads[place].deadline.pause(for: ticks) }
+    }
+    pause(&gathering)
+    for position in asked.indices { pause(&asked[position].reads) }
+    for position in confirmed.indices { pause(&confirmed[position].reads) }
+  }
 
   /// Removes and returns the reads with certain tickets.
   mutating func cancel(where isCancelled: (UInt64) -> Bool) -> [UInt64] { take { isCancelled($0.ticket) } }
@@ -140,13 +150,13 @@ extension DriverCore {
   /// Accepts a linearizable read.
   ///
   /// - Returns: The read's ticket, and whether it was accepted. If not, the read has already ended.
-  mutating func submitRead(deadline: Ticks) -> (ticket: UInt64, isTaken: Bool) {
+  mutating func submitRead(deadline: Ticks, pauses: Bool = false) -> (ticket: UInt64, isTaken: Bool) {
     let isRefused = isWithdrawn || requestCount >= options.requestsMax
     let ticket = takeTicket()
     if isRefused {
       endings.append(.read(ticket: ticket, .notExecuted(isWithdrawn ? .notReady : .busy)))
     } else {
-      reads.add(ticket, deadline: deadline)
+      reads.add(ticket, deadline: Deadline(ticks: deadline, pauses: pauses))
     }
     return (ticket, !isRefused)
   }

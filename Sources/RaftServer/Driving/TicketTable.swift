@@ -14,17 +14,29 @@ struct TicketTable<Element> {
   ///
   /// - Complexity: O(log n).
   mutating func remove(_ ticket: UInt64) -> Element? {
+    guard let low = position(of: ticket) else { return nil }
+    let element = slots[low].element
+    slots[low].element = nil
+    while let first = slots.first, first.element == nil { slots.removeFirst() }
+    return element
+  }
+
+  /// The element of a ticket.
+  subscript(ticket: UInt64) -> Element? { position(of: ticket).flatMap { slots[$0].element } }
+
+  /// Returns the tickets whose elements meet a condition, in order.
+  func tickets(where isMet: (Element) -> Bool) -> [UInt64] {
+    slots.compactMap { slot in slot.element.map(isMet) == true ? slot.ticket : nil }
+  }
+
+  private func position(of ticket: UInt64) -> Int? {
     // Most requests end in the order of their arrival.
     var (low, high) = (0, slots.first?.ticket == ticket ? 0 : slots.count)
     while low < high {
       let middle = (low + high) / 2
       if slots[middle].ticket < ticket { low = middle + 1 } else { high = middle }
     }
-    guard low < slots.count, slots[low].ticket == ticket else { return nil }
-    let element = slots[low].element
-    slots[low].element = nil
-    while let first = slots.first, first.element == nil { slots.removeFirst() }
-    return element
+    return low < slots.count && slots[low].ticket == ticket ? low : nil
   }
 
   /// Removes and returns all elements, in the order of their tickets.

@@ -49,16 +49,6 @@ struct HeldSnapshots {
   }
 }
 
-extension Driver {
-  /// Returns the current state for use on another thread, or nil while it is being replaced or can't be read.
-  mutating func copy() -> FrozenState? {
-    while !applier.isBetweenEntries, core.applyingThrough != nil, core.obstacle == nil {
-      _ = flush { true }
-    }
-    return applier.isBetweenEntries ? frozenState() : nil
-  }
-}
-
 extension DiskQueue {
   /// Writes a copy of the state in the background and makes the store hold it. Calls the handler on the loop.
   func hold(
@@ -93,7 +83,11 @@ extension ReplicaHost {
     guard withDriver({ $0.hasRoom(forCopies: 1) }) ?? true else {
       return handler(.failure(.notExecuted(.diskFull)))
     }
-    guard !held.isFull, let state = withDriver({ $0.copy() }) ?? nil else {
+    let isWhole = !isMachineBusy && running?.driver.applier.isBetweenEntries == true
+    guard isWhole || !isMachineBusy && running?.driver.core.applyingThrough == nil else {
+      return whenMachineIsFree { [self] in holdSnapshot(then: handler) }
+    }
+    guard isWhole, !held.isFull, let state = withDriver({ $0.frozenState() }) ?? nil else {
       return handler(.failure(.notExecuted(.busy)))
     }
     let number = held.nextNumber()

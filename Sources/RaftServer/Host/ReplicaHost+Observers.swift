@@ -20,21 +20,22 @@ struct Observers<Machine: StateMachine>: Sendable {
 }
 
 extension ReplicaHost {
-  /// Applies committed entries by `apply`, and passes their commands to the observers.
-  func applyObserved(_ running: Running<Machine>, _ apply: () -> Bool) -> Bool {
-    // Nothing else applies entries, so the state was replaced. The event that says so comes later, after the
-    // commands that follow the gap.
+  /// Tells the observers if the state was replaced. Call this before entries are applied, because the event that says
+  /// so comes after the commands that follow the gap.
+  func noticeReplacement(_ running: Running<Machine>) {
     if let observedIndex, running.driver.appliedIndex != observedIndex {
       observers.changes.interrupt(with: ChangesMissed.snapshot)
     }
-    defer { observedIndex = running.driver.appliedIndex }
-    guard observers.changes.isObserved else { return apply() }
-    running.driver.applier.record = []
-    let hasMore = apply()
-    if let record = running.driver.applier.record.take(), running.driver.applier.failure == nil {
-      for change in record { observers.changes.send(change) }
+    observedIndex = running.driver.appliedIndex
+  }
+
+  /// Passes the commands of a job to the observers.
+  func passOnChanges(_ running: Running<Machine>) {
+    observedIndex = running.driver.appliedIndex
+    guard let record = running.driver.applier.record.take(), running.driver.applier.failure == nil else {
+      return
     }
-    return hasMore
+    for change in record { observers.changes.send(change) }
   }
 
   /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise.

@@ -36,7 +36,8 @@ extension ReplicaHost {
   }
 
   private func drain() {
-    flush()
+    flush(mayUseMachine: false)
+    scheduleFlush()
     guard !isStopped else { return }
     let isBusy = running.map {
       $0.driver.node.isTransferring || $0.driver.hasRequests || !$0.driver.isStorable
@@ -70,11 +71,17 @@ extension ReplicaHost {
     if let left = whenLeft.take() { awaitingStop?.append(left) }
     // The store is closed before any caller learns that the node has stopped, because callers may then reopen
     // it.
-    transport.stop { [self] in
-      disk.close(writing: state) { [self] in
-        report(.stopped)
-        for done in awaitingStop.take() ?? [] { done() }
-      }
+    transport.stop { [self] in close(writing: state) }
+  }
+
+  /// Closes the store as soon as no command or query uses it any more.
+  private func close(writing state: MachineState?) {
+    guard !isMachineBusy, longReads.count == 0 else {
+      return awaitingMachine.append { [self] in close(writing: state) }
+    }
+    disk.close(writing: state) { [self] in
+      report(.stopped)
+      for done in awaitingStop.take() ?? [] { done() }
     }
   }
 }

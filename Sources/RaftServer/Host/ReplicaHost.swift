@@ -69,8 +69,14 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
   private var writers = TicketTable<AnyObject>()
-  /// The handlers to call when a read can be answered or has failed.
-  private var readers = TicketTable<(ReplicaError?) -> Void>()
+  /// The callers waiting for a read, each a ``ReadWaiter``, by ticket.
+  var readers = TicketTable<AnyObject>()
+  var longReads = LongReads()
+  var nextReadCheck: UInt64 = 0
+  let shortcuts = Machine.knownShortcuts
+  /// The time since which the state machine is working; see ReplicaHost+Machine.swift.
+  var machineBusySince: UInt64?
+  var awaitingMachine: [() -> Void] = []
   /// Callers waiting until the replica can serve requests; see ReplicaHost+Readiness.swift.
   var awaitingReadiness: [ReadinessWaiter] = []
   /// The tickets whose callers were cancelled since the last flush.
@@ -113,6 +119,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     loop.preconditionOnLoop()
     self.accept = accept
     transport.delegate = self
+    // The interrupted flush has not sent its frames or set its timer yet.
+    loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
     if let security { transport.protect(by: security) }
     transport.setIdentity(cluster.identity)
     try transport.listen(on: endpoint)
@@ -164,50 +172,14 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     writers.add(WriteWaiter<Machine> { handler($0.map { _ in }) }, under: ticket)
   }
 
-  /// Accepts a linearizable read. Returns its ticket, or nil if it has ended already.
-  @discardableResult
-  func read(_ query: Machine.Query, within milliseconds: UInt64?, then handler: @escaping ReadHandler)
-    -> UInt64?
-  {
-    loop.preconditionOnLoop()
-    guard refusal == nil, let running else {
-      handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
-      return nil
-    }
-    beginInput(running)
-    let ticket = running.driver.submitRead(deadline: running.driver.deadline(in: milliseconds))
-    let begin = loop.nanoseconds
-    // The driver doesn't enforce shorter deadlines either.
-    let grace = UInt64(DriverCore.deadlineCheckTicks * options.tickMilliseconds)
-    let patience = max(milliseconds ?? options.requestMilliseconds, grace)
-    readers.add(
-      { [loop, measurements] error in
-        if let error { return handler(.failure(error)) }
-        // The driver no longer watches the deadline of a read that only waits for other reads.
-        let waited = loop.nanoseconds &- begin
-        measurements.metrics.readDurations.record(waited)
-        guard waited / 1_000_000 <= patience else { return handler(.failure(.notExecuted(.deadline))) }
-        handler(running.driver.ask(query))
-      }, under: ticket)
-    return ticket
-  }
-
-  /// Reads what this node has applied, no matter how old it is.
-  func readStale(_ query: Machine.Query) -> Result<Machine.Answer, ReplicaError> {
-    loop.preconditionOnLoop()
-    // While the log is being reapplied, the state is older than what the node has already shown to clients.
-    guard let running, replay == nil else { return .failure(.notExecuted(reasonNotRunning)) }
-    return running.driver.ask(query)
-  }
-
   /// The reason to reject all requests right now. A joining node could answer a read only after catching up,
   /// however long that takes, while every other node answers at once.
-  private var refusal: ReplicaError.Reason? {
+  var refusal: ReplicaError.Reason? {
     if isDraining || cluster.isGone && !isMember(identity.node) { return .stopping }
     return cluster.around.isJoining ? .notReady : nil
   }
 
-  private var reasonNotRunning: ReplicaError.Reason { isStopped || isDraining ? .stopping : .notReady }
+  var reasonNotRunning: ReplicaError.Reason { isStopped || isDraining ? .stopping : .notReady }
 
   // MARK: - The loop
 
@@ -230,7 +202,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   /// Passes the current time to the driver before a request. Requests in the same turn of the loop share one
   /// timestamp.
-  private func beginInput(_ running: Running<Machine>) {
+  func beginInput(_ running: Running<Machine>) {
     guard !isFlushScheduled else { return }
     running.driver.advance(to: moment)
     scheduleFlush()
@@ -246,7 +218,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     }
   }
 
-  func flush() {
+  /// Does the work that the latest inputs have made possible.
+  ///
+  /// - Parameter mayUseMachine: Whether the caller can bear that the loop runs on before this returns.
+  func flush(mayUseMachine: Bool = true) {
+    let usesMachine = mayUseMachine && !isMachineBusy
     guard let running else { return }
     running.driver.advance(to: moment)
     // All at once, because each call goes through every pending request.
@@ -254,7 +230,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       running.driver.core.cancel(where: cancelled.contains)
       cancelled = []
     }
-    guard var hasMore = flushDriver() else { return }
+    guard var hasMore = flushDriver(usesMachine) else { return }
     // Followers receive the appends before the leader writes to its own disk, so both writes run in parallel.
     sendAll()
     if disk.isDetached {
@@ -262,7 +238,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     } else {
       do {
         while try performDiskTask() {
-          guard let hasYetMore = flushDriver() else { return }
+          guard let hasYetMore = flushDriver(usesMachine) else { return }
           hasMore = hasYetMore || hasMore
           sendAll()
         }
@@ -279,44 +255,32 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       report(event)
     }
     for notice in running.driver.effects.takeNotices() { observers.checks.send(notice) }
-    answerReads(running)
+    if usesMachine, self.running === running { answerReads(running) }
+    if isMachineBusy || longReads.count > 0 { expireReads() }
     for completion in running.driver.takeCompletions() { finish(completion) }
-    noticeApplied()
+    if !isMachineBusy { noticeApplied() }
+    noticeMachine()
     noticeReadiness()
     noticeLeadership()
   }
 
-  /// Answers reads until others need their turn. Counter-example to answering all at once: 24 clients each ask
-  /// for 30 MB. For seconds, the node sends no heartbeat and acknowledges no write.
-  private func answerReads(_ running: Running<Machine>) {
-    var tickets = running.driver.takeAnswerable()[...]
-    guard !tickets.isEmpty else { return }
-    let end = loop.milliseconds + Self.applyMilliseconds
-    repeat { readers.remove(tickets.removeFirst())?(nil) } while !tickets.isEmpty && loop.milliseconds < end
-    guard !tickets.isEmpty else { return }
-    running.driver.postpone(answerable: tickets)
-    scheduleFlush()
-  }
-
   /// Runs the driver's pending work. Returns whether more remains, or nil if the replica had to stop because
   /// its state can't be trusted. In that case, nothing that may depend on the state leaves the node.
-  private func flushDriver() -> Bool? {
+  private func flushDriver(_ usesMachine: Bool) -> Bool? {
     guard let running else { return nil }
     running.driver.flushRequests()
     if disk.isDetached {
       sendAll()
       beginDiskTask()
     }
-    let (loop, end) = (loop, loop.milliseconds + Self.applyMilliseconds)
-    let hasMore = applyObserved(running) { running.driver.applyCommitted { loop.milliseconds >= end } }
+    let hasMore = usesMachine && applyCommitted(running)
+    guard self.running === running else { return nil }
+    running.driver.endFlush()
     guard let failure = running.driver.failure else { return hasMore }
     running.driver.disown()
     fail(failure)
     return nil
   }
-
-  /// The maximum time to apply entries, or to answer reads, before clients and peers get their turn.
-  private static var applyMilliseconds: UInt64 { 5 }
 
   func sendAll() {
     guard let outboxes = running?.driver.effects.takeOutboxes() else { return }
@@ -336,7 +300,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       let writer = unsafeDowncast(waiter, to: WriteWaiter<Machine>.self)
       if let begin = writer.begin { measurements.writeEnded(result, begunAt: begin, now: loop.nanoseconds) }
       writer.handler(result)
-    case .read(let ticket, .failure(let error)): readers.remove(ticket)?(error)
+    case .read(let ticket, .failure(let error)): endRead(ticket, with: .failure(error))
     case .read(_, .success): preconditionFailure("reads are answered here, and not by the driver")
     }
   }
@@ -368,7 +332,11 @@ extension ReplicaHost {
     (cancelled, observedIndex) = ([], nil)
     for completion in completions { finish(completion) }
     // These reads could have been answered if the state were sound.
-    for reader in readers.removeAll() { reader(.notExecuted(.stopping)) }
+    longReads.waiting = []
+    for ticket in readers.tickets(where: { _ in true }) {
+      endRead(ticket, with: .failure(.notExecuted(.stopping)))
+    }
+    noticeMachine()
   }
 }
 

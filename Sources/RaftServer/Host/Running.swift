@@ -1,9 +1,26 @@
+import RaftCore
+
 /// An object that holds the driver, so that it can be accessed in place. Counter-example: to read one part of
 /// an optional driver, Swift copies it, and retains and releases each of its parts, on every request.
 final class Running<Machine: StateMachine> {
   var driver: Driver<Machine>
+  /// The job for applying entries, and whether it has the driver's applier.
+  var job: ApplyJob<Machine>
+  var isApplying = false
 
-  init(_ driver: Driver<Machine>) { self.driver = driver }
+  /// The answers for the time when the machine is busy; see ``MachineShortcuts``.
+  var summary: MachineShortcuts<Machine>.Summary = { _ in nil }
+  var rareSummary: MachineShortcuts<Machine>.Summary = { _ in nil }
+  /// Whether no job has run since they were copied, and the applied index at that time.
+  var isSummarized = false
+  var summarizedIndex = LogIndex.zero
+  /// The earliest time to copy the rare ones again, in milliseconds.
+  var nextRareSummary: UInt64 = 0
+
+  init(_ driver: Driver<Machine>) {
+    self.driver = driver
+    job = driver.makeJob()
+  }
 }
 
 /// The caller waiting for the end of a write.

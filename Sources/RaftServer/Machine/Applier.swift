@@ -65,6 +65,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// Whether no entry is partly applied. Only then can the state be stored or copied.
   package var isBetweenEntries: Bool { if case .none = batch { true } else { false } }
 
+  /// The node whose batch is being applied.
+  var origin: NodeID? { batch?.origin }
+
   /// Begins the next entry. Call ``next()`` to apply its operations one by one.
   ///
   /// - Throws: `MalformedBytes` if this version can't read the entry. Nothing after it may then be applied.

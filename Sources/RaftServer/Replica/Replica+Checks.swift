@@ -65,8 +65,8 @@ extension Replica {
   /// Reads like a stale read, but also while the replica ``isWithdrawn``. This is for the node's own needs,
   /// such as letting in the operator who repairs it. Returns nil if the state isn't available.
   package func readOwnState(_ query: Machine.Query) -> Machine.Answer? {
-    guard isWithdrawn else { return try? host.readStale(query).get() }
-    return host.replay == nil ? host.running?.driver.applier.read(query) : nil
+    guard let running = host.running, host.replay == nil else { return nil }
+    return try? host.readAtOnce(query, in: running).get()
   }
 
   /// Runs `body` in the background on the machine as it was at a check that ``checkStates()`` began. Calls

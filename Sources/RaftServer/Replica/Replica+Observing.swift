@@ -29,7 +29,7 @@ extension Replica {
     as convert: @escaping @Sendable (AppliedCommand<Machine.Command, Machine.Outcome>) -> Change
   ) async throws(ReplicaError) -> (answer: Machine.Answer, changes: AsyncThrowingStream<Change, any Error>) {
     try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [host] done in
-      let ticket = host.read(query, within: timeout?.wholeMilliseconds) { result in
+      let ticket = host.read(query, followsChanges: true, within: timeout?.wholeMilliseconds) { result in
         done(result.map { ($0, host.observers.changes.stream(buffering: limit, convert)) })
       }
       return { host.cancel(ticket) }

@@ -179,11 +179,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
     try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [host] done in
-      guard consistency == .linearizable else {
-        done(host.readStale(query))
-        return nil
-      }
-      let ticket = host.read(query, within: milliseconds, then: done)
+      let ticket = host.read(
+        query, isLinearizable: consistency == .linearizable, within: milliseconds, then: done)
       return { host.cancel(ticket) }
     }
   }
@@ -329,6 +326,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Queries the state machine, like ``read(_:_:within:)``. Call this on ``loop``, which also runs the
   /// handler.
+  ///
+  /// A `.stale` read calls the handler before it returns. It holds up the loop, and with it the heartbeats, until the
+  /// machine has finished its current command and this query. If either can be slow, use the `async` method.
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
@@ -338,6 +338,21 @@ public final class Replica<Machine: StateMachine>: Sendable {
     case .stale: handler(host.readStale(query))
     }
   }
+
+  /// Reads like a `.stale` read, but calls the handler later if the state machine is busy.
+  package func readStaleSoon(
+    _ query: Machine.Query, then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
+  ) {
+    guard isMachineBusy else { return handler(host.readStale(query)) }
+    host.read(query, isLinearizable: false, within: nil, then: handler)
+  }
+
+  /// Whether the state machine is in the middle of a long command or query, so that a `.stale` read would hold up
+  /// the loop. Use this on ``loop``.
+  package var isMachineBusy: Bool { host.isMachineBusy }
+
+  /// Calls the handler later, when the state machine isn't busy. Call this on ``loop``.
+  package func whenMachineIsFree(_ handler: @escaping () -> Void) { host.whenMachineIsFree(handler) }
 
   // MARK: - The current state
 

@@ -82,6 +82,21 @@ public final class EventLoop: @unchecked Sendable {
   /// Runs `body` on the loop in a later turn, after everything posted before.
   public func async(_ body: @escaping @Sendable () -> Void) { thread.post(body) }
 
+  /// Runs work that may take long and touches nothing of the loop. If it takes more than a few milliseconds, another
+  /// thread runs the loop until it ends, so anything on the loop may have changed when this returns.
+  ///
+  /// Call this from posted work or a timer. Called from a socket's handler, or by that other thread, it holds up the loop.
+  package func stepAside(for work: () -> Void) { thread.stepAside(for: work) }
+
+  /// Holds up the loop until the work of ``stepAside(for:)`` has ended. Its results may then be read.
+  package func awaitWorkAside() { thread.awaitWorkAside() }
+
+  /// Sets the action that runs on the loop whenever another thread has taken it over.
+  package func whenStandingIn(_ action: @escaping () -> Void) {
+    preconditionOnLoop()
+    thread.whenStandingIn = action
+  }
+
   /// Traps unless the caller is on the loop.
   public func preconditionOnLoop() { precondition(isCurrent, "this is used on its event loop only") }
 

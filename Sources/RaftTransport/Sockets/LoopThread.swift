@@ -12,7 +12,7 @@ import Synchronization
 /// process. That thread would wake another one to run the handler, and both would have to be rearmed for the
 /// next event. One group of writes would take some fifteen system calls and twice as many thread switches.
 ///
-/// `@unchecked Sendable` because everything is used only on the thread, except the mailbox and the thread's
+/// `@unchecked Sendable` because everything is used only by the thread that runs the loop, except the mailbox and the thread's
 /// name, which any thread may use.
 final class LoopThread: @unchecked Sendable {
   private struct Mailbox {
@@ -27,8 +27,17 @@ final class LoopThread: @unchecked Sendable {
   let poller = SocketPoller()
   var timers = TimerHeap()
   private let mailbox = Mutex(Mailbox())
-  /// The id of the thread, or 0 until it has started.
+  /// The id of the thread that runs the loop, or 0 while none does.
   private let name = Atomic<UInt>(0)
+  /// The posted work of the current turn, and the position of the first that hasn't begun.
+  @exclusivity(unchecked) private var taken: [@Sendable () -> Void] = []
+  @exclusivity(unchecked) private var takenPosition = 0
+  private var standIn: StandIn?
+  private var isStandingIn = false
+  /// Whether another thread could continue the current turn. It can't while the events of sockets are handled.
+  private var mayStepAside = false
+  /// The action with which the stand-in begins.
+  var whenStandingIn: (() -> Void)?
 
   /// The maximum time between checks of the timers, in milliseconds. Timers run on a clock that includes time
   /// asleep, but waiting does not.
@@ -70,19 +79,64 @@ final class LoopThread: @unchecked Sendable {
   private func run() {
     name.store(SystemThread.current, ordering: .relaxed)
     SystemThread.name(label)
-    var posted: [@Sendable () -> Void] = []
-    while true {
-      poller.poll(milliseconds: prepareToWait())
-      runTimers()
-      let hasEnded = mailbox.withLock { mailbox in
-        mailbox.isAwake = true
-        swap(&posted, &mailbox.posted)
-        return mailbox.hasEnded
-      }
-      for body in posted { body() }
-      if hasEnded, posted.isEmpty { return }
-      posted.removeAll(keepingCapacity: true)
+    while turn() {}
+    standIn?.end()
+  }
+
+  /// Handles sockets, timers and posted work once. Returns false if the loop has ended.
+  private func turn() -> Bool {
+    mayStepAside = false
+    poller.poll(milliseconds: prepareToWait())
+    mayStepAside = !isStandingIn
+    runTimers()
+    let hasEnded = mailbox.withLock { mailbox in
+      mailbox.isAwake = true
+      swap(&taken, &mailbox.posted)
+      return mailbox.hasEnded
     }
+    if hasEnded, taken.isEmpty { return false }
+    runTaken()
+    return true
+  }
+
+  private func runTaken() {
+    while takenPosition < taken.count {
+      let body = taken[takenPosition]
+      takenPosition += 1
+      body()
+    }
+    taken.removeAll(keepingCapacity: true)
+    takenPosition = 0
+  }
+
+  // MARK: - Long work
+
+  /// Runs `work` off the loop, but on the calling thread; see ``EventLoop/stepAside(for:)``.
+  func stepAside(for work: () -> Void) {
+    guard mayStepAside else { return work() }
+    let standIn = standIn ?? StandIn(label: label) { self.serve(as: $0) }
+    self.standIn = standIn
+    let own = name.load(ordering: .relaxed)
+    name.store(0, ordering: .relaxed)
+    standIn.beginWork()
+    work()
+    standIn.endWork(waking: poller)
+    name.store(own, ordering: .relaxed)
+  }
+
+  /// Waits until the work for which the loop's own thread has stepped aside has ended.
+  func awaitWorkAside() { if isStandingIn { standIn?.awaitWork() } }
+
+  /// Runs the loop on the stand-in's thread. It begins with the rest of the interrupted turn. Counter-example to
+  /// beginning a new one: work that was posted earlier waits for the long work, and runs out of order.
+  private func serve(as standIn: StandIn) {
+    name.store(SystemThread.current, ordering: .relaxed)
+    (isStandingIn, mayStepAside) = (true, false)
+    whenStandingIn?()
+    runTaken()
+    while !standIn.isWanted, turn() {}
+    (isStandingIn, mayStepAside) = (false, true)
+    name.store(0, ordering: .relaxed)
   }
 
   /// Returns the time to wait for sockets, in milliseconds.

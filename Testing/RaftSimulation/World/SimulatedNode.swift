@@ -19,6 +19,8 @@ final class SimulatedNode<Machine: StateMachine> {
   final class Process {
     var driver: Driver<Machine>
     var watch = ProcessWatch()
+    /// The job that has the state machine, and the tick at which it ends.
+    var slowJob: (job: ApplyJob<Machine>, end: UInt64)?
 
     init(_ driver: Driver<Machine>) { self.driver = driver }
   }

@@ -161,7 +161,8 @@ extension SimulatedWorld {
     if isWhole, node.configuration.machineVersion < Machine.version { return false }
     for (slot, other) in nodes.enumerated() where reachable.contains(slot) {
       let isMember = node.configuration.member(other.id) != nil
-      if isMember, other.process?.driver.applier.last.index != node.lastEntry.index { return false }
+      if isMember, other.process?.driver.glance().appliedIndex != node.lastEntry.index { return false }
+      if other.process?.slowJob != nil { return false }
       if isWhole, other.isWanted != isMember { return false }
       if isWhole, other.isWanted, node.configuration.voters.contains(other.id) == other.isDemoted {
         return false

@@ -306,6 +306,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     noteTraces(slot)
     inspect(slot)
     sendAll(slot)
+    if plan.applyTicksMax > 0 { applySlowly(at: slot) }
     var hasMore = false
     repeat {
       // Occasionally, others get their turn in the middle of an entry.
@@ -333,7 +334,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     }
     for event in node.process?.driver.effects.takeEvents() ?? [] { note(event, at: slot) }
     inspectHiddenLoss(at: slot)
-    node.isDirty = hasMore
+    node.isDirty = hasMore || node.process?.slowJob != nil
     scheduleWake(slot)
     guard node.hasNews else { return }
     node.hasNews = false

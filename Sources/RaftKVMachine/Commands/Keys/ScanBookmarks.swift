@@ -1,5 +1,6 @@
 import DequeModule
 import RaftCore
+import Synchronization
 
 /// The positions of scans that no path in a ``ScanCursor`` can describe.
 ///
@@ -9,27 +10,29 @@ import RaftCore
 /// The positions belong to one node, and aren't part of the replicated state. A node that doesn't know a
 /// cursor starts the scan over.
 ///
-/// `@unchecked Sendable`: confined to the thread that reads from the state machine.
-final class ScanBookmarks: @unchecked Sendable {
+/// Long reads use them from other threads.
+final class ScanBookmarks: Sendable {
   private static let countMax = 256
-  private var bookmarks: Deque<(cursor: ScanCursor, landmarks: Landmarks, key: Bytes)> = []
+  private let bookmarks = Mutex<Deque<(cursor: ScanCursor, landmarks: Landmarks, key: Bytes)>>([])
 
   /// The cost of finding a key, in units of work.
-  var searchUnits: Int { bookmarks.count * WorkMeter.lookupUnits }
+  var searchUnits: Int { bookmarks.withLock { $0.count } * WorkMeter.lookupUnits }
 
   /// Remembers a key, and returns its cursor.
   func cursor(to key: Bytes, among landmarks: Landmarks) -> ScanCursor {
     // With a counter, another node would know the same cursor for another key.
     let cursor = ScanCursor(bookmarking: key)
-    if bookmarks.count == Self.countMax { bookmarks.removeFirst() }
-    bookmarks.append((cursor, landmarks, key))
+    bookmarks.withLock { bookmarks in
+      if bookmarks.count == Self.countMax { bookmarks.removeFirst() }
+      bookmarks.append((cursor, landmarks, key))
+    }
     return cursor
   }
 
   /// Returns the key of a cursor, or nil if it's unknown.
   func key(of cursor: ScanCursor, among landmarks: Landmarks) -> Bytes? {
     // If two keys have the same hash, starting at the first one misses nothing.
-    bookmarks.filter { $0.cursor == cursor && $0.landmarks == landmarks }.map(\.key).min(
+    bookmarks.withLock { $0 }.filter { $0.cursor == cursor && $0.landmarks == landmarks }.map(\.key).min(
       by: MemberOrder.precedes)
   }
 }

@@ -1,0 +1,159 @@
+import RaftCore
+import RaftStore
+
+// The seam between the driver and its state machine. While the machine applies entries or answers a query, the
+// driver goes on with everything else: heartbeats, votes, writes to the log, and new requests.
+
+/// The driver's record of what its state machine is doing.
+struct MachineUse: Sendable {
+  /// The time for which one command or query may run before the machine counts as stalled, in milliseconds.
+  static let stallMilliseconds = 10_000
+
+  /// The time since which the machine is busy; nil if the driver may use it.
+  var busySince: Ticks?
+  /// The size of its data when it was last available.
+  var dataBytes = 0
+  /// The stored states that must learn of a finished flush. A job may be reading what that changes.
+  var flushed: [MachineState] = []
+  /// Whether a snapshot waits to replace the machine.
+  var hasReplacement = false
+  /// The time that requests have waited for the machine since their deadlines were last checked, in ticks.
+  var pausedTicks = 0
+
+  var isBusy: Bool { busySince != nil }
+}
+
+extension DriverCore {
+  /// Accounts for time in which the state machine works. Call this before the time advances to `ticks`.
+  ///
+  /// Until it has stalled, a busy machine costs a leader nothing. Counter-example to handing over sooner: one slow
+  /// entry makes every replica slow, and leadership goes round and round. Counter-example to never doing so: the
+  /// leader's state disk hangs, its heartbeats go on, and soon it accepts no more entries.
+  mutating func noteMachine(until ticks: Ticks) {
+    guard machine.isBusy || applyingThrough != nil, ticks > now.ticks else { return }
+    if let since = machine.busySince {
+      guard ticks < since + MachineUse.stallMilliseconds / options.tickMilliseconds else { return }
+      if node.isLeader { node.excuseApplier() }
+    }
+    if node.leader != nil { machine.pausedTicks += Int(clamping: ticks.rawValue - now.ticks.rawValue) }
+  }
+
+  /// Moves the default deadlines by the time that the state machine has taken. Counter-example: a write is committed
+  /// behind two entries of six seconds, and ends as unknown.
+  mutating func pauseDeadlines() {
+    guard machine.pausedTicks > 0 else { return }
+    writes.pause(for: machine.pausedTicks)
+    largeWrites.pause(for: machine.pausedTicks)
+    reads.pause(for: machine.pausedTicks)
+    machine.pausedTicks = 0
+  }
+}
+
+extension Driver {
+  /// The maximum number of entries in one job, which has its own copy of their list.
+  private static var jobEntriesMax: Int { 1_024 }
+
+  /// Whether the state machine is lent out, or answers a query. Until that ends, ``applier`` must not be used.
+  package var isMachineBusy: Bool { mutating get { core.machine.isBusy } }
+
+  /// Returns a job for ``lend(to:)``.
+  package func makeJob() -> ApplyJob<Machine> { ApplyJob(applier: blank, node: id) }
+
+  /// Whether there are committed entries to apply now.
+  package mutating func hasJob() -> Bool {
+    guard core.obstacle == nil, !core.machine.isBusy else { return false }
+    if core.disk.isFlushUrgent, core.isStateNext, isStorable { return false }
+    return core.takeCommitted() != nil
+  }
+
+  /// Moves the applier and the next committed entries into a job. Call this if ``hasJob()``, then run the job, and
+  /// then call ``takeBack(_:after:)``.
+  package mutating func lend(to job: inout ApplyJob<Machine>) {
+    if let through = core.applyingThrough,
+      let entries = core.node.entries(after: core.lastApplied.index, through: through)
+    {
+      job.entries.append(contentsOf: entries.prefix(Self.jobEntriesMax))
+    } else {
+      // A snapshot has replaced these entries in the log, and is about to replace the state.
+      core.applyingThrough = nil
+    }
+    swap(&applier, &job.applier)
+    core.machine.busySince = core.now.ticks
+  }
+
+  /// Takes the applier back, and completes the requests that the job has applied.
+  ///
+  /// - Parameter milliseconds: The time that the job took.
+  /// - Returns: False if a snapshot has replaced the state in the meantime, so that the job counts for nothing.
+  @discardableResult
+  package mutating func takeBack(_ job: inout ApplyJob<Machine>, after milliseconds: Int = 0) -> Bool {
+    defer { job.reset() }
+    swap(&ownApplier, &job.applier)
+    guard endUse() else { return false }
+    core.disk.applyMilliseconds += milliseconds
+    takeEndings()
+    settle(job)
+    if let fault = job.fault { core.stop(at: applier.last.index.next, because: "\(fault)") }
+    core.machine.dataBytes = applier.machine.dataBytes
+    // A state machine in the middle of a long entry isn't stuck.
+    if !applier.isBetweenEntries { core.node.excuseApplier() }
+    guard job.endedCount > 0 else { return true }
+    if applier.last.index == core.applyingThrough { core.applyingThrough = nil }
+    if applier.isBetweenEntries { core.disk.recentBytes = applier.state?.recentBytes ?? 0 }
+    core.didApply(through: applier.last, time: applier.time)
+    return true
+  }
+
+  /// Records that a copy of the applier answers a query, which may share its stored state. Call ``endUse()``
+  /// afterwards.
+  mutating func beginQuery() { core.machine.busySince = core.now.ticks }
+
+  /// Does what had to wait for the state machine. Returns false if that has replaced it.
+  @discardableResult
+  mutating func endUse() -> Bool {
+    core.machine.busySince = nil
+    while let state = core.machine.flushed.popLast() { state.didFlush() }
+    guard core.machine.hasReplacement, let installed = replacement.take() else { return true }
+    core.machine.hasReplacement = false
+    applier = installed
+    return false
+  }
+
+  /// Passes the job's entries and effects to the requests that wait for them.
+  private mutating func settle(_ job: ApplyJob<Machine>) {
+    var position = 0
+    for place in 0..<job.begunCount {
+      let entry = job.entries[place]
+      if place > 0 || !job.isResumed {
+        core.disk.bytesSinceSnapshot += Int(entry.bytes)
+        core.didBegin(entry)
+      }
+      for _ in 0..<job.effectCounts[place] {
+        if let ticket = core.ticketOfNextOperation() { complete(ticket, job.effects[position]) }
+        position += 1
+      }
+      guard place < job.endedCount else { return }
+      core.didEndBatch()
+      if entry.mayAskForCheck, case .payload(let payload) = entry.content { checkState(after: payload) }
+      settleChanges(through: entry)
+    }
+  }
+
+  private mutating func complete(_ ticket: UInt64, _ effect: Applier<Machine>.Effect) {
+    if case .part = effect { return core.largeWrites.startOver() }
+    core.hasCompletions = true
+    completions.append(.write(ticket: ticket, effect.result))
+  }
+
+  /// Completes the membership changes up to this entry. Each caller learns whether its change was made.
+  private mutating func settleChanges(through entry: Entry<Bytes>) {
+    guard core.memberChanges.count > 0 else { return }
+    for change in core.memberChanges.takeAll(through: entry.id.index) {
+      core.hasCompletions = true
+      completions.append(
+        .write(
+          ticket: change.ticket,
+          change.entry == entry.id ? .success(.configured) : .failure(.notExecuted(.leaderChanged))))
+    }
+  }
+}

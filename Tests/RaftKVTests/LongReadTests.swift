@@ -1,0 +1,43 @@
+import RaftCore
+import RaftServer
+import Testing
+
+@testable import RaftKVMachine
+
+@Suite("Reads that exceed the small budget")
+struct LongReadTests {
+  private func call(_ words: String...) -> KeyValueCall {
+    KeyValueCall(namespace: Bytes("default".utf8), arguments: Words(words.map { Bytes($0.utf8) }))
+  }
+
+  private func replies(_ answer: KeyValueAnswer?) -> [Reply]? {
+    if case .replies(let replies) = answer { replies } else { nil }
+  }
+
+  @Test(
+    "they give way to the calls before them, and get the same answer from a copy that later writes don't change"
+  )
+  func restart() throws {
+    var machine = KeyValueMachine()
+    for number in 0..<20 {
+      let calls = (0..<500).map { call("SET", "key \(number) \($0)", "1") }
+      _ = machine.apply(.run(calls), at: ApplyContext(revision: UInt64(number + 1), time: 1))
+    }
+    let (short, long) = (call("GET", "key 0 0"), call("KEYS", "*"))
+    #expect(replies(machine.readBriefly(.run([short, short, long, short])))?.count == 2)
+    #expect(machine.readBriefly(.run([long, short])) == nil)
+    let whole = try #require(replies(machine.read(.run([long, short]))))
+    guard case .array(let keys) = whole[0] else { throw MalformedBytes("\(whole[0])", offset: 0) }
+    #expect(keys.count == 10_000)
+
+    let copy = machine.detached(in: nil)
+    let rare = KeyValueMachine.shortcuts.summarizeRarely(machine)
+    machine.settings[.workLimit] = 1_000
+    let summary = KeyValueMachine.shortcuts.summarize(machine, rare)
+    #expect(summary(.figures) == machine.read(.figures))
+    _ = machine.apply(.run([call("FLUSHALL")]), at: ApplyContext(revision: 21, time: 2))
+    #expect(replies(copy.read(.run([long, short]))) == whole)
+    #expect(copy.read(.position) == .position(20) && summary(.position) == .position(20))
+    #expect(summary(.users) == machine.read(.users) && summary(.clock) == nil)
+  }
+}

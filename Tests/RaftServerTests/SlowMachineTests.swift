@@ -1,0 +1,153 @@
+import Dispatch
+import RaftCore
+import RaftServer
+import RaftTransport
+import Testing
+
+/// A place where a state machine waits until the test lets it continue.
+private final class Gate: Sendable {
+  private let arrivals = AsyncStream.makeStream(of: Void.self)
+  private let permits = DispatchSemaphore(value: 0)
+
+  func pass() {
+    arrivals.continuation.yield()
+    permits.wait()
+  }
+
+  func awaitArrival() async { for await _ in arrivals.stream { return } }
+  func open() { permits.signal() }
+}
+
+/// A sum. The command 0 and the query `.slow` or `.long` wait at a gate.
+private struct GatedSum: MachineWithShortcuts {
+  enum Query { case quick, slow, long, summarized }
+
+  let gate = Gate()
+  var value = 0
+
+  mutating func apply(_ command: Int, at context: ApplyContext) -> Int {
+    if command == 0 { gate.pass() }
+    value += command
+    return value
+  }
+
+  func read(_ query: Query) -> Int {
+    if query == .slow || query == .long { gate.pass() }
+    return value
+  }
+
+  static var shortcuts: MachineShortcuts<Self> {
+    MachineShortcuts(
+      summarizeRarely: { _ in { _ in nil } },
+      summarize: { machine, _ in { [value = machine.value] in $0 == .summarized ? value : nil } },
+      readBriefly: { $1 == .long ? nil : $0.read($1) }, detach: { machine, _ in machine })
+  }
+
+  func snapshot(into writer: inout SnapshotWriter) { writer.write(value) }
+  mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
+    value = try reader.read()
+  }
+
+  static func cluster(of count: Int, base: Int, options: ReplicaOptions = .init()) async throws
+    -> [(replica: Replica<GatedSum>, gate: Gate)]
+  {
+    let addresses = (0..<count).map { "127.0.0.1:\(base + $0)" }
+    var nodes: [(replica: Replica<GatedSum>, gate: Gate)] = []
+    for address in addresses {
+      let machine = GatedSum()
+      nodes.append(
+        (try await Replica.start(machine, at: address, peers: addresses, options: options), machine.gate))
+    }
+    _ = try await nodes[0].replica.ready()
+    _ = try await nodes[0].replica.propose(1)
+    for node in nodes { _ = try await node.replica.read(.quick) }
+    return nodes
+  }
+}
+
+extension Replica<GatedSum> {
+  /// Reads through the method that answers before it returns.
+  fileprivate func readAtOnce(_ query: GatedSum.Query, after prelude: () -> Void = {}) -> Int? {
+    loop.run {
+      var value: Int?
+      prelude()
+      read(query, .stale, within: nil) { value = try? $0.get() }
+      return value
+    }
+  }
+}
+
+@Suite("Replicas whose state machine is slow", .timeLimit(.minutes(1)))
+struct SlowMachineTests {
+  @Test("during a command, the node reports, keeps deadlines and stores entries; observers miss nothing")
+  func slowCommand() async throws {
+    let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_410)[0]
+    var changes = replica.changes().makeAsyncIterator()
+    async let slow = replica.propose(0)
+    await gate.awaitArrival()
+    let before = await replica.status()
+    await #expect(throws: ReplicaError.unknown(.deadline)) { try await replica.propose(10, within: 60) }
+    await #expect(throws: ReplicaError.notExecuted(.deadline)) { try await replica.read(.quick, within: 60) }
+    await #expect(throws: ReplicaError.notExecuted(.deadline)) {
+      try await replica.read(.quick, .stale, within: 60)
+    }
+    #expect(await replica.status().commitIndex > before.commitIndex)
+    #expect(replica.readAtOnce(.summarized) == 1)
+    let (held, hold) = AsyncStream.makeStream(of: Bool.self)
+    replica.loop.run { replica.holdSnapshot { hold.yield((try? $0.get()) != nil) } }
+    #expect(replica.readAtOnce(.quick, after: gate.open) == 1)
+    #expect(try await slow == 1)
+    #expect(try await [changes.next()?.outcome, changes.next()?.outcome] == [1, 11])
+    #expect(await held.first { _ in true } == true)
+    await replica.stop()
+  }
+
+  @Test("a replica that stops during a command waits for it before it closes its store")
+  func stop() async throws {
+    var options = ReplicaOptions()
+    options.handoverMilliseconds = 20
+    let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_411, options: options)[0]
+    let slow = Task { try await replica.propose(0) }
+    await gate.awaitArrival()
+    async let stopped: Void = replica.stop()
+    await #expect(throws: ReplicaError.unknown(.stopping)) { try await slow.value }
+    gate.open()
+    await stopped
+  }
+
+  @Test("long reads see the state of their beginning, delay nobody, and take turns")
+  func longReads() async throws {
+    let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_412)[0]
+    let first = Task { try await replica.read(.long) }
+    await gate.awaitArrival()
+    #expect(try await replica.propose(1) == 2)
+    let others = (0..<4).map { _ in Task { try await replica.read(.long) } }
+    await gate.awaitArrival()
+    #expect(try await replica.read(.quick) == 2)
+    for _ in 0..<5 { gate.open() }
+    #expect(try await first.value == 1)
+    for other in others { #expect(try await other.value == 2) }
+    await replica.stop()
+  }
+}
+
+@Suite("A cluster whose state machines are slow", .timeLimit(.minutes(1)))
+struct SlowMachineLongTests {
+  @Test("a command or a query of five seconds causes no election and no error", arguments: [true, false])
+  func fiveSeconds(isCommand: Bool) async throws {
+    var options = ReplicaOptions()
+    (options.electionMilliseconds, options.requestMilliseconds) = (1_500, 4_500)
+    let nodes = try await GatedSum.cluster(of: 3, base: isCommand ? 27_420 : 27_430, options: options)
+    let leader = try #require(nodes.first { $0.replica.isLeader })
+    let term = await leader.replica.status().term
+    let slow = Task { try await isCommand ? leader.replica.propose(0) : leader.replica.read(.slow) }
+    await leader.gate.awaitArrival()
+    let others = nodes.map { node in Task { try await node.replica.propose(1) + node.replica.read(.quick) } }
+    try await Task.sleep(for: .seconds(5))
+    for node in nodes { node.gate.open() }
+    #expect(try await slow.value == 1)
+    for other in others { #expect(try await other.value >= 4) }
+    for node in nodes { #expect(await node.replica.status().term == term) }
+    for node in nodes { await node.replica.stop() }
+  }
+}
