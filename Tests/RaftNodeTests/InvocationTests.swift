@@ -154,7 +154,7 @@ struct OptionValueTests {
 
   @Test(
     "sizes and counts are whole numbers within their range",
-    arguments: ["0", "-1", "1.5", "16777217", "1t", "+5"])
+    arguments: ["0", "-1", "1.5", "67108865", "1t", "+5"])
   func badSize(_ text: String) {
     #expect(refusal("--ip", "h:1", "--value-bytes-max=\(text)")?.contains("1 to 67108864 bytes") == true)
   }
