@@ -126,6 +126,24 @@ struct CodedValueTests {
     #expect(try read(bytes(Before.Command.claim), as: After.Command.self) == .claim)
   }
 
+  @Test("a field that a type only tries to read stays missing, also beside a new field")
+  func triedField() throws {
+    struct Lenient: Codable {
+      var owner: String?
+      var added = 0
+
+      init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        owner = try? fields.decode(String.self, forKey: .owner)
+        added = try fields.decode(Int.self, forKey: .added)
+      }
+    }
+    for old in [["added": 0], [:]] {
+      let value = try read(bytes(old), as: Lenient.self)
+      #expect(value.owner == nil && value.added == 0)
+    }
+  }
+
   @Test("a renamed field is an error that names both, instead of an empty field")
   func renamed() throws {
     struct Renamed: Codable { var tasks: [Int: Before.Job] = [:] }

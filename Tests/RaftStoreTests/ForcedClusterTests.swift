@@ -46,6 +46,23 @@ struct ForcedClusterTests {
     #expect(node.commitIndex == LogIndex(9))
   }
 
+  @Test("keeps the feature level and the version of the state machine")
+  func versions() throws {
+    let path = folder.path + "/upgraded"
+    let member = Member(id: known.node, address: known.address, store: .durable)
+    let former = try Configuration(members: [member], voters: [known.node], level: 6)
+    do {
+      var store = try Volume.open(VolumeOptions(path: path))
+      try store.setIdentity(known)
+      try store.found(.founding(former.raisingMachineVersion(to: 3)))
+    }
+    _ = try ForcedCluster.form(at: path, new)
+    var store = try Volume.open(VolumeOptions(path: path))
+    let node = try RaftNode<Bytes>(id: new.node, recovered: try #require(try store.recover()), seed: 1)
+    #expect(node.configuration.voters == [new.node])
+    #expect(node.configuration.level == 6 && node.configuration.machineVersion == 3)
+  }
+
   @Test("happens atomically: the write is one record in the database's log, wherever that is truncated")
   func crash() throws {
     let before = path + "-before"

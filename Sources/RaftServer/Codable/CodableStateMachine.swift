@@ -12,7 +12,12 @@
 ///   empty (zero, false, or without elements), *not* its declared default, which `Codable` doesn't reveal. If the
 ///   type has no empty value, or you need another default, make the field optional.
 ///
-/// If a field is missing and an unknown one is there instead, decoding fails, because it was probably renamed.
+/// If a field is missing and an unknown one is there instead, decoding fails, because it was probably renamed. A
+/// renamed optional field can't be told from a new one, and is nil. To rename a field, keep its name in `CodingKeys`.
+///
+/// One replica gets its state from an old snapshot, and another by applying the old commands again. Both must be
+/// equal. So let a new optional field start as nil, and let old commands leave a new field as old data has it,
+/// until ``ApplyContext/machineVersion`` has risen. A simulated upgrade finds such differences.
 public protocol CodableStateMachine: Codable, Sendable {
   /// A command, which changes the state. It may be nested at most 100 levels deep.
   associatedtype Command: Codable & Sendable

@@ -5,14 +5,37 @@ extension CodedValue {
   ///
   /// - Throws: `DecodingError`, or whatever the type's `init(from:)` throws.
   package func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    try ValueReader(value: self, defaults: nil, fillsGaps: false, place: .root).decode(type)
+    try ValueReader(value: self, defaults: nil, gaps: [], place: .root).decode(type)
   }
 
   /// Decodes a value that an earlier version of its type may have written. A missing field takes its value from
   /// `defaults`, or else is empty: zero, false, nil, or without elements.
+  ///
+  /// Only those fields are filled without which decoding fails. Counter-example to filling all: a type reads an
+  /// optional with `try? decode`. The replica that applied the log holds nil, and one that restored a snapshot "".
   func decodeEarlier<Value: Decodable>(_ type: Value.Type, defaults: CodedValue? = nil) throws -> Value {
-    try ValueReader(value: self, defaults: defaults, fillsGaps: true, place: .root).decode(type)
+    var gaps: [Gap] = []
+    while true {
+      do {
+        return try ValueReader(value: self, defaults: defaults, gaps: gaps, place: .root).decode(type)
+      } catch DecodingError.keyNotFound(let key, _)
+        where !gaps.contains(Gap(key)) && gaps.count < Gap.countMax
+      {
+        gaps.append(Gap(key))
+      }
+    }
   }
+}
+
+/// A field that a type has gained.
+private struct Gap: Equatable {
+  /// Each gap costs another attempt, and a type may take the names of its keys from the data.
+  static let countMax = 1_000
+
+  let keys: ObjectIdentifier
+  let name: String
+
+  init(_ key: any CodingKey) { (keys, name) = (ObjectIdentifier(type(of: key)), key.stringValue) }
 }
 
 extension DecodingError {
@@ -32,14 +55,15 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
   /// The value; nil for a missing field, which reads as empty.
   let value: CodedValue?
   let defaults: CodedValue?
-  let fillsGaps: Bool
+  /// The fields that may be missing.
+  let gaps: [Gap]
   let place: CodingPlace
 
   var codingPath: [any CodingKey] { place.path }
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
   func child(_ value: CodedValue?, defaults: CodedValue? = nil, at key: any CodingKey) -> ValueReader {
-    ValueReader(value: value, defaults: defaults, fillsGaps: fillsGaps, place: .below(place, key))
+    ValueReader(value: value, defaults: defaults, gaps: gaps, place: .below(place, key))
   }
 
   func context(_ reason: String) -> DecodingError.Context {
@@ -146,7 +170,7 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
     var defaults: CodedValue?
     if case .fields(let known) = parent.defaults { defaults = known.first { $0.name == name }?.value }
     if let value = value(named: name) { return parent.child(value, defaults: defaults, at: key) }
-    guard parent.fillsGaps else {
+    guard parent.gaps.contains(Gap(key)) else {
       throw DecodingError.keyNotFound(key, parent.context("'\(name)' is missing"))
     }
     // Counter-example to filling every gap: `jobs` is renamed to `tasks`. The node starts without any, and its next

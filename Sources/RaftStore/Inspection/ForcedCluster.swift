@@ -46,7 +46,8 @@ extension DurableStore {
       new = try Configuration(
         members: [Member(id: identity.node, address: identity.address, store: .durable)],
         voters: [identity.node], leaseTimeoutTicks: configuration?.leaseTimeoutTicks,
-        level: configuration?.level ?? 1)
+        level: configuration?.level ?? 1
+      ).raisingMachineVersion(to: configuration?.machineVersion ?? 1)
     } catch {
       throw .failed("\(error)")
     }

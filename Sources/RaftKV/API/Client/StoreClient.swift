@@ -143,7 +143,15 @@ final class StoreClient: @unchecked Sendable {
     // The first round through the nodes is immediate.
     let rounds = call.failures / pool.nodeCount
     let pause: UInt64 = rounds == 0 ? 0 : 5 << min(rounds, 5)
-    loop.schedule(after: .random(in: (pause / 2)...pause)) { [self] in attempt(call) }
+    loop.schedule(after: .random(in: (pause / 2)...pause)) { [self] in
+      // The session may have stored the refusal, and would repeat it for this number after a new login.
+      guard error.code == .loginRequired, !call.isInDoubt, let (session, number) = call.stamp.take() else {
+        return attempt(call)
+      }
+      session.finish(number)
+      unnumbered.prepend(call)
+      numberWrites()
+    }
   }
 
   private func timeOut(_ call: StoreCall) {
