@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify bench-import apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -113,7 +113,7 @@ torture: ## Cut the power of nodes with databases while clients write, ROUNDS ti
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
 	@python3 Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)
 
-fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp peer tls", SEED
+fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address sanitizer; PARSERS="json resp peer tls rdb", SEED
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/fuzz.sh $(or $(COUNT),10000000) $(or $(SEED),1) $(PARSERS)
 
@@ -164,3 +164,7 @@ bench-backup: release ## Measure the cost of 1 GiB backups for clients and memor
 
 bench-verify: release ## Measure the cost of checking 1 GiB for clients and memory; ARGUMENTS for the program: --megabytes COUNT, --raftnode FILE
 	@Scripts/bench-verify.py $(ARGUMENTS)
+
+bench-import: release ## Compare importing 1 GiB with redis-cli --pipe, and measure its memory; ARGUMENTS: --mebibytes SIZE, --rounds COUNT
+	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
+	@Scripts/bench-import.py .build/release/raftnode $(ARGUMENTS)

@@ -95,10 +95,10 @@ let package = Package(
     library("Sources/RaftServer", "RaftCore RaftStore RaftTransport RaftSystem DequeModule"),
     library(
       "Sources/RaftKVMachine",
-      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftDigest DequeModule"),
+      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftRDB RaftDigest DequeModule"),
     library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftCOpenSSL DequeModule"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftRDB RaftCOpenSSL DequeModule"
     ),
     program(
       "Sources/raftnode",
@@ -121,6 +121,7 @@ let package = Package(
     library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftJSON", "RaftCore"),
+    library("Sources/Support/RaftRDB", "RaftCore"),
     library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
     library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
@@ -129,7 +130,7 @@ let package = Package(
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftLogging Logging"),
     library(
       "Sources/Support/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
     ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer RaftExplorer"),
@@ -138,7 +139,7 @@ let package = Package(
     program("Testing/raftsim", "RaftCore RaftServer RaftSystem RaftSimulation RaftExplorer ArgumentParser"),
     program(
       "Testing/raftfuzz",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem ArgumentParser"),
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem ArgumentParser"),
 
     library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
@@ -160,12 +161,14 @@ let package = Package(
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBackup RaftDigest"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest"
+    ),
     tests(
       "RaftNodeTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator ArgumentParser Logging"
     ),
     tests("RaftScriptTests", "RaftCore RaftScript"),
+    tests("RaftRDBTests", "RaftCore RaftRDB", exclude: ["Files"]),
     tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest"),
     tests(
       "RaftOperatorTests",

@@ -21,7 +21,7 @@ import urllib.request
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 VERSION = "7.0.15"
 UNITS = ["type/string", "type/incr", "expire", "keyspace", "scan", "type/hash", "type/set", "type/zset", "type/list",
-         "type/stream", "type/stream-cgroups", "scripting", "multi", "pubsub", "bitops", "bitfield", "other"]
+         "type/stream", "type/stream-cgroups", "scripting", "multi", "pubsub", "bitops", "bitfield", "dump", "other"]
 # Features of a single server: restarts, replicas, debugging, and values of several gigabytes.
 TAGS = ("-needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:reset -external:skip -cluster -large-memory "
         "-slow")

@@ -23,7 +23,8 @@ struct ParserFuzz: ParsableCommand {
 
   @Argument(
     help:
-      "json, resp, peer or tls: requests of the two client protocols, frames of other nodes, or handshakes.")
+      "json, resp, peer, tls or rdb: requests of clients, frames of other nodes, handshakes, or files of Redis."
+  )
   var parser: String
 
   @Option(help: "How many inputs.")
@@ -38,8 +39,8 @@ struct ParserFuzz: ParsableCommand {
   var last: String?
 
   func validate() throws {
-    guard ["json", "resp", "peer", "tls"].contains(parser) else {
-      throw ValidationError("there is no parser '\(parser)'; there are json, resp, peer and tls")
+    guard ["json", "resp", "peer", "tls", "rdb"].contains(parser) else {
+      throw ValidationError("there is no parser '\(parser)'; there are json, resp, peer, tls and rdb")
     }
     guard count > 0, from >= 0 else { throw ValidationError("--count is at least 1, and --from at least 0") }
   }
@@ -49,6 +50,7 @@ struct ParserFuzz: ParsableCommand {
     case "json": try run(JSONTarget.self)
     case "resp": try run(RESPTarget.self)
     case "tls": try run(TLSTarget.self)
+    case "rdb": try run(RDBTarget.self)
     default: try run(PeerTarget.self)
     }
   }

@@ -7,7 +7,7 @@ extension EndToEnd {
     /// A short form of `make fuzz`, without the address sanitizer. Each run uses different inputs.
     @Test(
       "survive inputs that are almost valid",
-      arguments: [("json", 35_000), ("resp", 35_000), ("peer", 35_000), ("tls", 5_000)])
+      arguments: [("json", 35_000), ("resp", 35_000), ("peer", 35_000), ("tls", 5_000), ("rdb", 10_000)])
     func mutatedInputs(parser: String, count: Int) throws {
       let corpus = BuiltProduct.packageFolder.appendingPathComponent("Scripts/fuzz/corpus").path
       let process = try ChildProcess(

@@ -104,7 +104,7 @@ final class BackupWork: @unchecked Sendable {
 }
 
 /// An answer that another thread is waiting for.
-private final class BackupAnswer<Value: Sendable>: Sendable {
+final class BackupAnswer<Value: Sendable>: Sendable {
   private let result = Mutex<Result<Value, ReplicaError>?>(nil)
   private let isGiven = DispatchSemaphore(value: 0)
 

@@ -14,6 +14,7 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
   private var laterArrival: UInt64?
   private let connectedAt: UInt64
   private var isPumping = false
+  private var transfer: RDBTransfer?
   /// The requests of the last step.
   private var latest: [KeyValueCall] = []
   private var waiter: WaitingClients.Waiter?
@@ -338,6 +339,11 @@ final class RESPClientHandler: ClientHandler, @unchecked Sendable {
     noteWaiting()
     if client.subscriptions.count > 0 { clients.follow(replica) }
     context.statistics.note(connection.loop.milliseconds)
+    if client.isFinished, client.state.wantsFile {
+      transfer = transfer ?? RDBTransfer(for: self, as: client.session.login)
+      transfer?.pump()
+      return
+    }
     if client.isFinished { return finish(client.takeOutput()) }
     settle(
       wantsReading: client.wantsReading(isBlocked: connection.pendingBytes >= client.options.outputBytesMax),

@@ -21,6 +21,8 @@ struct RESPClientState: Sendable {
   var isDataFull = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
+  /// Whether an ``RDBTransfer`` takes over once all earlier requests are answered.
+  private(set) var wantsFile = false
   /// The memory use of the connection's other parts while a request runs, for CLIENT LIST.
   var pipelineBytes = 0
 
@@ -119,6 +121,9 @@ struct RESPClientState: Sendable {
         return (.access(step), .access(request))
       }
       writer.write(reply(to: request, name, facts))
+    case "sync":
+      wantsFile = true
+      close()
     case "quit":
       writer.write(.ok)
       close()
@@ -297,6 +302,9 @@ struct RESPClientState: Sendable {
   private mutating func reply(to request: Words, _ name: String, _ facts: () -> ServerInfo) -> Reply {
     switch name {
     case "ping": return ping(request)
+    // The options of a replica make no difference to SYNC.
+    case "replconf": return .ok
+    case "sync": return .error("ERR Command not allowed inside a transaction")
     case "echo": return .bulk(request[1])
     case "select": return session.select(request[1])
     case "hello": return session.hello(request, id: id, isLoggedIn: gate.isLoggedIn(session))

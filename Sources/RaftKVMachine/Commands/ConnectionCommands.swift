@@ -48,6 +48,8 @@ enum ConnectionCommands {
     connection("monitor", 1, "admin noscript loading stale"),
     connection("replicaof", 3, "admin noscript stale no_async_loading"),
     connection("slaveof", 3, "admin noscript stale no_async_loading"),
+    connection("sync", 1, "admin noscript no_async_loading no_multi"),
+    connection("replconf", -1, "admin noscript loading stale allow_busy"),
     connection("namespaces", 1, "readonly @keyspace"),
     connection("readonly", 1, "loading stale fast @connection"),
     connection("readwrite", 1, "loading stale fast @connection"),

@@ -33,6 +33,14 @@ public enum KeyLayout {
     return splitNamespace(stored).map { ($0.namespace, Bytes($0.rest)) }
   }
 
+  /// Returns the prefix that a stored key shares with the rest of its table, or of its section of a collection.
+  package static func run(of stored: Bytes) -> Bytes {
+    guard StoredTable(of: stored) == .members, let rest = splitNamespace(stored)?.rest else {
+      return Bytes(stored.prefix(StoredTable.prefixBytes))
+    }
+    return Bytes(stored.prefix(rest.startIndex + 9))
+  }
+
   /// Splits a key of a table with one range per namespace into the namespace and the rest.
   static func splitNamespace(_ stored: Bytes) -> (namespace: Bytes, rest: ArraySlice<UInt8>)? {
     var namespace: Bytes = []

@@ -43,7 +43,7 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   private static let prefixes: [Bytes] = (0...UInt8(allCases.count + 1)).map { [0, 0, 0, 0, $0] }
 
   /// The start of all keys in the table. In a table with one record, it's the whole key.
-  var prefix: Bytes { Self.prefixes[Int(rawValue)] }
+  package var prefix: Bytes { Self.prefixes[Int(rawValue)] }
 
   /// The first key after the table.
   var end: Bytes { Self.prefixes[Int(rawValue) + 1] }

@@ -107,7 +107,7 @@ public struct KeyValueMachine: StateMachine {
   func answer(_ query: KeyValueQuery, with rights: Rights? = nil, isBrief: Bool = false) -> KeyValueAnswer {
     let revision = keyspace.revision
     var view = keyspace
-    (view.meter, view.rules) = (WorkMeter(settings), .latest)
+    (view.meter, view.rules) = (WorkMeter(settings), keyspace.rules.forReads)
     switch query {
     case .get(let namespace, let key):
       guard let value = JSONView.value(of: key, in: namespace, &view) else { return .value(nil) }

@@ -16,7 +16,20 @@ struct Rules: Hashable, Sendable {
   /// The rules for reads, which are in no log.
   static let latest = Rules(ApplyContext(revision: 0, time: 0))
 
-  init(_ context: ApplyContext) { level = context.isOfFirstFormat ? 0 : context.level }
+  /// The level of the latest entry. It differs from ``level`` only for reads.
+  private var logLevel: UInt8
+
+  init(_ context: ApplyContext) {
+    level = context.isOfFirstFormat ? 0 : context.level
+    logLevel = level
+  }
+
+  /// The rules for reads that follow an entry with these rules.
+  var forReads: Rules {
+    var rules = Self.latest
+    rules.logLevel = logLevel
+    return rules
+  }
 
   /// Whether an entry can run a command. If not, the command is unknown, as it was to the entry's author.
   /// Version 0.3 ran all of its commands at every level, and only proposed none too early.
@@ -27,6 +40,14 @@ struct Rules: Hashable, Sendable {
 
   /// Whether the fields of hashes can expire, so that RESTORE accepts the dump of such a hash.
   var expiresFields: Bool { level >= 6 }
+
+  // MARK: - Values of Redis, since version 0.4
+
+  /// Whether DUMP writes, and RESTORE also reads, the format of Redis. Reads follow the log in this. Otherwise, a
+  /// cluster at level 5 would hand out dumps that it can't restore.
+  var exchangesDumps: Bool { logLevel >= 6 }
+  /// Whether a HyperLogLog in the sparse format of Redis is valid.
+  var readsSparseCounts: Bool { level >= 6 }
 
   // MARK: - Since version 0.3
 

@@ -35,6 +35,29 @@ package struct HyperLogLog: Hashable, Sendable {
     self.bytes = bytes
   }
 
+  /// Whether bytes claim to be a count in the format that Redis uses for small ones.
+  static func isSparse(_ bytes: Bytes) -> Bool {
+    bytes.count > headerLength && bytes.starts(with: "HYLL".utf8) && bytes[4] == 1
+  }
+
+  /// Reads the sparse format, which has runs of equal registers. Returns nil unless they cover all registers.
+  init?(sparse: Bytes) {
+    self.init()
+    var (rest, index) = (sparse.dropFirst(Self.headerLength), 0)
+    while let code = rest.popFirst() {
+      // `00xxxxxx` and `01xxxxxx xxxxxxxx` count zeros. `1vvvvvxx` repeats a value. Each number is one too low.
+      var run = Int(code & (code < 0x80 ? 0x3F : 0x03))
+      if code & 0xC0 == 0x40 {
+        guard let low = rest.popFirst() else { return nil }
+        run = run << 8 | Int(low)
+      }
+      guard index + run < Self.registerCount else { return nil }
+      if code >= 0x80 { for place in index...index + run { _ = raise(place, to: code >> 2 & 0x1F + 1) } }
+      index += run + 1
+    }
+    guard index == Self.registerCount else { return nil }
+  }
+
   /// Whether any register is above 51. Checks eight registers at a time, which take six bytes.
   private static func hasTooLongRun(_ bytes: Bytes) -> Bool {
     let lowest: UInt64 = 0b000001_000001_000001_000001_000001_000001_000001_000001

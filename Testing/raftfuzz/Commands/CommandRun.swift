@@ -57,7 +57,7 @@ struct CommandRun {
   /// Returns a RESTORE of a dump that may be damaged, but has the right checksum.
   private mutating func restoration(of dump: Bytes) -> [Bytes] {
     var bytes = Bytes(dump.dropLast(8))
-    if random.isOne(in: 4) { bytes[3] = UInt8(random.below(10)) }
+    if random.isOne(in: 4) { bytes[bytes[0] < 32 ? 0 : 3] = UInt8(random.below(28)) }
     for _ in 0..<random.below(3) {
       bytes[random.below(bytes.count)] = random.element(of: [0, 1, 2, 0x7F, 0xFF]) ?? 0
     }

@@ -4,7 +4,7 @@ import Testing
 extension EndToEnd {
   @Suite("Answers beside those of Redis")
   struct RedisComparisonTests {
-    private static let hasRedis = version.contains("v=7.0.")
+    static let hasRedis = version.contains("v=7.0.")
     private static let version: String = {
       guard let process = try? ChildProcess("redis-server", ["--version"]), (try? process.awaitEnd()) != nil
       else { return "" }

@@ -1,8 +1,9 @@
 import RaftCore
+import RaftRDB
 
-/// DUMP and RESTORE, which copy a value to another key, also between clusters. The format is specific to
-/// this program. It consists of a mark, the kind of the value, the value or its members with their lengths,
-/// and a checksum (8 bytes, little-endian).
+/// DUMP and RESTORE, which copy a value to another key, also between clusters and to and from Redis. Version 0.3 had
+/// only a format of its own, which remains for Bloom filters. It consists of a mark, the kind of the value, the value or
+/// its members with their lengths, and a checksum (8 bytes, little-endian).
 package enum DumpCommands {
   static let all: [CommandInfo] = [
     CommandInfo("dump", 2, "readonly @keyspace", keys: .one, run: dump),
@@ -14,6 +15,11 @@ package enum DumpCommands {
   private static func dump(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     guard let value = try store.value(namespace: call.namespace, key: call.key) else { return .null }
     if let dump = try ExpiringHashDump.dump(value, call, &store) { return dump }
+    if call.rules.exchangesDumps, let bytes = try RedisDump.of(value, call, &store) {
+      guard bytes.count < AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try store.meter.charge(2 * bytes.count)
+      return .bulk(bytes)
+    }
     var writer = ByteWriter()
     writer.writeRaw(dumpMark[...])
     writer.write(value.kind.rawValue)
@@ -28,8 +34,9 @@ package enum DumpCommands {
     return .bulk(sealed(dump: bytes))
   }
 
-  /// Appends the checksum.
+  /// Appends the checksum of the dump's format.
   package static func sealed(dump: consuming Bytes) -> Bytes {
+    guard dump.starts(with: dumpMark) else { return RDBDump.sealed(dump) }
     dump.append(littleEndian: ByteHash.hash(dump, seed: 0))
     return dump
   }
@@ -92,6 +99,12 @@ package enum DumpCommands {
     let (sum, overflow) = UInt64(milliseconds).addingReportingOverflow(isAbsolute ? 0 : store.time)
     let expiry = milliseconds == 0 ? nil : overflow ? UInt64.max : sum
     if try ExpiringHashDump.restore(call, expiry: expiry, &store) { return .ok }
+    if call.rules.exchangesDumps, !call.arguments.slice(3).starts(with: dumpMark) {
+      try store.meter.charge(2 * call.arguments.length(of: 3))
+      guard let dump = RDBDump(call[3], workMax: store.meter.unitsLeft) else { throw damaged }
+      try RedisDump.restore(dump, expiry: expiry, call, &store)
+      return .ok
+    }
     let (kind, parts) = try content(of: call[3], &store)
     guard let collection = try filled(kind, with: parts, call, &store) else {
       let value = StoredValue(kind: kind, payload: parts.first ?? [], expiry: expiry)

@@ -15,7 +15,7 @@ enum HyperLogLogCommands {
   ) throws(CommandError) -> Reply {
     let old = try StoredString.find(call.key, in: call.namespace, &store)
     try store.meter.charge(HyperLogLog.readingWork)
-    var count = try old.map { old throws(CommandError) in try Self.count(old, call.rules) } ?? HyperLogLog()
+    var count = try old.map { old throws(CommandError) in try Self.count(old, &store) } ?? HyperLogLog()
     var isChanged = old == nil
     for element in call.arguments.dropFirst(2) {
       try store.meter.charge(50 + element.count)
@@ -49,7 +49,7 @@ enum HyperLogLogCommands {
     for key in call.arguments.dropFirst() {
       guard let value = try StoredString.find(key, in: call.namespace, &store) else { continue }
       try store.meter.charge(HyperLogLog.readingWork + HyperLogLog.visitingWork)
-      let next = try count(value, call.rules)
+      let next = try count(value, &store)
       if merged == nil {
         merged = next
       } else {
@@ -59,8 +59,12 @@ enum HyperLogLogCommands {
     return merged
   }
 
-  private static func count(_ value: StoredValue, _ rules: Rules) throws(CommandError) -> HyperLogLog {
-    guard let count = HyperLogLog(value.payload, rules: rules) else {
+  private static func count(_ value: StoredValue, _ store: inout Keyspace) throws(CommandError) -> HyperLogLog
+  {
+    let isSparse = store.rules.readsSparseCounts && HyperLogLog.isSparse(value.payload)
+    if isSparse { try store.meter.charge(HyperLogLog.visitingWork) }
+    let count = isSparse ? HyperLogLog(sparse: value.payload) : HyperLogLog(value.payload, rules: store.rules)
+    guard let count else {
       throw .wrongType("Key is not a valid HyperLogLog string value.")
     }
     return count

@@ -115,7 +115,7 @@ enum NodeLink {
     return try open(endpoint, seconds: seconds).issuer ?? ""
   }
 
-  private static func connect(
+  static func connect(
     to endpoint: Endpoint, by deadline: Int, _ seconds: Int
   ) throws(NodeError) -> Int32 {
     var hints = addrinfo()

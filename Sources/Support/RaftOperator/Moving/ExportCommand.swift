@@ -1,0 +1,91 @@
+import ArgumentParser
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftRDB
+import RaftStore
+import RaftSystem
+
+struct ExportCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "export", abstract: "Save the data to a file that Redis 7 and Valkey load.",
+    discussion: """
+      The file has the numbered databases and the functions, as they were at one moment after the command started. \
+      The command names what Redis has no place for, and then ends with status 1.
+      """)
+
+  @Argument(help: "The file. It must not exist yet.", completion: .file()) var file: String
+
+  @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
+  var namespace: String?
+
+  @OptionGroup var node: NodeOptions
+
+  func perform() throws {
+    guard access(file, F_OK) != 0 else {
+      throw VolumeRefusal.noVolume("\(file) already exists; choose another name")
+    }
+    let (line, draft) = (ProgressLine(), try Self.onDisk { try WrittenFile(draft: "\(file).partial") })
+    defer {
+      line.end()
+      unlink(draft.path)
+    }
+    func omit(_ what: String) {
+      line.end()
+      StandardError.write("raftnode: not exported: \(what)")
+    }
+    var bytes = 0
+    let only = namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
+    let export = try RDBExport(try download(line), only: only) { key, reason in
+      omit("\(key.quoted) in database \(key.database): \(reason)")
+    } output: { piece in
+      try Self.onDisk { try draft.append(piece[...]) }
+      bytes += piece.count
+      line.tell("writing \(file): \(bytes >> 20) MiB")
+    }
+    try Self.onDisk { try draft.finish(as: file) }
+    for (name, keys) in export.otherNamespaces {
+      omit(
+        "\(keys) keys of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace")
+    }
+    line.end()
+    let omitted = export.omissions
+    print(
+      node.json
+        ? JSONLine.text([
+          "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
+          "not_exported": omitted,
+        ])
+        : "\(file): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
+    )
+    guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  private static func onDisk<Value>(_ body: () throws -> Value) throws(VolumeRefusal) -> Value {
+    do { return try body() } catch { throw .failed("\(error)") }
+  }
+
+  /// Has the first node that answers make a copy of its state, and fetches it.
+  private func download(_ line: ProgressLine) throws -> SnapshotRecords {
+    let address = node.addresses.dropLast().first {
+      (try? NodeLink.askOnce(NodeRequest("ping"), at: $0, seconds: node.patience)) != nil
+    }
+    let ip = address ?? node.addresses.last ?? ""
+    // Making the copy takes as long as the data is large.
+    let taken = try NodeLink.askOnce(NodeRequest("snapshot"), at: ip, seconds: max(node.patience, 600))
+    guard let id = taken.fields["data"]?["id"]?.string,
+      let size: UInt64 = taken.fields["data"]?["bytes"]?.integer()
+    else { throw NodeError.unreadable(ip) }
+    return try SnapshotRecords { offset in
+      guard offset < size else { return [] }
+      line.tell("receiving the data: \(offset >> 20) of \(size >> 20) MiB")
+      var request = NodeRequest("snapshot", [("id", id)])
+      request.add("offset", offset)
+      let reply = try NodeLink.askOnce(request, at: ip, seconds: node.patience)
+      guard let text = reply.fields["data"]?["piece"]?.string, let piece = Bytes(base64: text.utf8),
+        !piece.isEmpty
+      else { throw NodeError.unreadable(ip) }
+      return piece
+    }
+  }
+}

@@ -1,0 +1,216 @@
+import RaftCore
+import RaftKV
+import RaftRDB
+import RaftTransport
+
+/// The node that receives an import, over several pipelined connections. A node runs one group of a connection's
+/// commands at a time, so with only one it would be idle while it waits for the disks.
+final class ImportTarget {
+  /// What an answer belongs to.
+  private enum Purpose {
+    case key(RDBKey)
+    /// Strings that were sent as one MSET.
+    case strings([Pair])
+    case selection
+    /// A command of ``run(_:)``.
+    case result
+  }
+
+  private typealias Pair = (key: RDBKey, value: Bytes)
+
+  /// One connection, with the commands that it hasn't answered yet.
+  private final class Lane {
+    let link: RedisLink
+    var database: UInt64 = 0
+    var waiting: [Purpose] = []
+    var answered = 0
+    /// The bytes since the lane's turn began.
+    var turnBytes = 0
+
+    init(_ link: RedisLink) { self.link = link }
+
+    var waitingCount: Int { waiting.count - answered }
+  }
+
+  private static let laneCount = 4
+  /// The size of the commands that a lane gets in a row, and of those that may be unsent.
+  private static let turnBytes = 256 << 10
+  private static let waitingMax = 8_192
+
+  /// Receives each key for which the node has refused a command.
+  var refused: (RDBKey, String) -> Void = { _, _ in }
+  /// Runs regularly while commands are sent.
+  var meanwhile: () throws -> Void = {}
+
+  private let lanes: [Lane]
+  private var turn = 0
+  private var kept: [RedisAnswer] = []
+  /// The strings for the next MSET, and those of a refused one.
+  private var (strings, refusedStrings) = ([Pair](), [Pair]())
+  /// Whether the node has taken every MSET so far.
+  private var joinsStrings = true
+  /// The answers to SELECT and DBSIZE, for each database so far.
+  private var databases: [UInt64: (refusal: String?, wasEmpty: Bool)] = [:]
+
+  /// Connects to the first node that answers, and logs in.
+  init(_ node: NodeOptions) throws {
+    var errors: [NodeError] = []
+    for endpoint in try NodeAddresses.endpoints(node.givenIP) {
+      do throws(NodeError) {
+        lanes = try (0..<Self.laneCount).map { _ throws(NodeError) in
+          Lane(try Self.open(endpoint, seconds: node.patience))
+        }
+        return
+      } catch {
+        guard case .unreachable = error else { throw error }
+        errors.append(error)
+      }
+    }
+    throw errors.count == 1 ? errors[0] : NodeError.nobody(errors)
+  }
+
+  private static func open(_ endpoint: Endpoint, seconds: Int) throws(NodeError) -> RedisLink {
+    let link = try RedisLink(to: endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
+    let login = Password.login.map { [Bytes("AUTH".utf8), Bytes($0.user.utf8), Bytes($0.password.utf8)] }
+    guard let failure = try link.ask(login ?? [Bytes](command: "PING")).failure else { return link }
+    let advice =
+      failure.hasPrefix("NOAUTH")
+      ? ". Add --user NAME, and set the password in \(Password.variable)"
+      : failure.hasPrefix("ERR") && NodeSecurity.context == nil
+        ? ". If the cluster has a key, add --key FILE" : ""
+    throw .notInTime("\(link.address) refuses the connection: \(failure)\(advice)")
+  }
+
+  /// Returns the name of a database for SELECT. Nodes have only 16 numbers, but any number of names.
+  static func name(of database: UInt64) -> String {
+    database < Databases.count ? "\(database)" : "db\(database)"
+  }
+
+  /// Returns the databases that mirror those of a source, if it tells how many it has.
+  static func databases(_ count: UInt64?) -> Range<UInt64> {
+    0..<min(max(count ?? 0, UInt64(Databases.count)), 1_024)
+  }
+
+  /// Returns the reason why a database can't be used, and whether it had no keys when it was first asked for.
+  ///
+  /// This waits for the answer. Counter-example to a pipeline: a user lacks the right to database 3, so SELECT fails,
+  /// and the following keys overwrite those of database 0.
+  func state(of database: UInt64) throws -> (refusal: String?, wasEmpty: Bool) {
+    if let known = databases[database] { return known }
+    try drain()
+    let lane = lanes[0]
+    let answers = try lane.link.ask(all: [Self.selection(database), [Bytes](command: "DBSIZE")])
+    if answers[0].failure == nil { lane.database = database }
+    databases[database] = (answers[0].failure, answers[1] == .integer(0))
+    return try state(of: database)
+  }
+
+  private static func selection(_ database: UInt64) -> [Bytes] {
+    [Bytes](command: "SELECT \(name(of: database))")
+  }
+
+  // MARK: - Sending
+
+  /// Announces commands that needn't follow the earlier ones, so that another connection may take them.
+  func beginKey() throws {
+    guard lanes[turn].turnBytes >= Self.turnBytes else { return }
+    lanes[turn].turnBytes = 0
+    try exchange()
+    turn = (turn + 1) % lanes.count
+  }
+
+  /// Sends a command for a key whose database can be used. An error goes to ``refused``.
+  func send(_ command: [Bytes], for key: RDBKey) throws { try send(command, in: key.database, .key(key)) }
+
+  /// Sets a string without an expiry. Short ones are joined, because one MSET is less work for the nodes than many
+  /// SETs. If it's refused, they are sent again one by one, to learn which key is at fault.
+  func set(_ key: RDBKey, to value: Bytes) throws {
+    guard joinsStrings, key.name.count + value.count <= 4 << 10 else {
+      return try send([Bytes("SET".utf8), key.name, value], for: key)
+    }
+    if strings.count == 64 || strings.first?.key.database != key.database { try sendStrings() }
+    strings.append((key, value))
+  }
+
+  private func sendStrings() throws {
+    guard let database = strings.first?.key.database else { return }
+    var command = [Bytes("MSET".utf8)]
+    for (key, value) in strings { command += [key.name, value] }
+    try send(command, in: database, .strings(Swift.exchange(&strings, with: [])))
+  }
+
+  /// Runs commands in order, after all earlier ones, and returns their answers.
+  func run(_ commands: [(database: UInt64, words: [Bytes])]) throws -> [RedisAnswer] {
+    for command in commands {
+      guard let refusal = try state(of: command.database).refusal else { continue }
+      throw NodeError.notInTime("database \(command.database) can't be used: \(refusal)")
+    }
+    try drain()
+    for command in commands { try send(command.words, in: command.database, .result) }
+    try drain()
+    defer { kept = [] }
+    return kept
+  }
+
+  /// Waits until all commands are answered.
+  func drain() throws {
+    try sendStrings()
+    try wait { lanes.allSatisfy { $0.waitingCount == 0 } }
+    guard !refusedStrings.isEmpty else { return }
+    for (key, value) in Swift.exchange(&refusedStrings, with: []) { try set(key, to: value) }
+    try drain()
+  }
+
+  private func send(_ command: [Bytes], in database: UInt64, _ purpose: Purpose) throws {
+    let lane = lanes[turn]
+    if lane.database != database {
+      lane.link.queue(Self.selection(database))
+      lane.waiting.append(.selection)
+      lane.database = database
+    }
+    let before = lane.link.unsentBytes
+    lane.link.queue(command)
+    lane.waiting.append(purpose)
+    // Short commands count for more, so that a turn has about as many as the node runs at once.
+    lane.turnBytes += max(lane.link.unsentBytes - before, 256)
+    try wait { lane.link.unsentBytes < 2 * Self.turnBytes && lane.waitingCount < Self.waitingMax }
+  }
+
+  private func wait(until isDone: () -> Bool) throws {
+    guard !isDone() else { return }
+    let start = NodeLink.milliseconds
+    while true {
+      try exchange()
+      guard !isDone() else { return }
+      for lane in lanes where lane.waitingCount > 0 { try lane.link.checkSilence(since: start) }
+      RedisLink.wait(for: lanes.filter { $0.waitingCount > 0 }.map(\.link))
+    }
+  }
+
+  private func exchange() throws {
+    for lane in lanes where lane.waitingCount > 0 {
+      try lane.link.exchange()
+      while lane.waitingCount > 0, let answer = try lane.link.answer() { try take(answer, of: lane) }
+      lane.waiting.removeFirst(lane.answered)
+      lane.answered = 0
+    }
+    try meanwhile()
+  }
+
+  private func take(_ answer: RedisAnswer, of lane: Lane) throws(NodeError) {
+    let purpose = lane.waiting[lane.answered]
+    lane.answered += 1
+    if case .result = purpose { kept.append(answer) }
+    guard let failure = answer.failure else { return }
+    // These errors are about the cluster, so the following keys would fare no better.
+    switch (purpose, ["TRYAGAIN", "UNKNOWN", "OOM", "NOAUTH"].contains(where: failure.hasPrefix)) {
+    case (.selection, _), (_, true):
+      throw .notInTime("\(lane.link.address) has stopped the import: \(failure)")
+    case (.key(let key), _): refused(key, failure)
+    case (.strings(let pairs), _):
+      joinsStrings = false
+      refusedStrings += pairs
+    case (.result, _): break
+    }
+  }
+}

@@ -1,0 +1,145 @@
+import RaftCore
+import RaftKV
+import RaftProcess
+
+/// What a Redis sends to a replica: a file with its data, and then every change as a command.
+///
+/// Changes wait in a temporary file. Counter-example to leaving them with Redis while the data is imported: after
+/// 256 MiB, it drops the replica.
+final class ReplicaFeed {
+  /// The offset of Redis's changes up to which they are in the cluster. Redis is told, so that its WAIT counts them.
+  var applied: UInt64 = 0
+  /// The offset up to which ``next()`` has returned changes.
+  var offset: UInt64 { start + changes.takenBytes }
+  private(set) var link: RedisLink
+
+  private let source: RedisSource
+  private let seconds: Int
+  /// The name of the history that the offsets refer to.
+  private var history = ""
+  private var (start, received): (UInt64, UInt64) = (0, 0)
+  private let backlog: ScratchFile
+  private var backlogOffset: UInt64 = 0
+  private var changes = AnswerBuffer()
+  private var acknowledgedAt = 0
+
+  /// A Redis pings its replicas every ten seconds by default, and gives up on them after a minute.
+  private static let silenceMilliseconds = 60_000
+
+  init(_ source: RedisSource, seconds: Int) throws {
+    (self.source, self.seconds) = (source, seconds)
+    backlog = try ScratchFile()
+    link = try source.open(seconds: seconds)
+  }
+
+  /// Asks for the changes from an offset on, and returns the words of the answer.
+  private func request(_ position: String) throws(NodeError) -> [Substring] {
+    _ = try link.ask("REPLCONF capa eof capa psync2")
+    link.queue([Bytes](command: "PSYNC \(position)"))
+    let answer = try nextLine()
+    guard answer.hasPrefix("+") else {
+      throw .notInTime(
+        "the source \(source.endpoint) accepts no replica: \(answer.dropFirst().prefix(300)). "
+          + "Allow PSYNC and REPLCONF, or import a file that it has saved")
+    }
+    return answer.split(separator: " ")
+  }
+
+  /// Redis sends empty lines while it prepares the file.
+  private func nextLine() throws(NodeError) -> String {
+    while true {
+      let line = try link.receive { try $0.line() }
+      if !line.isEmpty { return line }
+    }
+  }
+
+  /// Receives the file with the data.
+  func receiveFile(_ line: ProgressLine) throws -> ScratchFile {
+    let answer = try request("? -1")
+    guard answer.count == 3, answer[0] == "+FULLRESYNC", let offset = UInt64(answer[2]), offset < 1 << 63
+    else {
+      throw link.unreadable
+    }
+    (history, start, received, applied) = (String(answer[1]), offset, offset, 0)
+    // The file has either a length before it, or the same 40 bytes before and after it.
+    let (head, file) = (try nextLine(), try ScratchFile())
+    let mark = head.hasPrefix("$EOF:") ? Bytes(head.utf8.dropFirst(5)) : nil
+    guard let length = mark == nil ? Int(head.dropFirst()) : .max, length >= 0, mark?.count ?? 40 == 40 else {
+      throw link.unreadable
+    }
+    var tail = Bytes()
+    while file.bytes < length, tail != mark {
+      let piece = try link.receive { $0.count > 0 ? $0.take(upTo: length - Int(file.bytes)) : nil }
+      try file.append(piece)
+      tail = (tail + piece.suffix(40)).suffix(40)
+      line.tell("receiving the data of \(source.endpoint): \(file.bytes >> 20) MiB")
+    }
+    return file
+  }
+
+  /// Moves the changes that have arrived to the backlog, without waiting. If the connection is lost, it continues
+  /// on a new one.
+  func receive() throws {
+    do {
+      if NodeLink.milliseconds - acknowledgedAt >= 1_000 { acknowledge() }
+      // A limit lets the import proceed, however fast the changes come.
+      for _ in 0..<256 {
+        let hasMore = try link.exchange()
+        received += UInt64(link.input.count)
+        try backlog.append(link.input.take(upTo: .max))
+        guard hasMore else { break }
+      }
+      // Acknowledgements count as activity of the link, so only arrivals tell that Redis is there.
+      if received > heard.offset { heard = (received, NodeLink.milliseconds) }
+      guard NodeLink.milliseconds - heard.time > max(Self.silenceMilliseconds, seconds * 1_000) else {
+        return
+      }
+    } catch is NodeError {}
+    try reconnect()
+  }
+
+  private lazy var heard = (offset: received, time: NodeLink.milliseconds)
+
+  func acknowledge() {
+    acknowledgedAt = NodeLink.milliseconds
+    link.queue([Bytes](command: "REPLCONF ACK \(applied)"))
+  }
+
+  private func reconnect() throws {
+    let deadline = NodeLink.milliseconds + seconds * 1_000
+    while true {
+      do throws(NodeError) {
+        link = try source.open(seconds: seconds)
+        let answer = try request("\(history) \(received + 1)")
+        guard answer.first == "+CONTINUE" else { break }
+        if answer.count > 1 { history = String(answer[1]) }
+        heard.time = NodeLink.milliseconds
+        return
+      } catch {
+        guard NodeLink.milliseconds < deadline else { throw error }
+        RedisLink.wait(for: [])
+      }
+    }
+    // A replica would now drop its data and start over. But the source may have restarted without any, and clients
+    // may already be using the cluster.
+    throw NodeError.notInTime(
+      "the connection to \(source.endpoint) was lost, and it no longer has the changes since then. "
+        + "Raise its repl-backlog-size, and run the import again with --flush")
+  }
+
+  /// Returns the next change that has arrived.
+  func next() throws -> [Bytes]? {
+    while true {
+      do { if let change = try changes.answer() { return change.items.compactMap(\.bytes) } } catch {
+        throw link.unreadable
+      }
+      guard backlogOffset < backlog.bytes else { return nil }
+      let piece = try backlog.read(max(1 << 20, changes.count), at: backlogOffset)
+      changes.append(piece)
+      backlogOffset += UInt64(piece.count)
+      guard backlogOffset == backlog.bytes else { continue }
+      try backlog.removeAll()
+      backlogOffset = 0
+    }
+  }
+}

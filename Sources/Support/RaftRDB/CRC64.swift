@@ -1,0 +1,37 @@
+import RaftCore
+
+/// The checksum of files and dumps: CRC-64 with the Jones polynomial, reflected, starting at 0.
+enum CRC64 {
+  /// Eight tables of 256 values. Table `n` has the effect of a byte that `n` more bytes follow.
+  private static let tables: [UInt64] = {
+    var tables = (0..<256).map { byte in
+      (0..<8).reduce(UInt64(byte)) { sum, _ in sum >> 1 ^ (sum & 1 == 0 ? 0 : 0x95AC_9329_AC4B_C9B5) }
+    }
+    for index in 0..<7 * 256 { tables.append(tables[index] >> 8 ^ tables[Int(tables[index] & 0xFF)]) }
+    return tables
+  }()
+
+  /// Returns the checksum of the bytes that had the checksum `start`, followed by `bytes`.
+  static func extend(_ start: UInt64, by bytes: ArraySlice<UInt8>) -> UInt64 {
+    tables.withUnsafeBufferPointer { table in
+      bytes.withUnsafeBytes { bytes in extend(start, by: bytes, table) }
+    }
+  }
+
+  private static func extend(
+    _ start: UInt64, by bytes: UnsafeRawBufferPointer, _ table: UnsafeBufferPointer<UInt64>
+  ) -> UInt64 {
+    var (sum, offset) = (start, 0)
+    while offset + 8 <= bytes.count {
+      let word = sum ^ bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self).littleEndian
+      let (low, high) = (Int(word & 0xFFFF_FFFF), Int(word >> 32))
+      sum = table[0x700 + low & 0xFF] ^ table[0x600 + (low >> 8) & 0xFF]
+      sum ^= table[0x500 + (low >> 16) & 0xFF] ^ table[0x400 + low >> 24]
+      sum ^= table[0x300 + high & 0xFF] ^ table[0x200 + (high >> 8) & 0xFF]
+      sum ^= table[0x100 + (high >> 16) & 0xFF] ^ table[high >> 24]
+      offset += 8
+    }
+    for byte in bytes[offset...] { sum = sum >> 8 ^ table[Int(UInt8(truncatingIfNeeded: sum) ^ byte)] }
+    return sum
+  }
+}

@@ -1,0 +1,137 @@
+import RaftCore
+
+/// Writes a file or a dump that Redis 7.0 and all later versions read. It uses the plain encodings, which need no
+/// look at a whole collection. Redis packs small ones when it loads them.
+package final class RDBWriter {
+  private static let version: UInt64 = 10
+
+  private var bytes = Bytes()
+  /// The checksum of the bytes that ``output`` has received.
+  private var checksum: UInt64 = 0
+  private let output: ((Bytes) -> Void)?
+
+  /// Starts the dump of one value.
+  package init() { output = nil }
+
+  /// Starts a file, which `output` receives in pieces.
+  package init(file output: @escaping (Bytes) -> Void) {
+    self.output = output
+    bytes = Bytes("REDIS00\(Self.version)".utf8)
+  }
+
+  /// Returns the dump.
+  ///
+  /// - Parameter mark: A byte after the value, which Redis ignores.
+  package func finishDump(mark: UInt8? = nil) -> Bytes {
+    if let mark { bytes.append(mark) }
+    bytes.append(Self.version, littleEndian: 2)
+    return RDBDump.sealed(bytes)
+  }
+
+  package func finishFile() {
+    write(.end)
+    flush()
+    bytes.append(checksum, littleEndian: 8)
+    flush()
+  }
+
+  private func flush() {
+    guard let output else { return }
+    checksum = CRC64.extend(checksum, by: bytes[...])
+    output(bytes)
+    bytes.removeAll(keepingCapacity: true)
+  }
+
+  // MARK: - The parts of a file
+
+  package func write(note name: String, _ text: String) {
+    write(.note)
+    write(Bytes(name.utf8))
+    write(Bytes(text.utf8))
+  }
+
+  package func write(library: Bytes) {
+    write(.library)
+    write(library)
+  }
+
+  package func select(database: Int) {
+    write(.database)
+    write(length: UInt64(database))
+  }
+
+  /// Starts a value. A string follows, or the length of a collection and then its members, or a stream.
+  ///
+  /// - Parameter key: The key in a file; nil in a dump.
+  package func begin(_ kind: RDBKind, key: Bytes?, expiry: UInt64? = nil) {
+    if let expiry {
+      write(.expiry)
+      write(time: expiry)
+    }
+    let type: RDBType =
+      switch kind {
+      case .string: .string
+      case .list: .list
+      case .set: .set
+      case .sortedSet: .sortedSet
+      case .hash: .hash
+      case .stream: .streamWithCounts
+      case .module: .module
+      }
+    bytes.append(type.rawValue)
+    if let key { write(key) }
+  }
+
+  // MARK: - Numbers and strings
+
+  private func write(_ code: RDBOpcode) { bytes.append(code.rawValue) }
+
+  package func write(length: UInt64) {
+    switch length {
+    case ..<0x40: bytes.append(UInt8(length))
+    case ..<0x4000: bytes.append(length | 0x4000, bigEndian: 2)
+    case ..<0x1_0000_0000: bytes.append(length | 0x80 << 32, bigEndian: 5)
+    default:
+      bytes.append(0x81)
+      bytes.append(length, bigEndian: 8)
+    }
+  }
+
+  package func write(_ string: Bytes) {
+    write(length: UInt64(string.count))
+    bytes += string
+    if bytes.count >= 1 << 20 { flush() }
+  }
+
+  package func write(score: Double) { bytes.append(score.bitPattern, littleEndian: 8) }
+
+  func write(time: UInt64) { bytes.append(min(time, UInt64(Int64.max)), littleEndian: 8) }
+
+  func write(_ id: RDBStreamID) {
+    write(length: id.time)
+    write(length: id.number)
+  }
+
+  func write(raw id: RDBStreamID) { bytes += id.raw }
+}
+
+extension RDBStreamID {
+  var raw: Bytes {
+    var bytes = Bytes()
+    bytes.append(time, bigEndian: 8)
+    bytes.append(number, bigEndian: 8)
+    return bytes
+  }
+}
+
+extension Bytes {
+  /// Appends the lowest `count` bytes of a number, lowest first.
+  mutating func append(_ number: UInt64, littleEndian count: Int) {
+    for index in 0..<count { append(UInt8(truncatingIfNeeded: number >> UInt64(8 * index))) }
+  }
+
+  /// Appends the lowest `count` bytes of a number, highest first.
+  mutating func append(_ number: UInt64, bigEndian count: Int) {
+    append(number.byteSwapped >> UInt64(64 - 8 * count), littleEndian: count)
+  }
+}

@@ -1,0 +1,164 @@
+import Foundation
+import RaftCore
+import Testing
+
+@testable import RaftRDB
+
+private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
+
+/// The contents of a file.
+private struct Contents {
+  var values: [RDBKey: [RDBItem]] = [:]
+  var expiries: [RDBKey: UInt64] = [:]
+  var libraries: [Bytes] = []
+
+  init(_ file: Bytes, pieceBytes: Int = .max) throws {
+    var (rest, events, key) = (file[...], [RDBEvent](), RDBKey([], in: 0))
+    let input = RDBInput {
+      defer { rest = rest.dropFirst(pieceBytes) }
+      return Bytes(rest.prefix(pieceBytes))
+    }
+    try RDBFile.read(input) { events.append($0) }
+    for event in events {
+      switch event {
+      case .library(let text): libraries.append(text)
+      case .key(let next, _, let expiry): (key, expiries[next]) = (next, expiry)
+      case .item(let item): values[key, default: []].append(item)
+      case .end: break
+      }
+    }
+  }
+
+  subscript(name: String, database: UInt64 = 0) -> [RDBItem] {
+    values[RDBKey(bytes(name), in: database)] ?? []
+  }
+}
+
+/// `Scripts/record-rdb.py` has made the files.
+@Suite("The files of Redis")
+struct RDBFileTests {
+  private static let farFuture: UInt64 = 4_102_444_800_000
+
+  private func file(_ name: String) throws -> Bytes {
+    let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+    return Bytes(try Data(contentsOf: folder.appendingPathComponent("Files/\(name).rdb")))
+  }
+
+  /// Returns a file without a checksum.
+  private func file(of parts: Bytes) -> Bytes {
+    bytes("REDIS0010") + parts + [0xFF] + Bytes(repeating: 0, count: 8)
+  }
+
+  @Test(
+    "have the same values in all versions", arguments: ["redis-6.2", "redis-7.0", "redis-8.8", "valkey-9.1"])
+  func values(_ name: String) throws {
+    let found = try Contents(try file(name), pieceBytes: 7)
+    let limits = [7, 12, 15, 23, 31, 63].flatMap {
+      [Int128(1) << $0 - 1, -(Int128(1) << $0), Int128(1) << $0]
+    }
+    let numbers = ([0, 12, 13] + limits).map { "\($0)" }
+    let texts = [0, 63, 64, 125, 126, 300, 4_095, 4_096, 16_377, 16_378, 16_379].map {
+      String(repeating: "x", count: $0)
+    }
+    for number in numbers { #expect(found["number:\(number)"] == [.string(bytes(number))]) }
+    #expect(found["list"] == (numbers + texts + ["007"]).map { .element(bytes($0)) })
+    #expect(found["text"] == [.string(bytes(String(repeating: "compress me ", count: 100)))])
+    #expect(found.expiries.values.sorted() == [Self.farFuture, Self.farFuture + 1])
+    #expect(found["set:31"] == ["-2147483648", "1", "2147483647"].map { .element(bytes($0)) })
+    #expect(Set(found["set"]) == Set(["a", "", "5"].map { .element(bytes($0)) }))
+    #expect(found["hash"].contains(.field(bytes("2"), bytes("b"), expiry: nil)))
+    let scores: [(String, Double)] = [
+      ("a", -.infinity), ("7", -7), ("e", .leastNonzeroMagnitude), ("c", 0.1), ("d", 1e300), ("b", .infinity),
+    ]
+    #expect(found["scores"] == scores.map { .scored(bytes($0), $1) })
+    #expect(Set(found["scores:large"]).isSuperset(of: found["scores"]))
+    #expect(found["list:large", 3] == (0..<150).map { .element(bytes("\($0)")) })
+    #expect(["set:large", "hash:large", "scores:large"].map { found[$0, 3].count } == [151, 151, 150])
+    #expect(found.libraries.count == (name == "redis-6.2" ? 0 : 1))
+  }
+
+  @Test("have streams with their groups", arguments: ["redis-6.2", "redis-7.0", "redis-8.8", "valkey-9.1"])
+  func streams(_ name: String) throws {
+    let found = try Contents(try file(name))
+    let stream = found["stream", 3]
+    #expect(stream.first == .entry(RDBStreamID(1, 200), [bytes("a"), bytes("2")]))
+    #expect(stream.contains(.entry(RDBStreamID(62, 201), ["0", "1", "2", "3"].map(bytes))))
+    let (deleted, added) = name == "redis-6.2" ? (RDBStreamID.zero, 128) : (RDBStreamID(30, 200), 131)
+    #expect(
+      stream[128] == .streamState(last: RDBStreamID(1 << 63 + 5, 0), deleted: deleted, added: UInt64(added)))
+    func outline(_ items: [RDBItem]) -> String {
+      items.compactMap {
+        switch $0 {
+        case .group(let name, _, _), .consumer(let name, _): "\(String(decoding: name, as: UTF8.self)):"
+        case .pending(let id, _, let count): "\(id.time)-\(id.number)x\(count)"
+        default: nil
+        }
+      }.joined(separator: " ")
+    }
+    #expect(
+      outline(stream)
+        == "one: ada: 0-201x1 1-200x1 2-200x1 2-201x1 bob: 1-201x7 idle: two: ada: 0-201x1 1-200x1")
+    #expect(outline(found["released", 9]).hasSuffix(name == "redis-8.8" ? " : 1-1x1" : "ada: 1-1x1"))
+  }
+
+  @Test("have the expiry times of fields", arguments: ["redis-8.8", "valkey-9.1"])
+  func fieldExpiries(_ name: String) throws {
+    let found = try Contents(try file(name))
+    for (key, text) in [("fields", "x"), ("fields:large", String(repeating: "x", count: 65))] {
+      let expected: Set<RDBItem> = [
+        .field(bytes("a"), bytes(text), expiry: Self.farFuture),
+        .field(bytes("b"), bytes("2"), expiry: Self.farFuture + 5),
+        .field(bytes("c"), bytes("3"), expiry: nil),
+      ]
+      #expect(Set(found[key, 9]) == expected)
+    }
+  }
+
+  @Test("are rejected if they are truncated, or any byte differs", arguments: ["redis-6.2", "redis-8.8"])
+  func damage(_ name: String) throws {
+    let whole = try file(name)
+    for position in stride(from: 0, to: whole.count, by: 211) {
+      #expect(throws: RDBError.truncated) { try Contents(Bytes(whole[..<position])) }
+      var changed = whole
+      changed[position] ^= UInt8(position % 255 + 1)
+      #expect(throws: RDBError.self) { try Contents(changed) }
+    }
+    #expect(throws: RDBError.self) { try Contents(whole + bytes("*1\r\n$4\r\nPING\r\n")) }
+  }
+
+  @Test("may have values of modules, which are named and passed")
+  func modules() throws {
+    let type: Bytes = [0x81, 0x45, 0xE2, 0x52, 0x38, 0xDF, 0x91, 0x2C, 0x03]
+    let found = try Contents(file(of: [7, 1, 0x6D] + type + [2, 9, 5, 1, 0x78, 0] + [0, 1, 0x6B, 1, 0x76]))
+    #expect(found["m"] == [.skipped("its type, ReJSON-RL, belongs to a module of Redis")])
+    #expect(found["k"] == [.string(bytes("v"))])
+  }
+
+  @Test("can't make the reader allocate or work by a false length")
+  func falseLengths() {
+    let huge: Bytes = [0x81] + Bytes(repeating: 0xFF, count: 8)
+    for value in [[0, 0] + huge, [1, 0] + huge, [15, 0] + huge, [0, 0, 0xC3, 1, 0x80, 3, 0, 0, 0, 0]] {
+      #expect(throws: RDBError.self) { try Contents(file(of: value)) }
+    }
+    let writer = RDBWriter()
+    writer.begin(.string, key: nil)
+    writer.write(Bytes(repeating: 1, count: 1_000))
+    #expect(throws: RDBError.overBudget) { try RDBDump(writer.finishDump(), workMax: 999)?.read { _ in } }
+  }
+
+  @Test("have the checksum that Redis documents")
+  func checksum() { #expect(CRC64.extend(0, by: bytes("123456789")[...]) == 0xE9C6_D914_C4B8_D9CA) }
+
+  @Test("get a large collection in pieces, with the expiry of each field after the field")
+  func pieces() throws {
+    var sent: [[Bytes]] = []
+    var commands = RDBCommands(key: bytes("k"), .hash, expiry: 99, now: 10) { sent.append($0) }
+    for number in 0..<1_502 {
+      try commands.take(.field(bytes("\(number)"), [], expiry: [0: 10, 1: 11][number]))
+    }
+    try commands.finish()
+    #expect(sent.map(\.count) == [2_002, 6, 1_004, 3])
+    #expect(sent[1] == ["HPEXPIREAT", "k", "11", "FIELDS", "1", "1"].map(bytes))
+    #expect(sent[3] == ["PEXPIREAT", "k", "99"].map(bytes))
+  }
+}
