@@ -28,7 +28,7 @@ extension EndToEnd {
         let clients = try cluster.nodes.map { try RedisSocket(to: $0.port.number) }
         try cluster.nodes[0].configure("reply-limit", "1mb")
         #expect(
-          try EndedCommand(["config", "set", "work-limit", "1ms", "--ip", cluster.nodes[0].address]).end
+          try EndedCommand(["config", "set", "work-limit", "0.001", "--ip", cluster.nodes[0].address]).end
             == .exited(0))
         #expect(
           try EndedCommand(["config", "get", "work-limit", "--ip", cluster.nodes[1].address]).output
