@@ -278,6 +278,19 @@ struct ClientConnectionTests {
     #expect(client.connection.isFinished)
   }
 
+  @Test("no write starts beside an earlier one that may travel in parts")
+  func largeWritesKeepTheirPlace() {
+    var client = TestClient()
+    client.isHolding = true
+    let large = #"{"type":"put","key":"k","value":"\#(String(repeating: "x", count: 600_000))"}"#
+    client.send([put("k"), large, put("k"), put("k")].map { $0 + "\n" }.joined())
+    #expect(client.held.map(\.number) == [0, 1])
+    client.release()
+    #expect(client.held.map(\.number) == [1])
+    client.release()
+    #expect(client.held.map(\.number) == [2, 3])
+  }
+
   @Test("waiting requests are limited by their bytes")
   func waitingBytesLimit() {
     var options = JSONProtocolOptions()

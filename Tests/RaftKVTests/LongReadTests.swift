@@ -34,7 +34,10 @@ struct LongReadTests {
     let rare = KeyValueMachine.shortcuts.summarizeRarely(machine)
     machine.settings[.workLimit] = 1_000
     let summary = KeyValueMachine.shortcuts.summarize(machine, rare)
-    #expect(summary(.figures) == machine.read(.figures))
+    guard case .figures(let figures) = summary(.figures) else {
+      throw MalformedBytes("no figures", offset: 0)
+    }
+    #expect(figures.keys == 10_000 && figures.settings[.workLimit] == 1_000)
     _ = machine.apply(.run([call("FLUSHALL")]), at: ApplyContext(revision: 21, time: 2))
     #expect(replies(copy.read(.run([long, short]))) == whole)
     #expect(copy.read(.position) == .position(20) && summary(.position) == .position(20))

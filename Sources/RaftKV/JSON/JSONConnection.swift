@@ -81,6 +81,9 @@ package struct JSONConnection: Sendable {
   /// The number of these requests, counted from the first one, that have been started or don't need to be.
   private var startedCount = 0
   private var writesRunning = 0
+  /// Whether the latest operation is so large that it may travel in parts. The next write then waits for it.
+  /// Counter-example: a put of 3 MiB is followed by a small one of the same key, which passes it and is overwritten.
+  private var isLatestLarge = false
   private var readsRunning = 0
   /// The memory of waiting requests, in bytes.
   private var waitingBytes = 0
@@ -257,6 +260,7 @@ package struct JSONConnection: Sendable {
       startedCount += 1
       waitingBytes -= request.bytes
       startedBytes += request.template.bytes
+      isLatestLarge = request.bytes > 512 << 10
       count(request.operation, by: 1)
       return (firstNumber + UInt64(startedCount - 1), request.operation)
     }
@@ -266,7 +270,7 @@ package struct JSONConnection: Sendable {
   private func mayStart(_ operation: ClientOperation) -> Bool {
     switch operation {
     case .write, .writeOnce, .session, .administer, .logIn, .users, .backup, .verify:
-      readsRunning == 0 && (writesRunning == 0 || startedBytes < options.pipelinedBytesMax)
+      readsRunning == 0 && (writesRunning == 0 || !isLatestLarge && startedBytes < options.pipelinedBytesMax)
     case .read, .readStale, .watch, .snapshot:
       writesRunning == 0 && readsRunning < Self.readsRunningMax && answeredBytes < options.outputBytesMax
     case .status, .ping, .unwatch, .leases: readsRunning == 0 && writesRunning == 0
