@@ -108,14 +108,18 @@ struct SnapshotFileTests {
     let identity = NodeIdentity(node: NodeID(4), cluster: ClusterID(8), address: "127.0.0.1:4")
     let volume = folder.path + "/volume"
     let applied = entryID(3, 77)
-    try RestoredVolume.make(at: volume, last: applied, identity) { $0.put([1], for: [2]) }
+    try RestoredVolume.make(at: volume, last: applied, identity) {
+      $0.put([1], for: [2])
+      return 5
+    }
     let report = try VolumeCheck.report(on: volume) { _ in applied }
     #expect(report.defects == [])
     #expect(report.identity == identity)
     #expect(report.base == applied)
     #expect(report.configuration?.configuration.voters == [NodeID(4)])
+    #expect(report.configuration?.configuration.level == 5)
     let again = #expect(throws: VolumeRefusal.self) {
-      try RestoredVolume.make(at: volume, last: applied, identity) { _ in }
+      try RestoredVolume.make(at: volume, last: applied, identity) { _ in 5 }
     }
     #expect(again?.description.contains("is not empty") == true)
 

@@ -18,6 +18,10 @@ public struct KeyValueCondition: Hashable, Sendable {
   static func value(_ number: UInt64) -> KeyValueCondition {
     KeyValueCondition(field: "if_value", operand: number.json)
   }
+
+  static func value(_ text: String) -> KeyValueCondition {
+    KeyValueCondition(field: "if_value", operand: .string(text))
+  }
 }
 
 /// One of the writes that ``KeyValueStore/apply(_:timeout:)`` makes together.

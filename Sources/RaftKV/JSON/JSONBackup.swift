@@ -73,7 +73,7 @@ extension FieldReader {
   }
 }
 
-extension JSONClientHandler {
+extension JSONHandler {
   /// Runs a request about backups.
   func carryOut(_ request: BackupRequest, _ number: UInt64) {
     switch request {

@@ -10,7 +10,7 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   private var watchesMax: Int { options.watchesMax }
   private var lastNumber: UInt64 = 0
   /// The clients with watches. Each stays alive while it has any, at most until its connection ends.
-  private var followers: [UInt64: JSONClientHandler] = [:]
+  private var followers: [UInt64: JSONHandler] = [:]
   private var index = WatchIndex()
   private var watches = 0
   private var progressWatches: [WatchIndex.Entry] = []
@@ -62,7 +62,7 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
 
   /// Records the watches of a client that have started and ended.
   func note(
-    _ turns: [WatchTable.Turn], of handler: JSONClientHandler, isFollowing: Bool,
+    _ turns: [WatchTable.Turn], of handler: JSONHandler, isFollowing: Bool,
     on replica: KeyValueReplica
   ) {
     for turn in turns {
@@ -82,7 +82,7 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
 
   /// Wakes the watches that match the changes, and notifies their clients.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
-    var woken: [JSONClientHandler] = []
+    var woken: [JSONHandler] = []
     func wake(_ entry: WatchIndex.Entry, from index: UInt64) {
       guard let handler = followers[entry.client] else { return }
       if handler.wake(entry.watch, from: index) { woken.append(handler) }

@@ -47,7 +47,7 @@ extension FieldReader {
   }
 }
 
-extension JSONClientHandler {
+extension JSONHandler {
   /// Runs a request about checks.
   func carryOut(_ request: VerifyRequest, _ number: UInt64) {
     guard replica.currentStatus.checks != nil || replica.currentStatus.clusterID == nil else {

@@ -48,12 +48,12 @@ public final class ClientPort: @unchecked Sendable {
     }
   }
 
-  fileprivate func handler(
+  func handler(
     for client: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica
   ) -> any StreamHandler {
     switch client {
-    case .json: JSONClientHandler(connection, of: replica, in: context, among: jsonClients)
-    case .resp: RESPClientHandler(connection, of: replica, in: context, among: redisClients)
+    case .json: JSONHandler(connection, of: replica, in: context, among: jsonClients)
+    case .resp: RESPHandler(connection, of: replica, in: context, among: redisClients)
     case .http:
       HTTPClientHandler(
         connection, of: replica, in: context, outputBytesMax: redisClients.options.outputBytesMax,

@@ -17,7 +17,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   private var leaders = LeaderMemory()
   private var isWatchingLeader = false
   private var lastID: UInt64 = 0
-  private var handlers: [UInt64: RESPClientHandler] = [:]
+  private var handlers: [UInt64: RESPHandler] = [:]
 
   init(options: RESPOptions, feed: ChangeFeed) {
     (self.options, self.feed) = (options, feed)
@@ -30,13 +30,13 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   }
 
   /// Adds a client until its connection ends.
-  func add(_ handler: RESPClientHandler, _ id: UInt64) { handlers[id] = handler }
+  func add(_ handler: RESPHandler, _ id: UInt64) { handlers[id] = handler }
   func remove(_ id: UInt64) { handlers[id] = nil }
 
-  subscript(id: UInt64) -> RESPClientHandler? { handlers[id] }
+  subscript(id: UInt64) -> RESPHandler? { handlers[id] }
 
   /// All clients, in the order in which they connected.
-  var all: [RESPClientHandler] { handlers.keys.sorted().compactMap { handlers[$0] } }
+  var all: [RESPHandler] { handlers.keys.sorted().compactMap { handlers[$0] } }
 
   /// Starts to notify waiting and subscribed clients of newly applied changes.
   func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
@@ -73,7 +73,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// The messages that are sent together.
   private struct Round {
     var meter = WorkMeter()
-    var receivers: [RESPClientHandler] = []
+    var receivers: [RESPHandler] = []
   }
 
   private func deliver(_ text: Bytes, on channel: Channel, about event: KeyEvent?, _ round: inout Round) {

@@ -36,7 +36,21 @@ extension KeyValueCommand {
     case .by(_, let command): command.mayGrowData
     case .run(let calls, _):
       calls.contains { $0.arguments.mayGrowData }
-    case .change(let changes): changes.contains { $0.action != .delete }
+    case .change(let changes): changes.contains(where: \.mayGrowData)
+    }
+  }
+}
+
+extension KeyChange {
+  /// Counter-example to counting every write: on a full node, the holder of a lock can neither renew it nor fence a
+  /// deletion, so the worker that would make room loses its lock.
+  fileprivate var mayGrowData: Bool {
+    // The expected value null also matches an absent key.
+    let isPresent = condition.value.map { $0 != Bytes("null".utf8) } ?? false
+    return switch action {
+    case .delete: false
+    case .add(let amount): amount != 0 || !isPresent
+    case .put(let value, _): value != condition.value || !isPresent
     }
   }
 }

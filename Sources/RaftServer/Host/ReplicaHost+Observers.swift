@@ -23,10 +23,12 @@ extension ReplicaHost {
   /// Tells the observers if the state was replaced. Call this before entries are applied, because the event that says
   /// so comes after the commands that follow the gap.
   func noticeReplacement(_ running: Running<Machine>) {
-    if let observedIndex, running.driver.appliedIndex != observedIndex {
+    // In an idle cluster, a repair replaces the state without changing the index.
+    let isWithdrawn = running.driver.isWithdrawn
+    if let observedIndex, running.driver.appliedIndex != observedIndex || wasWithdrawn && !isWithdrawn {
       observers.changes.interrupt(with: ChangesMissed.snapshot)
     }
-    observedIndex = running.driver.appliedIndex
+    (observedIndex, wasWithdrawn) = (running.driver.appliedIndex, isWithdrawn)
   }
 
   /// Passes the commands of a job to the observers.
@@ -38,7 +40,8 @@ extension ReplicaHost {
     for change in record { observers.changes.send(change) }
   }
 
-  /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise.
+  /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise, and while it
+  /// serves no requests.
   var leadingTerm: Term? { isDraining || isStopped ? nil : running?.driver.leadingTerm }
 
   func noticeLeadership() {
@@ -51,6 +54,9 @@ extension ReplicaHost {
 
 extension Driver {
   fileprivate var leadingTerm: Term? {
-    mutating get { core.node.isLeader && core.lastApplied.term == core.node.term ? core.node.term : nil }
+    mutating get {
+      core.node.isLeader && !core.isWithdrawn && core.lastApplied.term == core.node.term
+        ? core.node.term : nil
+    }
   }
 }

@@ -66,6 +66,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// The last news for observers; see ReplicaHost+Observers.swift.
   var observedIndex: LogIndex?
   var observedTerm: Term?
+  var wasWithdrawn = false
 
   /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
   private var writers = TicketTable<AnyObject>()

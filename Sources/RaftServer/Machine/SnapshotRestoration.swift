@@ -4,15 +4,18 @@ import RaftStore
 extension Applier {
   /// Restores a snapshot file into an empty state, in chunks.
   ///
+  /// - Returns: The feature level of the state.
   /// - Throws: `StoreError` if this version can't read the file, or if it is damaged.
+  @discardableResult
   package static func restore(
     _ file: SnapshotFileReader, into state: MachineState, blank: Applier
-  ) throws(StoreError) {
+  ) throws(StoreError) -> UInt8 {
     var applier = blank
     try applier.keep(in: state)
     try applier.read(file, spilling: state)
     applier.commit()
     if let failure = applier.failure { throw failure }
+    return applier.level
   }
 
   /// Reads a snapshot file like ``restore(_:into:blank:)``.

@@ -13,10 +13,10 @@ public struct LeaderWorker: Sendable {
   /// - Throws: The error of the work, unless the replica had stopped leading by then.
   public func work() async throws {
     var last: Term?
-    for await case let term? in leadership.lossyStream(buffering: 1, withRecent: true) where term != last {
+    for await term in leadership.lossyStream(buffering: 1, withRecent: true) where term != last {
       guard !Task.isCancelled else { return }
       last = term
-      try await work(in: term)
+      if let term { try await work(in: term) }
     }
   }
 

@@ -12,11 +12,12 @@ package enum RestoredVolume {
   ///   - path: The folder.
   ///   - last: The last entry reflected in the state.
   ///   - identity: The node's identity in the new cluster.
-  ///   - fill: Writes the state.
+  ///   - fill: Writes the state, and returns its feature level. Counter-example to starting at level 1: the level
+  ///     rises only after a check of all data, and until then the node refuses most commands.
   /// - Throws: ``VolumeRefusal``.
   package static func make(
     at path: String, last: EntryID, _ identity: NodeIdentity,
-    _ fill: (MachineState) throws(StoreError) -> Void
+    _ fill: (MachineState) throws(StoreError) -> UInt8
   ) throws(VolumeRefusal) {
     if VolumeFolder.isFolder(path) {
       let names: [String]
@@ -37,18 +38,19 @@ package enum RestoredVolume {
 
   private static func write(
     to path: String, _ last: EntryID, _ identity: NodeIdentity,
-    _ fill: (MachineState) throws(StoreError) -> Void
+    _ fill: (MachineState) throws(StoreError) -> UInt8
   ) throws(StoreError) {
+    var store = try Volume.open(VolumeOptions(path: path), keepsState: true)
+    guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
+    let level = try fill(state)
     let configuration: Configuration
     do throws(ConfigurationError) {
       configuration = try Configuration(
-        voters: [Member(id: identity.node, address: identity.address, store: .durable)])
+        members: [Member(id: identity.node, address: identity.address, store: .durable)],
+        voters: [identity.node], level: level)
     } catch {
       throw .failed("\(error)")
     }
-    var store = try Volume.open(VolumeOptions(path: path), keepsState: true)
-    guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
-    try fill(state)
     try state.flush()
     try store.setIdentity(identity)
     try store.found(

@@ -87,6 +87,23 @@ struct KeyValueLockTests {
     }
   }
 
+  @Test("on a full node, an elected client keeps its lock, and can make room")
+  func fullNode() async throws {
+    var options = KeyValueStore.Options.patient
+    options.replica.dataBytesMax = 1 << 20
+    try await withStore(.embedded, options: options) { store, _ in
+      try await store.whileLeader(of: "cleaner", as: "me", lease: .seconds(3)) { token in
+        for key in ["a", "b"] { try await store.put(String(repeating: "x", count: 600_000), for: key) }
+        try await expectFailure(.dataFull) { try await store.put(1, for: "c") }
+        // The second renewal was certainly sent while the node was full.
+        let renewals = store.watch("cleaner#raftnode.leader", as: String.self)
+        #expect(try await renewals.collected(2).map(\.value) == ["me", "me"])
+        try await store.fenced(by: token).delete("a")
+      }
+      try await store.put(1, for: "c")
+    }
+  }
+
   @Test("a body is cancelled when the lock can't be renewed")
   func nodeGone() async throws {
     try await withStore(.client) { store, node in

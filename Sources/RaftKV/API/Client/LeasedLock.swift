@@ -34,10 +34,15 @@ struct LeasedLock: Sendable {
 
   /// Writes the lock's keys, and returns their version.
   private func write(
-    _ holder: UInt64, if condition: KeyValueCondition, until deadline: Deadline
+    _ holder: UInt64, isRenewal: Bool, until deadline: Deadline
   ) async throws(KeyValueError) -> UInt64 {
+    let condition: KeyValueCondition = isRenewal ? .value(holder) : .absent
     var writes = [KeyValueWrite.put(holder, for: LockKeys.lock(name), expiringIn: lease, if: condition)]
-    if let candidate { writes.append(.put(candidate, for: LockKeys.leader(name), expiringIn: lease)) }
+    if let candidate {
+      // A full node accepts a renewal only if each key keeps its value.
+      let same: KeyValueCondition? = isRenewal ? .value(candidate) : nil
+      writes.append(.put(candidate, for: LockKeys.leader(name), expiringIn: lease, if: same))
+    }
     do { return try await store.commit(writes, until: deadline).version } catch {
       var error = error
       error.key = name
@@ -55,7 +60,7 @@ struct LeasedLock: Sendable {
       var hold: Hold
       do {
         let since = ContinuousClock.now
-        let version = try await write(holder, if: .absent, until: store.deadline(nil))
+        let version = try await write(holder, isRenewal: false, until: store.deadline(nil))
         let token = FencingToken(number: version, lock: name, namespace: store.namespace, holder: holder)
         hold = Hold(token: token, since: since)
       } catch {
@@ -155,7 +160,7 @@ struct LeasedLock: Sendable {
 
   private func renew(_ hold: inout Hold, until deadline: Deadline) async throws(KeyValueError) {
     let since = ContinuousClock.now
-    _ = try await write(hold.token.holder, if: .value(hold.token.holder), until: deadline)
+    _ = try await write(hold.token.holder, isRenewal: true, until: deadline)
     hold.since = since
   }
 

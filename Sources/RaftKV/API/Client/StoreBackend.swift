@@ -72,7 +72,7 @@ final class EmbeddedNode: StoreBackend, @unchecked Sendable {
   ) {
     do {
       let connection = try dialer.dial(node.loop) { [node, port] connection in
-        let handler = JSONClientHandler(connection, of: node, in: port.context, among: port.jsonClients)
+        let handler = JSONHandler(connection, of: node, in: port.context, among: port.jsonClients)
         // The program holds the data itself, so no rule for users could keep anything from it.
         handler.login = .keyHolder
         connection.handler = handler

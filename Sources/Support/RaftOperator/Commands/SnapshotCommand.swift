@@ -93,8 +93,9 @@ struct SnapshotCommand: ParsableCommand {
       let blank = NodeApplier(KeyValueMachine(), options: ReplicaOptions())
       var paused: String?
       try RestoredVolume.make(at: volume, last: head.last, identity) { state throws(StoreError) in
-        try NodeApplier.restore(reader, into: state, blank: blank)
+        let level = try NodeApplier.restore(reader, into: state, blank: blank)
         paused = BackupState.pause(in: state)?.place
+        return level
       }
       return paused
     }

@@ -6,7 +6,7 @@ import RaftTransport
 /// own.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-final class JSONClientHandler: ClientHandler, @unchecked Sendable {
+final class JSONHandler: ClientHandler, @unchecked Sendable {
   let clients: JSONClients
   /// The client's number on this node.
   let number: UInt64

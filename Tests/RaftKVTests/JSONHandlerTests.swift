@@ -68,7 +68,7 @@ private func withNode(
 }
 
 @Suite("JSON clients of a running replica", .serialized)
-struct JSONClientHandlerTests {
+struct JSONHandlerTests {
   @Test("the documented client: one connection per request, one recv of 1,024 bytes")
   func documentedClient() async throws {
     let value = String(repeating: "x", count: 900)

@@ -6,7 +6,7 @@ import RaftTransport
 /// no decisions of its own.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-final class RESPClientHandler: ClientHandler, @unchecked Sendable {
+final class RESPHandler: ClientHandler, @unchecked Sendable {
   private let clients: RedisClients
   private var client: RESPConnection
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.

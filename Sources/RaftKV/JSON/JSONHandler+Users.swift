@@ -2,7 +2,7 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-extension JSONClientHandler {
+extension JSONHandler {
   /// Runs an operation if the connection's user has the right to request it.
   func admit(_ operation: ClientOperation, _ number: UInt64) {
     switch operation {
@@ -56,7 +56,7 @@ extension JSONClientHandler {
   /// Logs the connection in, and then runs `body`. No other operation of the client starts before that.
   private func logIn(
     _ credentials: Credentials, _ number: UInt64, _ operation: ClientOperation,
-    then body: @escaping (JSONClientHandler) -> Void
+    then body: @escaping (JSONHandler) -> Void
   ) {
     client.isHeld = true
     context.access.logIn(credentials, from: connection.origin) { [self] result in
