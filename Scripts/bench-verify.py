@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures what checks of the data cost a cluster: the memory of its nodes, and the latency of clients.
 
-Fills three nodes with databases, and puts a steady load on them, alternating between no checks and continuous ones. Exits
-with status 1 if a check needs more than 64 MiB of additional memory, or more than doubles the 99th percentile of latency.
+Fills three nodes with databases, and puts a steady load on them, alternating between no checks and continuous ones.
+Exits with status 1 if a check needs more than 64 MiB of additional memory, or more than doubles the clients' p99.
 """
 
 import argparse

@@ -233,7 +233,9 @@ struct RESPClientState: Sendable {
     var meter = WorkMeter()
     for request in queued {
       let isConnection = CommandTable.command(of: request)?.isConnection ?? true
-      if isConnection, let change = ConfigChange(request, server.settings) {
+      if isConnection, let change = ConfigChange(request, server.settings),
+        facts().level >= FeatureLevel.ofReservedCalls
+      {
         if let rest = change.rest { _ = reply(to: rest, "config", facts) }
         calls.append(change.call)
         items.append(.call(channel: nil))

@@ -369,6 +369,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     facts.wallMicroseconds = context.wallMicroseconds()
     facts.isDurable = status.store == .durable
     facts.id = status.id.description
+    facts.level = status.level
     facts.term = status.term.rawValue
     facts.applied = status.appliedIndex.rawValue
     facts.usage = { [self] in usage() }

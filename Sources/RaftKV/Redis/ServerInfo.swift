@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The facts about a node that it reports to clients.
 package struct ServerInfo: Sendable {
@@ -31,6 +32,8 @@ package struct ServerInfo: Sendable {
   package var isDurable = false
   /// The node's id.
   package var id = ""
+  /// The cluster's feature level.
+  var level = FeatureLevel.highest
   /// The node's term.
   package var term: UInt64 = 0
   /// The index of the last applied log entry.

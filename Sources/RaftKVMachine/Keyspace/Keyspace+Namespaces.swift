@@ -78,7 +78,10 @@ extension Keyspace {
         }
         return true
       }
-      for key in keys { backend.delete(key) }
+      // Undo keeps a copy of each value that is removed by itself, and 500 values can have 16 GiB.
+      let isRange = backend.undoLog.isOpen && bytes > 1 << 20
+      for key in keys where !isRange || StoredTable(of: key) != .values { backend.delete(key) }
+      if isRange { backend.delete(from: range.lower, to: range.upper) }
       counts.clear(namespace, keys: count, bytes: bytes)
     }
     garbage.addAll(of: namespace, in: &backend)

@@ -13,7 +13,8 @@ extension KeyValueMachine: MachineWithShortcuts {
     MachineShortcuts(
       summarizeRarely: { $0.rareSummary }, summarize: { $0.summary(after: $1) },
       readBriefly: { $0.readBriefly($1) },
-      detach: { $0.detached(in: $1) })
+      detach: { $0.detached(in: $1) },
+      resume: { $0.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: $1)) })
   }
 
   /// The users and settings must be current. Counter-example to having no users while a script runs: the node takes its cluster for an

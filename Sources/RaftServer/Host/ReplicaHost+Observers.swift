@@ -27,6 +27,7 @@ extension ReplicaHost {
     let isWithdrawn = running.driver.isWithdrawn
     if let observedIndex, running.driver.appliedIndex != observedIndex || wasWithdrawn && !isWithdrawn {
       observers.changes.interrupt(with: ChangesMissed.snapshot)
+      (running.isSummarized, noticedIndex) = (false, .zero)
     }
     (observedIndex, wasWithdrawn) = (running.driver.appliedIndex, isWithdrawn)
   }

@@ -25,6 +25,8 @@ final class ReadWaiter<Machine: StateMachine> {
 struct LongReads {
   /// The maximum number at a time. Each view keeps old data from being freed.
   static let countMax = 2
+  /// The maximum number that wait. Clients that give up and try again leave theirs behind.
+  static let waitingMax = 1_024
 
   /// The threads that have nothing to do.
   var idle: [EventLoop] = []
@@ -152,7 +154,10 @@ extension ReplicaHost {
 
   /// Starts a read again on a frozen view of the current state, or lets it wait for a thread.
   private func beginLongRead(_ ticket: UInt64, _ waiter: ReadWaiter<Machine>, in running: Running<Machine>) {
-    guard let shortcuts, longReads.count < LongReads.countMax else { return longReads.waiting.append(ticket) }
+    guard let shortcuts, longReads.count < LongReads.countMax else {
+      let isFull = longReads.waiting.count >= LongReads.waitingMax
+      return isFull ? endRead(ticket, with: .failure(.notExecuted(.busy))) : longReads.waiting.append(ticket)
+    }
     // The replica is about to stop if there is no view.
     let state = running.driver.applier.state
     let view = state?.view()

@@ -228,8 +228,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     running.driver.advance(to: moment)
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {
-      running.driver.core.cancel(where: cancelled.contains)
+      let tickets = cancelled
       cancelled = []
+      running.driver.core.cancel(where: tickets.contains)
+      // The driver has forgotten the reads that only wait for the machine.
+      for ticket in tickets { endRead(ticket, with: .failure(.notExecuted(.deadline))) }
     }
     guard var hasMore = flushDriver(usesMachine) else { return }
     // Followers receive the appends before the leader writes to its own disk, so both writes run in parallel.

@@ -246,6 +246,7 @@ extension Applier {
     if mark & Self.chainsFlag != 0 { try chains.restore(from: &reader, in: state) }
     try machine.restore(from: &reader)
     machine.resume(after: revision.number)
+    Machine.knownShortcuts?.resume(&machine, level)
     try reader.expectEnd()
   }
 }
@@ -283,6 +284,7 @@ extension Applier {
     if let failure = state.failure { throw failure }
     if let machine = stored as? Machine { self.machine = machine }
     machine.resume(after: revision.number)
+    Machine.knownShortcuts?.resume(&machine, level)
     sessions.isTracked = true
     self.state = state
   }

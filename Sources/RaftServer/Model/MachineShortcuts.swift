@@ -15,14 +15,17 @@ package struct MachineShortcuts<Machine: StateMachine>: Sendable {
   /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
   /// must read from the view.
   let detach: @Sendable (Machine, MachineStateView?) -> Machine
+  /// Tells a machine whose state was loaded the feature level of that state.
+  package let resume: @Sendable (inout Machine, _ level: UInt8) -> Void
 
   package init(
     summarizeRarely: @escaping @Sendable (Machine) -> Summary,
     summarize: @escaping @Sendable (Machine, _ rare: @escaping Summary) -> Summary,
     readBriefly: @escaping @Sendable (Machine, Machine.Query) -> Machine.Answer?,
-    detach: @escaping @Sendable (Machine, MachineStateView?) -> Machine
+    detach: @escaping @Sendable (Machine, MachineStateView?) -> Machine,
+    resume: @escaping @Sendable (inout Machine, _ level: UInt8) -> Void = { _, _ in }
   ) {
-    self.summarizeRarely = summarizeRarely
+    (self.summarizeRarely, self.resume) = (summarizeRarely, resume)
     (self.summarize, self.readBriefly, self.detach) = (summarize, readBriefly, detach)
   }
 }

@@ -339,11 +339,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
   }
 
-  /// Reads like a `.stale` read, but calls the handler later if the state machine is busy.
+  /// Reads like a `.stale` read, but calls the handler later, so that a long query doesn't hold up the loop.
   package func readStaleSoon(
     _ query: Machine.Query, then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
   ) {
-    guard isMachineBusy else { return handler(host.readStale(query)) }
     host.read(query, isLinearizable: false, within: nil, then: handler)
   }
 

@@ -17,6 +17,7 @@ struct TransactionTests {
     "each limit undoes all commands, and the error names its setting",
     arguments: [
       (ClusterSetting.workLimit, 1, "ZADD board " + members(1_000)), (.replyLimit, 1_024, "GET long"),
+      (.replyLimit, 1_024, "DUMP long"),
       (.replyLimit, 1_024, "MGET long long"), (.replyLimit, 1_024, "EVAL redis.pcall('mget','long') 0"),
       (.valueLimit, 1 << 20, "SETRANGE long 2000000 x"),
       (.workMemoryLimit, 1 << 20, "SETRANGE long 2000000 x"),
@@ -43,6 +44,32 @@ struct TransactionTests {
       ["SET a x", "LPUSH a 1", "ZADD z 1 m", "ZADD z 2 n x o", "INCR a", "SET b 1"], marks: .transaction)
     #expect(replies.map(\.signal) == [nil, .wrongType, nil, nil, nil, nil])
     #expect(log.run(["MGET a b", "ZCARD z"]) == [.array([.bulk("x"), .bulk("1")]), .integer(1)])
+  }
+
+  @Test("clearing a few long values can be undone, and leaves no expiry behind")
+  func clearingLongValues() {
+    var log = MachineLog()
+    log.run(["SETRANGE a 2000000 x", "EXPIRE a 100", "HSET h f v", "@other SET k 1"])
+    log.set(.workLimit, 1)
+    var plain = log
+    let before = log.snapshot
+    #expect(log.run(["FLUSHDB", Self.endless], marks: .transaction).count == 1)
+    #expect(log.snapshot == before)
+    plain.revision = log.revision
+    #expect(log.run(["FLUSHDB", "SET b 1"], marks: .transaction) == plain.run(["FLUSHDB", "SET b 1"]))
+    #expect(log.snapshot == plain.snapshot)
+  }
+
+  @Test("a machine that is loaded at level 5 hands out dumps that it can restore")
+  func dumpAfterRestart() throws {
+    var log = MachineLog()
+    log.level = 5
+    log.run("SET a 1")
+    var loaded = KeyValueMachine()
+    try loaded.restore(from: log.snapshot)
+    KeyValueMachine.shortcuts.resume(&loaded, 5)
+    let dump = KeyValueQuery.run([MachineLog.call("DUMP a")])
+    #expect(loaded.read(dump) == log.machine.read(dump))
   }
 
   @Test("messages and events leave only if the transaction succeeds")

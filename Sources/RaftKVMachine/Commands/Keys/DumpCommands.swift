@@ -16,7 +16,7 @@ package enum DumpCommands {
     guard let value = try store.value(namespace: call.namespace, key: call.key) else { return .null }
     if let dump = try ExpiringHashDump.dump(value, call, &store) { return dump }
     if call.rules.exchangesDumps, let bytes = try RedisDump.of(value, call, &store) {
-      guard bytes.count < AnswerLimit.replyBytes else { throw AnswerLimit.tooLong }
+      try store.meter.replyLimit.check(bytes.count + 1)
       try store.meter.charge(2 * bytes.count)
       return .bulk(bytes)
     }

@@ -16,9 +16,13 @@ enum RedisDump {
       guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1])
       else { return }
       let lower = Bytes(prefix.dropFirst(record.restOffset))
-      var units = 0
-      let unitsLeft = store.meter.unitsLeft
-      try store.visit(section, of: record, from: lower, to: lower.afterAllWithPrefix) { rest, value in
+      var (units, bytes) = (0, 0)
+      let (unitsLeft, limit) = (store.meter.unitsLeft, store.meter.replyLimit)
+      try store.visit(section, of: record, from: lower, to: lower.afterAllWithPrefix) {
+        rest, value throws(CommandError) in
+        // Otherwise, a list of gigabytes would be packed whole before the reply is refused.
+        bytes += value.count + 1
+        try limit.check(bytes)
         // Each word of a stream entry is packed on its own, and may be empty.
         units += section == .order ? StreamEntry.wordCount(value) * 2 * WorkMeter.wordUnits : 0
         guard units <= unitsLeft else { return false }
@@ -89,7 +93,7 @@ private struct Restored {
     switch (item, record) {
     case (.skipped(let reason), _): throw CommandError("ERR the dump can't be restored: \(reason)")
     case (.string(let value), _):
-      try StoredString.checkLength(value.count)
+      try StoredString.checkLength(value.count, store)
       string = value
     case (.element(let element), let record?) where record.kind == .list:
       var list = StoredList(record)
