@@ -27,7 +27,9 @@ final class ClientContext: @unchecked Sendable {
 
   /// - Parameter bytesMax: The maximum memory for all clients together.
   init(bytesMax: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
-    memory = ClientMemory(bytesMax: bytesMax, extraBytesMax: 512 << 20)
+    // A program that has lowered the limit, or a small machine, has no memory to spare for the largest requests.
+    let isLowered = bytesMax < ClientMemory.defaultBytesMax
+    memory = ClientMemory(bytesMax: bytesMax, extraBytesMax: isLowered ? 0 : 512 << 20)
     self.process = process
   }
 

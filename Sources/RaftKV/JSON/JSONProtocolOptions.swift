@@ -25,7 +25,7 @@ public struct JSONProtocolOptions: Hashable, Sendable {
   public var outputBytesMax = 1 << 20
   /// The maximum memory that all clients of a node can use for pending requests and unsent answers, in bytes;
   /// at least 1. Default 256 MiB. Beyond the limit, the node closes the connections that use the most.
-  public var clientBytesMax = 256 << 20
+  public var clientBytesMax = ClientMemory.defaultBytesMax
   /// The maximum time for a request to arrive, from its first byte to its last, in milliseconds; at least 1.
   /// Default 10,000.
   public var receiveMillisecondsMax: UInt64 = 10_000

@@ -116,25 +116,7 @@ public struct KeyValueMachine: StateMachine {
       if case .victims(let bytesMax) = ReservedCall(firstOf: calls) {
         return .replies([eviction(below: bytesMax)])
       }
-      let context = readContext.limited(to: rights)
-      var replies: [Reply] = []
-      var bytes = 0
-      if isBrief { view.meter.leave(min(2 * Self.briefUnits, view.meter.unitsLeft)) }
-      for call in calls where bytes < AnswerLimit.readBytes {
-        let info = CommandTable.command(of: call.arguments)
-        guard info?.isWrite != true else {
-          replies.append(.error("ERR a command that changes something is proposed, not asked"))
-          continue
-        }
-        let reply = CommandInterpreter.execute(
-          call.arguments, info, namespace: call.namespace, in: context, on: &view)
-        if isBrief, view.meter.unitsLeft < Self.briefUnits { break }
-        // The next batch starts with it, and has its own budget.
-        if view.meter.refusal != nil, !replies.isEmpty { break }
-        bytes += reply.bytes
-        replies.append(reply)
-      }
-      return .replies(replies)
+      return .replies(replies(to: calls, on: &view, with: rights, isBrief: isBrief))
     case .namespaces:
       // One more than a client receives.
       return .namespaces(NamespaceCounts.names(limit: AnswerLimit.namespaces + 1, in: keyspace.backend))
@@ -166,6 +148,31 @@ public struct KeyValueMachine: StateMachine {
     case .backups: return .backups(backups)
     case .by(let login, let query): return answer(query, by: login)
     }
+  }
+
+  /// Runs commands that only read, as many as one answer and its budget hold.
+  private func replies(
+    to calls: [KeyValueCall], on view: inout Keyspace, with rights: Rights?, isBrief: Bool
+  ) -> [Reply] {
+    let context = readContext.limited(to: rights)
+    var replies: [Reply] = []
+    var bytes = 0
+    if isBrief { view.meter.leave(min(2 * Self.briefUnits, view.meter.unitsLeft)) }
+    for call in calls where bytes < AnswerLimit.readBytes {
+      let info = CommandTable.command(of: call.arguments)
+      guard info?.isWrite != true else {
+        replies.append(.error("ERR a command that changes something is proposed, not asked"))
+        continue
+      }
+      let reply = CommandInterpreter.execute(
+        call.arguments, info, namespace: call.namespace, in: context, on: &view)
+      if isBrief, view.meter.unitsLeft < Self.briefUnits { break }
+      // The next batch starts with it, and has its own budget.
+      if view.meter.refusal != nil, !replies.isEmpty { break }
+      bytes += reply.bytes
+      replies.append(reply)
+    }
+    return replies
   }
 
   /// The approximate size of the data in bytes, either in memory or as stored.

@@ -6,7 +6,7 @@ import RaftTransport
 /// The node that receives an import, over several pipelined connections. A node runs one group of a connection's
 /// commands at a time, so with only one it would be idle while it waits for the disks.
 final class ImportTarget {
-  /// What an answer belongs to.
+  /// The owner of an answer.
   private enum Purpose {
     case key(RDBKey)
     /// Strings that were sent as one MSET.

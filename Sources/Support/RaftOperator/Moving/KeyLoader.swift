@@ -8,7 +8,7 @@ final class KeyLoader {
   /// Reads a file from an offset. It returns no bytes at the end.
   typealias Source = (_ offset: UInt64) throws -> Bytes
 
-  /// What the first reading of a file has found.
+  /// The findings of the first reading of a file.
   struct Survey {
     var keys = 0
     /// The IDs of the pending entries of streams, in ascending order.

@@ -2,7 +2,7 @@ import RaftCore
 import RaftKV
 import RaftProcess
 
-/// What a Redis sends to a replica: a file with its data, and then every change as a command.
+/// The stream that a Redis sends to a replica: a file with its data, and then every change as a command.
 ///
 /// Changes wait in a temporary file. Counter-example to leaving them with Redis while the data is imported: after
 /// 256 MiB, it drops the replica.
