@@ -30,7 +30,8 @@ struct NameResolverTests {
     let (loop, gate) = (EventLoop(), DispatchSemaphore(value: 0))
     let lookUps = Mutex(0)
     let (warnings, warn) = AsyncStream.makeStream(of: String.self)
-    let resolver = NameResolver(loop: loop, warn: { warn.yield($0) }) { endpoint in
+    let note: @Sendable (String) -> Void = { warn.yield($0) }
+    let resolver = NameResolver(loop: loop, warn: note) { endpoint in
       guard endpoint.host == "dead" else { return Self.answer("127.0.0.2:1") }
       lookUps.withLock { $0 += 1 }
       gate.wait()
@@ -49,7 +50,8 @@ struct NameResolverTests {
   func outage() async throws {
     let loop = EventLoop()
     let reply = Mutex("127.0.0.2:1")
-    let resolver = NameResolver(loop: loop, warn: { _ in }) { _ in Self.answer(reply.withLock { $0 }) }
+    let ignore: @Sendable (String) -> Void = { _ in }
+    let resolver = NameResolver(loop: loop, warn: ignore) { _ in Self.answer(reply.withLock { $0 }) }
     #expect(try await Self.resolve("a", resolver, loop) == "127.0.0.2:1")
     reply.withLock { $0 = NameResolver.outageReason }
     #expect(try await Self.resolve("a", resolver, loop) == "127.0.0.2:1")
