@@ -32,7 +32,7 @@ SECONDS_MAX = 600
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftStyleTests")
 # These suites have deadlines for clusters, so the other suites yield to them.
 TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
-                "EmbeddingTests")
+                "EmbeddingTests", "RaftTransportTests")
 # These suites compile for minutes, and the others shouldn't wait for that.
 BUILDING_SUITES = ("ReadmeLongTests",)
 # `make test-long` tests the release builds of these programs. They are what people run, and need far less CPU time.

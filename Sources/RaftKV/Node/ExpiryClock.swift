@@ -19,7 +19,10 @@ public final class ExpiryClock: @unchecked Sendable {
   private let lagMax: UInt64 = 500
   private unowned let replica: KeyValueReplica
   private var timer: LoopTimer?
-  private var isProposing = false
+  /// Whether a read of the clock or a tick is under way.
+  private var isBusy = false
+  /// The time before which the clock isn't read again.
+  private var nextRead: UInt64 = 0
   private let evictor = Evictor()
 
   /// Starts to advance the clock of a replica, for as long as the replica exists.
@@ -34,13 +37,19 @@ public final class ExpiryClock: @unchecked Sendable {
     timer = replica.loop.schedule(after: period) { [weak self] in self?.look() }
     evictor.refresh(from: replica)
     evictor.start(on: replica)
-    guard !isProposing, replica.isLeader, !replica.isMachineBusy else { return }
-    replica.read(.clock, .stale, within: nil) { [weak self] answer in
-      guard let self, case .success(.clock(let now, let nextExpiry?)) = answer else { return }
+    let (loop, begin) = (replica.loop, replica.loop.milliseconds)
+    guard !isBusy, begin >= nextRead, replica.isLeader, !replica.isMachineBusy else { return }
+    isBusy = true
+    // The read can be slow, so it neither holds up the loop nor follows the last one at once. Counter-example: the
+    // table of expiries lies beside a value of 64 MiB. Each new leader loads that value all the time, and is deposed.
+    replica.readStaleSoon(.clock) { [weak self] answer in
+      guard let self else { return }
+      (isBusy, nextRead) = (false, loop.milliseconds + min(4 * (loop.milliseconds - begin), lagMax))
+      guard case .success(.clock(let now, let nextExpiry?)) = answer else { return }
       let time = replica.proposalTime
       guard time >= nextExpiry || time >= now + lagMax else { return }
-      isProposing = true
-      replica.propose(.tick, within: 1_000) { [weak self] _ in self?.isProposing = false }
+      isBusy = true
+      replica.propose(.tick, within: 1_000) { [weak self] _ in self?.isBusy = false }
     }
   }
 }

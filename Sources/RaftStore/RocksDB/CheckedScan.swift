@@ -32,7 +32,10 @@ struct CheckedScan {
       var (steps, isWanted) = (0, true)
       // The seek also takes up a level that the library has lost beyond the end of the previous stretch.
       cursor.seek(start)
-      while steps == 0 || reads.bytes - before < stretchBytes, let key = cursor.key {
+      // A stretch is several times as long as its seek. Counter-example: each seek loads a block with a value of
+      // 64 MiB, which no cache holds. Every stretch has one key, and a scan of 100,000 keys reads terabytes.
+      let end = reads.bytes + max(stretchBytes, 4 * (reads.bytes - before))
+      while steps == 0 || reads.bytes < end, let key = cursor.key {
         isWanted = visit(key, cursor.value(upTo: length))
         guard isWanted else { break }
         cursor.advance()
