@@ -53,6 +53,20 @@ struct TableFileTests {
     try database.readAllBlocks()
   }
 
+  @Test("a scan doesn't load a value that no cache holds again for each key before it")
+  func longValue() throws {
+    func bytesRead() throws -> Int {
+      let counts = try FileHandle(forReadingAtPath: "/proc/thread-self/io")?.readToEnd() ?? Data()
+      return try #require(
+        String(decoding: counts, as: UTF8.self).firstMatch(of: /rchar: (\d+)/).flatMap { Int($0.1) })
+    }
+    let expected = try Layout.write(to: path, seed: 1, longValueBytes: 1 << 20)
+    let database = try openToRead(cacheBytes: 64 << 10)
+    let before = try bytesRead()
+    #expect(try scan(database, 0..<Layout.keys + 1) == expected)
+    #expect(try bytesRead() - before < 20 << 20)
+  }
+
   @Test("with a bit flipped in any block, a scan is right or fails, and a check fails", arguments: 1...3)
   func damaged(seed: UInt64) throws {
     let expected = try Layout.write(to: path, seed: seed)
@@ -140,7 +154,7 @@ private struct Layout {
   static func key(_ number: Int) -> Bytes { [UInt8(number >> 8), UInt8(number & 0xFF)] }
 
   /// Returns the first byte of each value, by the number of its key.
-  static func write(to path: String, seed: UInt64) throws -> [Int: UInt8] {
+  static func write(to path: String, seed: UInt64, longValueBytes: Int? = nil) throws -> [Int: UInt8] {
     let (options, writing) = (rocksdb_options_create(), try #require(rocksdb_writeoptions_create()))
     defer { rocksdb_options_destroy(options) }
     defer { rocksdb_writeoptions_destroy(writing) }
@@ -153,6 +167,12 @@ private struct Layout {
     defer { rocksdb_close(handle) }
     var layout = Layout(handle: handle, writing: writing, random: RandomSource(seed: seed))
     layout.fill()
+    if let longValueBytes {
+      // A seek in this file lands in the first block, and then moves on to that of the long value.
+      layout.put(0, 4, count: 20_000)
+      layout.put(keys, 4, count: longValueBytes)
+      layout.flush()
+    }
     try #require(layout.fault == nil)
     return layout.firstBytes
   }
@@ -183,8 +203,8 @@ private struct Layout {
     flush()
   }
 
-  private mutating func put(_ number: Int, _ version: UInt8) {
-    let value = [CChar](repeating: CChar(version), count: 500)
+  private mutating func put(_ number: Int, _ version: UInt8, count: Int = 500) {
+    let value = [CChar](repeating: CChar(version), count: count)
     rocksdb_put(handle, writing, Self.text(number), 2, value, value.count, &fault)
     firstBytes[number] = version
   }
