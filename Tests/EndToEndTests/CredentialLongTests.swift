@@ -24,7 +24,8 @@ extension EndToEnd {
               "AWS_CONTAINER_CREDENTIALS_FULL_URI": "\(server)/container",
               "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": tokenFile,
             ]
-          case .machine: ["AWS_EC2_METADATA_SERVICE_ENDPOINT": server]
+          // CI turns the service off for all other processes, whose endpoint would be the real one.
+          case .machine: ["AWS_EC2_METADATA_SERVICE_ENDPOINT": server, "AWS_EC2_METADATA_DISABLED": "false"]
           }
         return own.merging(["AWS_ENDPOINT_URL_S3": server, "AWS_SHARED_CREDENTIALS_FILE": "/dev/null"]) { $1 }
       }

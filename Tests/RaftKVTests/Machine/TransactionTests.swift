@@ -72,6 +72,16 @@ struct TransactionTests {
     #expect(loaded.read(dump) == log.machine.read(dump))
   }
 
+  @Test("a key that was watched with version 0 must still be absent", arguments: [5, 6] as [UInt8])
+  func watchedAbsence(level: UInt8) {
+    var log = MachineLog()
+    log.level = level
+    let call = MachineLog.call("SET k 1")
+    let watched = [WatchedKey(namespace: call.namespace, key: Bytes("k".utf8), version: 0)]
+    #expect(log.apply(.run([call], watched: watched)) == .replies([.ok]))
+    #expect(log.apply(.run([call], watched: watched)) == .changed)
+  }
+
   @Test("messages and events leave only if the transaction succeeds")
   func events() {
     var log = MachineLog()
