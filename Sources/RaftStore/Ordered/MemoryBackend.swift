@@ -40,6 +40,23 @@ public struct MemoryBackend: OrderedStore {
     return former.map { ValuePart(range, of: $0) }
   }
 
+  /// Lends the whole value of `key` to `body`. Returns false if there is none.
+  package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    get(Bytes(key))?.withUnsafeBytes(body) != nil
+  }
+
+  /// Sets the value of `key` if `accepts` returns true for its whole former value, which is nil if there is none.
+  /// Returns whether it did.
+  package mutating func put(
+    _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+    if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
+  ) -> Bool {
+    let key = Bytes(key)
+    guard get(key)?.withUnsafeBytes({ accepts($0) }) ?? accepts(nil) else { return false }
+    put(Bytes(value), for: key)
+    return true
+  }
+
   /// Removes `key` if it exists.
   ///
   /// - Complexity: O(log n).

@@ -75,6 +75,23 @@ public final class MachineState: @unchecked Sendable {
     return former
   }
 
+  /// Lends the whole value of `key` to `body`, which must not use the state. Returns false if there is none.
+  package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    get(Bytes(key))?.withUnsafeBytes(body) != nil
+  }
+
+  /// Sets the value of `key` if `accepts` returns true for its whole former value, which is nil if there is none.
+  /// Returns whether it did. `accepts` must not use the state.
+  package func put(
+    _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+    if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
+  ) -> Bool {
+    let key = Bytes(key)
+    guard get(key)?.withUnsafeBytes({ accepts($0) }) ?? accepts(nil) else { return false }
+    _ = exchange(Bytes(value), for: key, returning: 0..<0)
+    return true
+  }
+
   /// Removes `key` if it exists.
   public func delete(_ key: Bytes) { recent.set(nil, for: StateKey.machine(key)) }
 
