@@ -142,6 +142,7 @@ let package = Package(
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem ArgumentParser"),
 
     library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
+    program("Benchmarks/bench-counter", "RaftCore RaftStore RaftServer"),
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 
