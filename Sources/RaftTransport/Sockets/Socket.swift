@@ -31,16 +31,18 @@ enum Socket {
 
   /// Sends as much of `bytes[start...]` as the system accepts in one call.
   static func send(_ bytes: Bytes, from start: Int, on descriptor: Int32) -> Outcome {
-    bytes.withUnsafeBytes { buffer in
-      let rest = UnsafeRawBufferPointer(rebasing: buffer[start...])
-      while true {
-        let count = SystemSocket.offer(rest, to: descriptor)
-        if count >= 0 { return .moved(count) }
-        switch errno {
-        case EINTR: continue
-        case EAGAIN, EWOULDBLOCK: return .wouldBlock
-        default: return .failed(errno)
-        }
+    bytes.withUnsafeBytes { send(UnsafeRawBufferPointer(rebasing: $0[start...]), on: descriptor) }
+  }
+
+  /// Sends as many of the bytes as the system accepts in one call.
+  static func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> Outcome {
+    while true {
+      let count = SystemSocket.offer(bytes, to: descriptor)
+      if count >= 0 { return .moved(count) }
+      switch errno {
+      case EINTR: continue
+      case EAGAIN, EWOULDBLOCK: return .wouldBlock
+      default: return .failed(errno)
       }
     }
   }

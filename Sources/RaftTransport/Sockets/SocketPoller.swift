@@ -27,8 +27,8 @@ final class SocketPoller {
 
   private let queue = Readinesses.makeQueue()
   /// The number of waits so far. It serves as a free clock that shows which of two events was earlier.
-  private(set) var turns: UInt64 = 0
-  private var slots: [Slot] = []
+  @exclusivity(unchecked) private(set) var turns: UInt64 = 0
+  @exclusivity(unchecked) private var slots: [Slot] = []
   private var free: [UInt32] = []
 
   /// Ends the current wait, or the next one. Can be called from any thread.

@@ -2,42 +2,6 @@ import Dispatch
 import RaftCore
 import RaftSystem
 
-/// The handler of a connection's data and events. All methods are called on the connection's loop, and never
-/// from inside a call to the connection.
-public protocol StreamHandler: AnyObject {
-  /// Called when bytes have arrived.
-  func received(_ bytes: Bytes, on connection: StreamConnection)
-  /// Called when the other side will send nothing more. It may still read responses. Closes the connection by
-  /// default.
-  func inputEnded(on connection: StreamConnection)
-  /// Called when the system has accepted all written data, after some of it had to wait. Does nothing by
-  /// default.
-  func drained(_ connection: StreamConnection)
-  /// Called when a dialed connection is established. Does nothing by default.
-  func connected(_ connection: StreamConnection)
-  /// Called when there is no room for a client, or its connection is needed for another one. The handler
-  /// reports this in the client's protocol if it can, and closes the connection. By default, it only closes
-  /// the connection.
-  func giveWay(on connection: StreamConnection)
-  /// Called when a client's connection must be encrypted but is not. The handler reports this in the client's
-  /// protocol if it can, and closes the connection. By default, it only closes the connection.
-  func refusePlainText(on connection: StreamConnection)
-  /// Called when the connection becomes encrypted. If encryption failed, `failure` is the reason and the
-  /// connection closes. Does nothing by default.
-  func encryptionBegan(on connection: StreamConnection, failure: String?)
-  /// Called when either side has closed the connection. This is always the last call.
-  func closed(_ connection: StreamConnection, reason: String)
-}
-
-extension StreamHandler {
-  public func inputEnded(on connection: StreamConnection) { connection.close("closed by the other side") }
-  public func drained(_ connection: StreamConnection) {}
-  public func giveWay(on connection: StreamConnection) { connection.close() }
-  public func refusePlainText(on connection: StreamConnection) { connection.close() }
-  public func encryptionBegan(on connection: StreamConnection, failure: String?) {}
-  public func connected(_ connection: StreamConnection) {}
-}
-
 /// One TCP connection, accepted or dialed, with an output buffer.
 ///
 /// Incoming data goes to the ``handler`` until ``pauseReading()`` is called. Writing never blocks. Data that
@@ -64,19 +28,23 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// address or the first half of the IPv6 address, or 0 if this side dialed.
   public let origin: UInt64
   /// The turn of the loop in which data last arrived.
-  private(set) var lastInput: UInt64
+  @exclusivity(unchecked) private(set) var lastInput: UInt64
   /// The maximum time for which the other side may accept none of the waiting data, in milliseconds, or nil
   /// for no limit. After that, the connection is closed.
   var unreadMillisecondsMax: UInt64?
   /// The handler of the connection. It is retained until ``StreamHandler/closed(_:reason:)``.
-  public var handler: (any StreamHandler)?
+  public var handler: (any StreamHandler)? {
+    didSet { inPlaceHandler = nil }
+  }
+  /// The receiver that is offered all bytes first, for as long as ``handler`` stays the same.
+  @exclusivity(unchecked) package var inPlaceHandler: (any InPlaceHandler)?
   /// Called when the connection is closed, before the handler is notified.
   var onClosed: (() -> Void)?
 
-  private(set) var phase: Phase
+  @exclusivity(unchecked) private(set) var phase: Phase
   private let descriptor: Int32
   private let isDialed: Bool
-  private var output = OutputBuffer()
+  @exclusivity(unchecked) private var output = OutputBuffer()
   private var token: SocketPoller.Token?
   private var interest: SocketInterest = []
   private var isReadingPaused = false
@@ -93,7 +61,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Whether another thread is working on the session. Until it is done, nothing is read.
   private var isShakingHands = false
   /// Output that is waiting for the handshake to finish.
-  private var unsealed: Bytes = []
+  @exclusivity(unchecked) private var unsealed: Bytes = []
   private var lingerBudget = StreamConnection.lingerBytesMax
 
   /// The maximum amount of unread input to discard before closing a connection after the last response, in
@@ -147,20 +115,31 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     if let failure = session.failure { end(failure) }
   }
 
+  /// Does the same as ``write(_:)``, and copies the bytes only if they must wait or be encrypted.
+  package func write(inPlace bytes: UnsafeRawBufferPointer) {
+    guard case .none = session, phase == .open, output.isEmpty else { return write(Bytes(bytes)) }
+    guard let sent = offer(bytes) else { return }
+    output.append(Bytes(bytes[sent...]))
+    awaitWritability()
+  }
+
   private func send(_ bytes: Bytes) {
     guard phase == .open || phase == .connecting, !bytes.isEmpty else { return }
     guard output.isEmpty, phase == .open else { return output.append(bytes) }
-    switch Socket.send(bytes, from: 0, on: descriptor) {
-    case .moved(let count):
-      guard count < bytes.count else { return }
-      output.append(bytes)
-      output.removeFirst(count)
-      awaitWritability()
-    case .wouldBlock, .ended:
-      output.append(bytes)
-      awaitWritability()
+    guard let sent = bytes.withUnsafeBytes(offer) else { return }
+    output.append(bytes)
+    output.removeFirst(sent)
+    awaitWritability()
+  }
+
+  /// Passes bytes to the system. Returns how many it accepted, or nil if none are left to send.
+  private func offer(_ bytes: UnsafeRawBufferPointer) -> Int? {
+    switch Socket.send(bytes, on: descriptor) {
+    case .moved(let count): return count < bytes.count ? count : nil
+    case .wouldBlock, .ended: return 0
     case .failed(let errorNumber):
       end(describe(errorNumber: errorNumber))
+      return nil
     }
   }
 
@@ -397,13 +376,17 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
 
   /// Processes data that has arrived.
   private func take(_ bytes: UnsafeRawBufferPointer) {
-    guard let session else { return received(Bytes(bytes)) }
+    guard let session else { return isTaken(inPlace: bytes) ? () : received(Bytes(bytes)) }
     guard isEncrypted else { return shakeHands(with: Bytes(bytes), handshakeUrgency) }
     let plain = session.read(bytes)
     send(session.takeOutput())
-    received(plain)
+    if !plain.withUnsafeBytes(isTaken) { received(plain) }
     if let failure = session.failure { return end(failure) }
     if session.hasInputEnded, !hasInputEnded { inputEnded() }
+  }
+
+  private func isTaken(inPlace bytes: UnsafeRawBufferPointer) -> Bool {
+    phase == .open && !bytes.isEmpty && inPlaceHandler?.take(inPlace: bytes) == true
   }
 
   private func received(_ bytes: Bytes) {
