@@ -17,11 +17,13 @@ final class Broadcast<Element: Sendable>: Sendable {
 
   private let state = Mutex(State())
   private let recentMax: Int
+  /// It spares a replica without observers the lock in each turn.
+  private let hasEverBeenObserved = Atomic(false)
 
   /// - Parameter recentMax: The number of the latest values to keep for observers that come later.
   init(keeping recentMax: Int = 0) { self.recentMax = recentMax }
 
-  var isObserved: Bool { state.withLock { !$0.observers.isEmpty } }
+  var isObserved: Bool { hasEverBeenObserved.load(ordering: .acquiring) && state.withLock { !$0.observers.isEmpty } }
 
   // Observers are called outside the lock, because one that ends removes itself.
   func send(_ element: Element) {
@@ -77,8 +79,9 @@ final class Broadcast<Element: Sendable>: Sendable {
     withRecent: Bool, yield: @escaping @Sendable (Element) -> Void,
     finish: @escaping @Sendable ((any Error)?) -> Void
   ) -> UInt64 {
+    hasEverBeenObserved.store(true, ordering: .releasing)
     // A new observer can't remove itself yet, so it may be called inside the lock, which keeps the order.
-    state.withLock { state in
+    return state.withLock { state in
       state.lastID += 1
       if withRecent { for element in state.recent { yield(element) } }
       if state.hasEnded {

@@ -4,23 +4,6 @@ import RaftTransport
 
 // Reads, from their arrival to their answer.
 
-/// The caller waiting for the end of a read. It is an object for the same reason as a ``WriteWaiter``.
-final class ReadWaiter<Machine: StateMachine> {
-  let query: Machine.Query
-  let handler: ReplicaHost<Machine>.ReadHandler
-  /// The time of its arrival, in nanoseconds.
-  let begin: UInt64
-  /// The caller's own timeout in milliseconds; nil for the default, which pauses while the node is the cause.
-  var limit: UInt64?
-  var isLinearizable = true
-  /// Whether the handler needs the machine to be still in the state that answered.
-  var followsChanges = false
-
-  init(_ query: Machine.Query, begunAt begin: UInt64, _ handler: @escaping ReplicaHost<Machine>.ReadHandler) {
-    (self.query, self.begin, self.handler) = (query, begin, handler)
-  }
-}
-
 /// The reads that exceeded the budget of ``MachineShortcuts``, and run on frozen views beside the writes.
 struct LongReads {
   /// The maximum number at a time. Each view keeps old data from being freed.
@@ -43,10 +26,19 @@ extension ReplicaHost {
     within milliseconds: UInt64?,
     then handler: @escaping ReadHandler
   ) -> UInt64? {
+    let waiter = ReadWaiter<Machine>(query, followsChanges: followsChanges, handler)
+    waiter.isLinearizable = isLinearizable
+    return add(waiter, within: milliseconds)
+  }
+
+  /// Accepts a read of any kind. Returns its ticket, or nil if it has ended already.
+  @discardableResult
+  func add(_ waiter: PendingRead, within milliseconds: UInt64?) -> UInt64? {
     loop.preconditionOnLoop()
+    let isLinearizable = waiter.isLinearizable
     // While the log is being reapplied, the state is older than what the node has already shown to clients.
     guard let running, isLinearizable ? refusal == nil : replay == nil else {
-      handler(.failure(.notExecuted((isLinearizable ? refusal : nil) ?? reasonNotRunning)))
+      waiter.fail(.notExecuted((isLinearizable ? refusal : nil) ?? reasonNotRunning))
       return nil
     }
     beginInput(running)
@@ -55,10 +47,9 @@ extension ReplicaHost {
       ? running.driver.submitRead(
         deadline: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil)
       : running.driver.submitStaleRead()
-    let waiter = ReadWaiter<Machine>(query, begunAt: loop.nanoseconds, handler)
+    waiter.begin = loop.nanoseconds
     // The driver doesn't enforce shorter deadlines either.
     if let milliseconds { waiter.limit = max(milliseconds, deadlineCheckMilliseconds) }
-    (waiter.isLinearizable, waiter.followsChanges) = (isLinearizable, followsChanges)
     readers.add(waiter, under: ticket)
     return ticket
   }
@@ -71,11 +62,14 @@ extension ReplicaHost {
     return readAtOnce(query, in: running)
   }
 
-  /// Passes a result to the caller of a read, unless the read has ended already.
-  func endRead(_ ticket: UInt64, with result: Result<Machine.Answer, ReplicaError>) {
+  /// Passes an answer to the caller of a query, unless the read has ended already.
+  private func endRead(_ ticket: UInt64, with answer: Machine.Answer) {
     guard let waiter = readers.remove(ticket) else { return }
-    unsafeDowncast(waiter, to: ReadWaiter<Machine>.self).handler(result)
+    unsafeDowncast(waiter, to: ReadWaiter<Machine>.self).handler(.success(answer))
   }
+
+  /// Passes an error to the caller of a read, unless the read has ended already.
+  func failRead(_ ticket: UInt64, _ error: ReplicaError) { readers.remove(ticket)?.fail(error) }
 
   /// Answers reads until others need their turn. Counter-example to answering all at once: 24 clients each ask
   /// for 30 MB. For seconds, the node acknowledges no write. The replica may stop in the meantime.
@@ -102,34 +96,56 @@ extension ReplicaHost {
   private func answer(
     _ ticket: UInt64, from applier: Applier<Machine>, in running: Running<Machine>, at now: UInt64
   ) -> Bool {
-    guard let object = readers[ticket] else { return true }
-    let waiter = unsafeDowncast(object, to: ReadWaiter<Machine>.self)
+    guard let waiter = readers[ticket] else { return true }
     let waited = now &- min(now, waiter.begin)
     if waiter.isLinearizable { measurements.metrics.readDurations.record(waited) }
     // The driver no longer watches the deadline of a read that only waits for other reads.
     guard waited / 1_000_000 <= waiter.limit ?? .max, !running.driver.isWithdrawn else {
-      endRead(ticket, with: .failure(.notExecuted(running.driver.isWithdrawn ? .notReady : .deadline)))
+      failRead(ticket, .notExecuted(running.driver.isWithdrawn ? .notReady : .deadline))
       return self.running === running
     }
+    guard waiter.isVisit else {
+      let waiter = unsafeDowncast(waiter, to: ReadWaiter<Machine>.self)
+      return answer(ticket, waiter, from: applier, in: running, at: now)
+    }
+    let visitor = unsafeDowncast(waiter, to: VisitWaiter<Machine>.self)
+    let (isCurrent, isSound) = query(ticket, applier, in: running, at: now) { visitor.visit(applier.machine) }
+    if isSound, case .some = readers.remove(ticket) { visitor.handler(nil) }
+    return isCurrent && self.running === running
+  }
+
+  private func answer(
+    _ ticket: UInt64, _ waiter: ReadWaiter<Machine>, from applier: Applier<Machine>,
+    in running: Running<Machine>, at now: UInt64
+  ) -> Bool {
     var answer: Machine.Answer?
-    running.driver.beginQuery()
-    useMachine(from: now / 1_000_000) {
+    let (isCurrent, isSound) = query(ticket, applier, in: running, at: now) {
       if let shortcuts, !waiter.followsChanges {
         answer = shortcuts.readBriefly(applier.machine, waiter.query)
       } else {
         answer = applier.read(waiter.query)
       }
     }
-    let isCurrent = running.driver.endUse()
-    guard self.running === running else { return false }
-    if applier.failure != nil || running.driver.core.obstacle != nil {
-      endRead(ticket, with: .failure(.notExecuted(.stopping)))
-    } else if let answer {
-      endRead(ticket, with: .success(answer))
-    } else {
-      beginLongRead(ticket, waiter, in: running)
+    if isSound {
+      if let answer { endRead(ticket, with: answer) } else { beginLongRead(ticket, waiter, in: running) }
     }
     return isCurrent && self.running === running
+  }
+
+  /// Runs the work of a read. Returns whether the applier is still the replica's, and whether the result can be
+  /// trusted. If it can't, the read has ended.
+  @inline(__always)
+  private func query(
+    _ ticket: UInt64, _ applier: Applier<Machine>, in running: Running<Machine>, at now: UInt64,
+    _ work: () -> Void
+  ) -> (isCurrent: Bool, isSound: Bool) {
+    running.driver.beginQuery()
+    useMachine(from: now / 1_000_000, work)
+    let isCurrent = running.driver.endUse()
+    guard self.running === running else { return (false, false) }
+    let isSound = applier.failure == nil && running.driver.core.obstacle == nil
+    if !isSound { failRead(ticket, .notExecuted(.stopping)) }
+    return (isCurrent, isSound)
   }
 
   /// Ends the reads that have waited too long for a busy machine, or for a frozen view.
@@ -138,12 +154,11 @@ extension ReplicaHost {
     guard now >= nextReadCheck else { return }
     nextReadCheck = now + deadlineCheckMilliseconds
     let stalled = now - min(now, (machineBusySince ?? now) + UInt64(MachineUse.stallMilliseconds))
-    let overdue = readers.tickets { object in
-      let waiter = unsafeDowncast(object, to: ReadWaiter<Machine>.self)
+    let overdue = readers.tickets { waiter in
       let waited = now - min(now, waiter.begin / 1_000_000)
       return waiter.limit.map { waited > $0 } ?? (min(waited, stalled) > options.requestMilliseconds)
     }
-    for ticket in overdue { endRead(ticket, with: .failure(.notExecuted(.deadline))) }
+    for ticket in overdue { failRead(ticket, .notExecuted(.deadline)) }
   }
 
   private var deadlineCheckMilliseconds: UInt64 {
@@ -156,12 +171,12 @@ extension ReplicaHost {
   private func beginLongRead(_ ticket: UInt64, _ waiter: ReadWaiter<Machine>, in running: Running<Machine>) {
     guard let shortcuts, longReads.count < LongReads.countMax else {
       let isFull = longReads.waiting.count >= LongReads.waitingMax
-      return isFull ? endRead(ticket, with: .failure(.notExecuted(.busy))) : longReads.waiting.append(ticket)
+      return isFull ? failRead(ticket, .notExecuted(.busy)) : longReads.waiting.append(ticket)
     }
     // The replica is about to stop if there is no view.
     let state = running.driver.applier.state
     let view = state?.view()
-    guard state == nil || view != nil else { return endRead(ticket, with: .failure(.notExecuted(.stopping))) }
+    guard state == nil || view != nil else { return failRead(ticket, .notExecuted(.stopping)) }
     // The view is released before the loop learns of the end, because the store may then be closed.
     let frozen = Parcel((shortcuts.detach(running.driver.applier.machine, view), view))
     let thread = longReads.idle.popLast() ?? EventLoop.inBackground(label: "raftnode.read", isAwaited: true)
@@ -172,7 +187,7 @@ extension ReplicaHost {
         longReads.idle.append(thread)
         longReads.count -= 1
         if let failure = result?.failure, !isStopped { fail(failure) }
-        if let result { endRead(ticket, with: .success(result.answer)) }
+        if let result { endRead(ticket, with: result.answer) }
         if isStopped { noticeMachine() } else { scheduleFlush() }
       }
     }
@@ -182,7 +197,7 @@ extension ReplicaHost {
   private func resumeLongReads(_ running: Running<Machine>) {
     while !longReads.waiting.isEmpty, longReads.count < LongReads.countMax {
       let ticket = longReads.waiting.removeFirst()
-      if running.driver.isWithdrawn { endRead(ticket, with: .failure(.notExecuted(.notReady))) }
+      if running.driver.isWithdrawn { failRead(ticket, .notExecuted(.notReady)) }
       guard let waiter = readers[ticket] else { continue }
       beginLongRead(ticket, unsafeDowncast(waiter, to: ReadWaiter<Machine>.self), in: running)
     }

@@ -70,8 +70,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
   private var writers = TicketTable<AnyObject>()
-  /// The callers waiting for a read, each a ``ReadWaiter``, by ticket.
-  var readers = TicketTable<AnyObject>()
+  /// The callers waiting for a read, by ticket.
+  var readers = TicketTable<PendingRead>()
   var longReads = LongReads()
   var nextReadCheck: UInt64 = 0
   let shortcuts = Machine.knownShortcuts
@@ -82,7 +82,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var awaitingReadiness: [ReadinessWaiter] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []
-  private var isFlushScheduled = false
+  @exclusivity(unchecked) private var isFlushScheduled = false
+  /// The action that ``scheduleFlush()`` posts. It is made once, because it's needed in every turn.
+  private lazy var scheduledFlush: @Sendable () -> Void = { [weak self] in self?.flushAsScheduled() }
+  /// The actions that submit the requests which servers have gathered in this turn.
+  var gatherers: [() -> Void] = []
   /// Fires at `timerDeadline`. It is replaced only if something is due earlier, because creating a timer
   /// costs more than a flush.
   var timer: LoopTimer?
@@ -212,36 +216,43 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   func scheduleFlush() {
     guard !isFlushScheduled else { return }
     isFlushScheduled = true
-    loop.async { [weak self] in
-      guard let self else { return }
-      isFlushScheduled = false
-      flush()
-    }
+    loop.async(scheduledFlush)
+  }
+
+  private func flushAsScheduled() {
+    running?.driver.advance(to: moment)
+    for submit in gatherers { submit() }
+    isFlushScheduled = false
+    flushAtKnownTime(mayUseMachine: true)
   }
 
   /// Does the work that the latest inputs have made possible.
   ///
   /// - Parameter mayUseMachine: Whether the caller can bear that the loop runs on before this returns.
   func flush(mayUseMachine: Bool = true) {
+    running?.driver.advance(to: moment)
+    flushAtKnownTime(mayUseMachine: mayUseMachine)
+  }
+
+  private func flushAtKnownTime(mayUseMachine: Bool) {
     let usesMachine = mayUseMachine && !isMachineBusy
     guard let running else { return }
-    running.driver.advance(to: moment)
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {
       let tickets = cancelled
       cancelled = []
       running.driver.core.cancel(where: tickets.contains)
       // The driver has forgotten the reads that only wait for the machine.
-      for ticket in tickets { endRead(ticket, with: .failure(.notExecuted(.deadline))) }
+      for ticket in tickets { failRead(ticket, .notExecuted(.deadline)) }
     }
     guard var hasMore = flushDriver(usesMachine) else { return }
     // Followers receive the appends before the leader writes to its own disk, so both writes run in parallel.
     sendAll()
     if disk.isDetached {
-      beginDiskTask()
+      if running.driver.hasDiskTask() { beginDiskTask() }
     } else {
       do {
-        while try performDiskTask() {
+        while running.driver.hasDiskTask(), try performDiskTask() {
           guard let hasYetMore = flushDriver(usesMachine) else { return }
           hasMore = hasYetMore || hasMore
           sendAll()
@@ -261,7 +272,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     for notice in running.driver.effects.takeNotices() { observers.checks.send(notice) }
     if usesMachine, self.running === running { answerReads(running) }
     if isMachineBusy || longReads.count > 0 { expireReads() }
-    for completion in running.driver.takeCompletions() { finish(completion) }
+    if running.driver.hasEnded { for completion in running.driver.takeCompletions() { finish(completion) } }
     if !isMachineBusy { noticeApplied() }
     noticeMachine()
     noticeReadiness()
@@ -275,7 +286,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     running.driver.flushRequests()
     if disk.isDetached {
       sendAll()
-      beginDiskTask()
+      if running.driver.hasDiskTask() { beginDiskTask() }
     }
     let hasMore = usesMachine && applyCommitted(running)
     guard self.running === running else { return nil }
@@ -287,14 +298,15 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   }
 
   func sendAll() {
-    guard let outboxes = running?.driver.effects.takeOutboxes() else { return }
+    guard let running, running.driver.effects.hasFrames else { return }
+    let outboxes = running.driver.effects.takeOutboxes()
     for position in outboxes.indices where outboxes[position].writer.count > 0 {
       // A frame that can't be sent is lost, as on any network. Anything important is sent again.
       let isSent = transport.send(
         outboxes[position].writer.bytes, to: outboxes[position].peer, class: outboxes[position].trafficClass)
-      if !isSent, outboxes[position].trafficClass == .bulk { running?.driver.didLoseFrames() }
+      if !isSent, outboxes[position].trafficClass == .bulk { running.driver.didLoseFrames() }
     }
-    running?.driver.effects.reuse(consume outboxes)
+    running.driver.effects.reuse(consume outboxes)
   }
 
   private func finish(_ completion: Completion<Machine>) {
@@ -304,7 +316,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       let writer = unsafeDowncast(waiter, to: WriteWaiter<Machine>.self)
       if let begin = writer.begin { measurements.writeEnded(result, begunAt: begin, now: loop.nanoseconds) }
       writer.handler(result)
-    case .read(let ticket, .failure(let error)): endRead(ticket, with: .failure(error))
+    case .read(let ticket, .failure(let error)): failRead(ticket, error)
     case .read(_, .success): preconditionFailure("reads are answered here, and not by the driver")
     }
   }
@@ -337,11 +349,13 @@ extension ReplicaHost {
     for completion in completions { finish(completion) }
     // These reads could have been answered if the state were sound.
     longReads.waiting = []
-    for ticket in readers.tickets(where: { _ in true }) {
-      endRead(ticket, with: .failure(.notExecuted(.stopping)))
-    }
+    for ticket in readers.tickets(where: { _ in true }) { failRead(ticket, .notExecuted(.stopping)) }
     noticeMachine()
   }
+}
+
+extension DriverEffects {
+  fileprivate var hasFrames: Bool { mutating get { outboxes.contains { $0.writer.count > 0 } } }
 }
 
 // MARK: - Transport events
