@@ -40,6 +40,9 @@ public struct KeyEvent: Hashable, Sendable {
   /// The name of the command that made the change; empty if it isn't a command of the table.
   package var command = ""
 
+  /// The approximate memory use beyond its names and its value, in bytes.
+  static var overheadBytes: Int { 150 }
+
   /// The approximate memory use.
   var bytes: Int {
     let payload =
@@ -47,7 +50,7 @@ public struct KeyEvent: Hashable, Sendable {
       case .put(let bytes), .published(let bytes): bytes.count
       case .deleted, .expired, .cleared, .groupChanged: 0
       }
-    return payload + key.count + (namespace?.count ?? 0) + 150
+    return payload + key.count + (namespace?.count ?? 0) + Self.overheadBytes
   }
 }
 
@@ -100,9 +103,29 @@ public struct ChangeHistory: Sendable {
   /// The index up to which changes may be forgotten. All later changes are remembered.
   public private(set) var forgottenThrough: UInt64 = 0
 
+  /// The place of a change, which is either in ``events`` or in ``packed``.
+  private struct Mark {
+    let index: UInt64
+    /// The size that counts towards the limit, in bytes.
+    let bytes: Int
+    /// The position since the start of the history, including what is forgotten.
+    let place: Int
+    /// The sizes of a packed change and of its stored key in bytes; 0 for an event.
+    var packedBytes: UInt16 = 0
+    var keyBytes: UInt16 = 0
+    var isNew = false
+  }
+
+  /// The name of the command whose changes are packed.
+  static var packedCommand: String { "set" }
+
+  /// All changes, in order.
+  private var marks: Deque<Mark> = []
   private var events: Deque<KeyEvent> = []
-  /// The index and size of each change, so that forgetting one doesn't copy it.
-  private var marks: Deque<(index: UInt64, bytes: Int)> = []
+  /// The stored keys and records of plain strings. They become events only if somebody follows them.
+  private var packed: Deque<UInt8> = []
+  /// The numbers of events and of packed bytes that are forgotten.
+  private var (forgottenEvents, forgottenBytes) = (0, 0)
   private(set) var bytes = 0
   /// The index of the state that the history started from.
   private var resumedAfter: UInt64 = 0
@@ -120,7 +143,7 @@ public struct ChangeHistory: Sendable {
   }
 
   /// The number of changes in the history.
-  public var count: Int { events.count }
+  public var count: Int { marks.count }
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {
@@ -146,30 +169,65 @@ public struct ChangeHistory: Sendable {
   mutating func record(_ event: KeyEvent) {
     // This command alone has made more changes than the history can hold.
     guard event.index > forgottenThrough else { return }
-    begin(event.index)
-    let size = event.bytes
+    let mark = Mark(index: event.index, bytes: event.bytes, place: forgottenEvents + events.count)
     events.append(event)
-    marks.append((event.index, size))
-    bytes += size
+    add(mark)
+  }
+
+  /// Adds the change of a plain string in the same way.
+  mutating func record(_ pair: borrowing PlainPair, at index: UInt64, isNew: Bool) {
+    guard index > forgottenThrough else { return }
+    // An event has the namespace and the key without the 7 bytes around them.
+    let mark = Mark(
+      index: index, bytes: pair.bytes.count - 7 + KeyEvent.overheadBytes, place: forgottenBytes + packed.count,
+      packedBytes: UInt16(pair.bytes.count), keyBytes: UInt16(pair.keyBytes), isNew: isNew)
+    pair.bytes.withMemoryRebound(to: UInt8.self) { packed.append(contentsOf: $0) }
+    add(mark)
+  }
+
+  private mutating func add(_ mark: Mark) {
+    begin(mark.index)
+    marks.append(mark)
+    bytes += mark.bytes
     // The latest change stays, however large it is. Otherwise, followers would lose their position at every
     // large value.
-    while bytes > bytesMax || count > eventsMax, marks[0].index < event.index { forgetFirst() }
+    while bytes > bytesMax || count > eventsMax, marks[0].index < mark.index { forgetFirst() }
   }
 
   /// Forgets all changes at the first index, because an incomplete set of them is useless.
   private mutating func forgetFirst() {
     guard let index = marks.first?.index else { return }
-    while let mark = marks.first, mark.index == index {
+    var (count, eventCount, packedBytes) = (0, 0, 0)
+    while count < marks.count, marks[count].index == index {
+      let mark = marks[count]
       bytes -= mark.bytes
-      marks.removeFirst()
-      events.removeFirst()
+      if mark.packedBytes == 0 { eventCount += 1 } else { packedBytes += Int(mark.packedBytes) }
+      count += 1
     }
+    marks.removeFirst(count)
+    if eventCount > 0 { events.removeFirst(eventCount) }
+    if packedBytes > 0 { packed.removeFirst(packedBytes) }
+    (forgottenEvents, forgottenBytes) = (forgottenEvents + eventCount, forgottenBytes + packedBytes)
     forgottenThrough = index
+  }
+
+  /// Returns the change at a position among those that are remembered.
+  private func event(at position: Int) -> KeyEvent {
+    let mark = marks[position]
+    guard mark.packedBytes > 0 else { return events[mark.place - forgottenEvents] }
+    let start = mark.place - forgottenBytes
+    let (middle, end) = (start + Int(mark.keyBytes), start + Int(mark.packedBytes))
+    let name = KeyLayout.split(Bytes(packed[start..<middle]))
+    var event = KeyEvent(
+      index: mark.index, namespace: name?.namespace, key: name?.key ?? [],
+      content: .put(record: Bytes(packed[middle..<end])))
+    (event.command, event.isNew) = (Self.packedCommand, mark.isNew)
+    return event
   }
 
   /// The position of the first change with an index of at least `index`.
   private func firstPosition(from index: UInt64) -> Int {
-    var (low, high) = (0, events.count)
+    var (low, high) = (0, count)
     while low < high {
       let middle = (low + high) / 2
       if marks[middle].index < index { low = middle + 1 } else { high = middle }
@@ -224,7 +282,7 @@ extension ChangeHistory {
   }
 
   /// Returns the changes from a revision on that aren't forgotten.
-  func remembered(from index: UInt64) -> [KeyEvent] { Array(events[firstPosition(from: index)...]) }
+  func remembered(from index: UInt64) -> [KeyEvent] { (firstPosition(from: index)..<count).map(event(at:)) }
 
   /// Returns the changes from a position up to the applied index, or nil if some of them are forgotten.
   ///
@@ -232,10 +290,10 @@ extension ChangeHistory {
   func page(_ query: ChangeQuery, applied: UInt64) -> ChangePage? {
     guard isComplete(from: query.position.index) else { return nil }
     var page = ChangePage(next: query.position)
-    let start = min(firstPosition(from: query.position.index) + query.position.seen, events.count)
+    let start = min(firstPosition(from: query.position.index) + query.position.seen, count)
     var bytes = 0
-    for place in start..<events.count {
-      let event = events[place]
+    for place in start..<count {
+      let event = event(at: place)
       let isMatch = query.filter.matches(event)
       if let last = page.items.last?.event, isMatch, last.index == event.index {
         page.items[page.items.count - 1].hasMore = true

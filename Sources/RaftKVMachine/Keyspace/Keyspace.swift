@@ -301,7 +301,8 @@ extension Keyspace {
   /// is cheaper than reading a part.
   private static var former: Range<Int> { 0..<512 }
 
-  private mutating func store(_ record: Bytes, expiry: UInt64?, _ namespace: Bytes, _ key: Bytes) {
+  /// Stores a record immediately.
+  mutating func store(_ record: Bytes, expiry: UInt64?, _ namespace: Bytes, _ key: Bytes) {
     if let expiry, expiry <= time {
       // RESTORE may have just added members, which no stored key refers to.
       if let id = StoredCollection.id(ofRecord: record) { garbage.add(id, of: namespace, in: &backend) }

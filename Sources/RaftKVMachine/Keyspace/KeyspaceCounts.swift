@@ -54,7 +54,8 @@ struct KeyspaceCounts: Hashable, Sendable {
     (expired, evicted, changes) = (before.expired, before.evicted, before.changes)
   }
 
-  private mutating func change(_ namespace: Bytes, keys: Int, bytes: Int, expiring: Int) {
+  /// Counts changes in the keys of a namespace, in their stored size, and in the number of those that expire.
+  mutating func change(_ namespace: Bytes, keys: Int, bytes: Int, expiring: Int) {
     self.bytes &+= bytes
     self.keys &+= keys
     guard let database = Databases.number(of: namespace) else {

@@ -7,7 +7,7 @@ import RaftStore
 ///
 /// `@unchecked Sendable`: confined to the thread that uses the machine's state, like that state.
 final class LongValueHeads: @unchecked Sendable {
-  private static let longBytes = 256 << 10
+  static var longBytes: Int { 256 << 10 }
   private static let keyBytesMax = 4 << 10
   private static let countMax = 4_096
   /// The part of a value that is kept.

@@ -63,6 +63,24 @@ public struct NodeBackend: Sendable {
     return found
   }
 
+  /// Lends the value of `key` to `body`. Returns false if the key is absent.
+  func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    guard cleared.layers.isEmpty, case .none = view else { return get(Bytes(key))?.withUnsafeBytes(body) != nil }
+    if let state { return state.withValue(of: key, body) }
+    return memory.withValue(of: key, body)
+  }
+
+  /// Sets a short value if `accepts` agrees to replace the former one. Returns false if nothing has changed, which is
+  /// also the case if the change would have to be noted.
+  mutating func put(
+    _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+    if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
+  ) -> Bool {
+    guard !undoLog.isOpen, !isBlank else { return false }
+    guard let state else { return memory.put(value, for: key, if: accepts) }
+    return state.put(value, for: key) { $0?.count ?? 0 < LongValueHeads.longBytes && accepts($0) }
+  }
+
   /// Closes the ``undoLog``, and makes its changes permanent.
   mutating func keepChanges() {
     undoLog.close()

@@ -44,7 +44,10 @@ extension KeyValueMachine {
       var budget = ByteBudget()
       return calls.map { budget.execute($0, on: &keyspace) }
     }
-    return calls.map { execute($0, in: context) }
+    return calls.map { call in
+      guard call.arguments.isPlainSet else { return execute(call, in: context) }
+      return keyspace.setPlainly(call.arguments.slice(2), for: call.arguments.slice(1), in: call.namespace)
+    }
   }
 
   private mutating func execute(_ call: KeyValueCall, in context: CommandContext) -> Reply {
@@ -87,5 +90,15 @@ extension KeyValueMachine {
     let chosen = victims.choose(
       freeing: dataBytes - bytesMax + bytesMax / 100, by: settings.policy, in: keyspace)
     return chosen.map { .bulk(ReservedCall.evict($0).word) } ?? .null
+  }
+}
+
+extension Words {
+  /// Whether the request is `SET key value`, without options, and far below any limit on values.
+  fileprivate var isPlainSet: Bool {
+    guard count == 3, bytes.count <= 1_024, length(of: 0) == 3 else { return false }
+    let name = bytes.startIndex + 4
+    return bytes[name] | 0x20 == UInt8(ascii: "s") && bytes[name + 1] | 0x20 == UInt8(ascii: "e")
+      && bytes[name + 2] | 0x20 == UInt8(ascii: "t")
   }
 }

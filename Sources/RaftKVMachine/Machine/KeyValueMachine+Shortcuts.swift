@@ -58,6 +58,19 @@ extension KeyValueMachine: MachineWithShortcuts {
     return answer
   }
 
+  /// Whether a login may run every command on every key.
+  package func isUnrestricted(_ login: Login) -> Bool { users.isUnrestricted(login) }
+
+  /// Lends `body` what `GET` would return, if that is a string of at most `bytesMax` bytes. It checks no rights.
+  package func readString(
+    _ key: UnsafeRawBufferPointer, in namespace: UnsafeRawBufferPointer, bytesMax: Int,
+    _ body: (UnsafeRawBufferPointer) -> Void
+  ) -> PlainRead {
+    // A longer value could exceed the lowest limit on work or on memory.
+    let limit = min(bytesMax, 512 << 10, settings[.replyLimit] - Reply.overheadBytes)
+    return keyspace.readPlainly(key, in: namespace, bytesMax: limit, body)
+  }
+
   /// Returns a copy for queries on another thread. Unlike ``frozen(in:)``, it keeps the revision and the positions of
   /// scans.
   package func detached(in view: MachineStateView?) -> KeyValueMachine {
@@ -66,5 +79,12 @@ extension KeyValueMachine: MachineWithShortcuts {
     // While the copy shared them, the next write would have to copy them.
     (copy.keyspace.history, copy.keyspace.messages) = (ChangeHistory(), ChangeHistory())
     return copy
+  }
+}
+
+extension UserTable {
+  /// Whether a login may run every command on every key.
+  package func isUnrestricted(_ login: Login) -> Bool {
+    login.isAnonymous && isOpen || entry(for: login)?.rights.isUnrestricted == true
   }
 }
