@@ -20,7 +20,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// The time at which reading was last resumed, in milliseconds.
   private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
-  private(set) var isOver = false
+  @exclusivity(unchecked) private(set) var isOver = false
 
   init(
     _ language: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,

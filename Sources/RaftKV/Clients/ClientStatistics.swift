@@ -44,6 +44,13 @@ package final class ClientStatistics: @unchecked Sendable {
 
   func countCommand() { commands &+= 1 }
 
+  /// Counts commands, and the values that they have found and missed.
+  func count(commands: Int, hits: Int, misses: Int) {
+    self.commands &+= UInt64(commands)
+    self.hits &+= UInt64(hits)
+    self.misses &+= UInt64(misses)
+  }
+
   /// Counts hits and misses among the replies to reads.
   func count(_ replies: [Reply], to calls: [KeyValueCall]) {
     for (call, reply) in zip(calls, replies) {

@@ -22,19 +22,37 @@ final class CommandCounts: @unchecked Sendable {
   /// The commands that were used, in the order of their first use.
   private(set) var commands: [Command] = []
   private var places: [ObjectIdentifier: Int] = [:]
+  /// The command that was counted last, which is often the next one too.
+  private var latest: (info: ObjectIdentifier, place: Int)?
   /// The number of error replies, in total and by their first word.
   private(set) var errorCount: UInt64 = 0
   private(set) var errors: [String: UInt64] = [:]
   var receivedBytes: UInt64 = 0
   var sentBytes: UInt64 = 0
 
-  func reset() { (commands, places, errorCount, errors, receivedBytes, sentBytes) = ([], [:], 0, [:], 0, 0) }
+  func reset() {
+    (commands, places, latest) = ([], [:], nil)
+    (errorCount, errors, receivedBytes, sentBytes) = (0, [:], 0, 0)
+  }
 
   private func place(of info: CommandInfo) -> Int {
-    if let place = places[ObjectIdentifier(info)] { return place }
-    places[ObjectIdentifier(info)] = commands.count
-    commands.append(Command(name: info.name))
-    return commands.count - 1
+    let id = ObjectIdentifier(info)
+    if let latest, latest.info == id { return latest.place }
+    let place = places[id] ?? commands.count
+    if place == commands.count {
+      places[id] = place
+      commands.append(Command(name: info.name))
+    }
+    latest = (id, place)
+    return place
+  }
+
+  /// Counts calls of a command on data that took the same time.
+  func note(_ info: CommandInfo, calls: UInt64, failed: UInt64 = 0, nanoseconds: UInt64) {
+    let place = place(of: info)
+    commands[place].calls &+= calls
+    commands[place].failed &+= failed
+    commands[place].durations.record(nanoseconds, times: calls)
   }
 
   func reject(_ info: CommandInfo) { commands[place(of: info)].rejected &+= 1 }
@@ -53,10 +71,7 @@ final class CommandCounts: @unchecked Sendable {
     var (current, count, failed) = (CommandInfo?.none, UInt64(0), UInt64(0))
     func record() {
       guard let current else { return }
-      let place = place(of: current)
-      commands[place].calls &+= count
-      commands[place].failed &+= failed
-      commands[place].durations.record(nanoseconds, times: count)
+      note(current, calls: count, failed: failed, nanoseconds: nanoseconds)
       (count, failed) = (0, 0)
     }
     for index in 0..<min(calls.count, replies?.count ?? .max) {

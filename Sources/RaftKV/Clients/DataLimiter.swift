@@ -56,6 +56,9 @@ final class DataLimiter: @unchecked Sendable {
   /// Whether a write has to go through ``whenRoom(_:)``. If others wait, it must not overtake them.
   func holdsBack(_ command: KeyValueCommand) -> Bool { !waiting.isEmpty || isFarOver && command.mayGrowData }
 
+  /// Whether no write is rejected or held back.
+  var admitsAllWrites: Bool { waiting.isEmpty && !isFull && !isFarOver }
+
   /// Whether the data exceeds the limit by a twentieth, although keys can be evicted.
   private var isFarOver: Bool {
     guard evictor.settings.policy != .noEviction, !evictor.isStuck, let replica,
@@ -88,9 +91,9 @@ final class DataLimiter: @unchecked Sendable {
   // MARK: - Reads
 
   /// Notes the keys of commands, if the policy depends on their use.
-  func noteUse(by calls: [KeyValueCall]) {
+  func noteUse(by calls: @autoclosure () -> [KeyValueCall]) {
     guard evictor.settings.policy.followsUse else { return }
-    for call in calls {
+    for call in calls() {
       // Other writes renew the version of their key.
       guard let info = CommandTable.command(of: call.arguments), !info.isWrite || call.arguments.isScript
       else { continue }

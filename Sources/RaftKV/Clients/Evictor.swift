@@ -18,10 +18,14 @@ final class Evictor: @unchecked Sendable {
   var afterRound: () -> Void = {}
 
   func refresh(from replica: KeyValueReplica) {
-    replica.read(.figures, .stale, within: nil) { [self] in
-      guard case .success(.figures(let figures)) = $0, figures.settings != settings else { return }
-      (settings, isStuck) = (figures.settings, false)
+    var latest = settings
+    // A busy machine has left a copy of its figures.
+    if !replica.glanceAtMachine({ latest = $0.settings }),
+      case .figures(let figures)? = replica.readOwnState(.figures)
+    {
+      latest = figures.settings
     }
+    if latest != settings { (settings, isStuck) = (latest, false) }
   }
 
   /// Returns the limit on the data, and the bytes beyond it; nil if the data is within any limit.

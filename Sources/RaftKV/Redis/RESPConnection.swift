@@ -171,6 +171,37 @@ package struct RESPConnection: Sendable {
     !isUnderway && remainder.isEmpty && waiting == nil && (state.isClosing || isInputOver && reader.isDrained)
   }
 
+  // MARK: - Shared steps
+
+  /// Whether the connection holds no bytes and is in no special mode, so that ``SharedSteps`` may take its next requests.
+  var isPlain: Bool {
+    mutating get {
+      isIdle && reader.isDrained && reader.deadline == nil && !isInputOver && !state.isClosing
+        && !state.transaction.isOpen && state.subscriptions.count == 0 && !state.subscriptions.isMonitor
+        && !state.writer.isSilent && state.writer.skipCount == 0
+    }
+  }
+
+  /// Notes the latest command of a shared step.
+  mutating func note(lastCommand: CommandInfo) { state.lastCommand = lastCommand }
+
+  /// Takes over commands from a shared step. They come before all bytes that have arrived since.
+  ///
+  /// - Parameter hasResult: Whether ``answer(_:count:)`` follows. If not, the commands become the next step.
+  mutating func takeOver(_ calls: [KeyValueCall], isWrite: Bool, hasResult: Bool) {
+    (hasReadsAmongWrites, mayHaveToWait) = (false, false)
+    stepBytes = calls.reduce(0) { $0 + $1.arguments.memoryBytes }
+    if hasResult {
+      underway = .group(calls, isWrite: isWrite)
+      return
+    }
+    if isWrite {
+      remainder.prepend(writes: calls, portion: calls.count)
+    } else {
+      remainder.prepend(reads: calls)
+    }
+  }
+
   // MARK: - Steps
 
   /// The maximum number of requests answered without access to data before other clients get their turn.

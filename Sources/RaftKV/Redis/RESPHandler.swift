@@ -3,16 +3,18 @@ import RaftServer
 import RaftTransport
 
 /// Serves a client that uses the Redis protocol. This is a thin shell around a ``RESPConnection``, and makes
-/// no decisions of its own.
+/// no decisions of its own. While the connection is idle, short requests take a shorter way, through ``SharedSteps``.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 final class RESPHandler: ClientHandler, @unchecked Sendable {
-  private let clients: RedisClients
-  private var client: RESPConnection
+  let clients: RedisClients
+  private(set) var client: RESPConnection
+  private let sharedSteps: SharedSteps
+  let seat = SharedSeat()
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
-  private let connectedAt: UInt64
+  let connectedAt: UInt64
   private var isPumping = false
   private var transfer: RDBTransfer?
   /// The requests of the last step.
@@ -37,6 +39,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       id: clients.nextID(), options: clients.options, statistics: context.statistics,
       channels: clients.channels, settings: clients.settings)
     connectedAt = connection.loop.milliseconds
+    sharedSteps = clients.sharedSteps(of: replica, in: context)
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     client.session.login = context.access.login(of: connection)
     clients.add(self, client.id)
@@ -44,11 +47,12 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
-  override var isIdle: Bool { client.isIdle }
+  override var isIdle: Bool { client.isIdle && !seat.isTaken }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
     context.statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
+    passOnLastCommand()
     let now = connection.loop.nanoseconds
     if !client.isUnderway {
       (arrival, laterArrival) = (now, nil)
@@ -174,7 +178,9 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   // MARK: - Between connection and replica
 
   override func pump() {
+    seat.isFree = false
     guard !isPumping, !isYielding, !isOver else { return }
+    guard !seat.isTaken else { return holdInput() }
     isPumping = true
     if isReadingPaused { client.noteNotReading(at: connection.loop.milliseconds) }
     // Stop serving the client until it reads its answers. A woken client must still take its turn, because no
@@ -209,6 +215,12 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     isPumping = false
     client.channels.renewBudget()
     settle()
+  }
+
+  /// Bounds what arrives while the client's requests are in a shared step.
+  private func holdInput() {
+    countMemory()
+    if !isOver { settle(wantsReading: client.wantsReading(isBlocked: false), deadline: nil) }
   }
 
   private func yield() {
@@ -290,7 +302,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     context.statistics.requests.note(.resp, .read, outcome, times: reads, nanoseconds: nanoseconds)
     context.statistics.requests.note(.resp, .write, outcome, times: count - reads, nanoseconds: nanoseconds)
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
-    noteSlow(nanoseconds / 1_000)
+    noteSlow(latest, microseconds: nanoseconds / 1_000)
     // A command that waits counts only the first time that it runs.
     if waiter == nil { countCommands(result, nanoseconds) }
     // A CONFIG SET must apply to the client's next command.
@@ -321,11 +333,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// Adds a slow request to the log, unless the client was waiting on purpose.
-  private func noteSlow(_ microseconds: UInt64) {
+  func noteSlow(_ calls: [KeyValueCall], microseconds: UInt64) {
     let settings = clients.settings
-    guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
-      client.waiting == nil,
-      let latest = latest.first(where: { !$0.isReserved })?.arguments
+    guard settings.isSlow(microseconds: microseconds), client.waiting == nil,
+      let latest = calls.first(where: { !$0.isReserved })?.arguments
     else { return }
     settings.slow.note(
       latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
@@ -348,58 +359,16 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     settle(
       wantsReading: client.wantsReading(isBlocked: connection.pendingBytes >= client.options.outputBytesMax),
       deadline: client.nextDeadline)
-  }
-
-  private func facts() -> ServerInfo {
-    let status = replica.currentStatus
-    var facts = ServerInfo()
-    facts.address = status.address
-    facts.clientAddress = connection.remoteAddress
-    facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
-    facts.users = { [context] in context.access.knownUsers }
-    facts.isLeader = status.role == .leader
-    facts.leaderAddress = status.leaderAddress
-    facts.members = status.members.count
-    facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
-    facts.clientsMax = replica.clientConnectionsMax
-    facts.dataBytes = status.dataBytes
-    facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: status.dataBytesMax)
-    facts.uptimeSeconds =
-      (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
-    facts.wallMicroseconds = context.wallMicroseconds()
-    facts.isDurable = status.store == .durable
-    facts.id = status.id.description
-    facts.level = status.level
-    facts.term = status.term.rawValue
-    facts.applied = status.appliedIndex.rawValue
-    facts.usage = { [self] in usage() }
-    facts.topology = { [self] in clients.topology(status, at: connection.loop.milliseconds) }
-    facts.channels = clients.channels
-    facts.waitingClients = clients.waiting.count
-    facts.others = { [self] in
-      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }
+    guard !isYielding, connection.pendingBytes == 0, client.isPlain else { return }
+    seat.free(with: client.session)
+    // A program may have put a handler of its own in front of this one, which must see all bytes.
+    if case .none = connection.inPlaceHandler, connection.handler === self {
+      connection.inPlaceHandler = self
     }
-    facts.end = { [self] id, isWaiting, isError in
-      // This client is running the command, so it isn't waiting, and its state is in use.
-      guard let other = clients[id], other !== self else { return false }
-      return other.end(isWaiting: isWaiting, isError: isError)
-    }
-    return facts
-  }
-
-  /// The description of this client for CLIENT LIST.
-  private func description(at address: String) -> ClientDescription {
-    var facts = ServerInfo()
-    let now = connection.loop.milliseconds
-    (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
-    (facts.clientSeconds, facts.idleSeconds) = (
-      (now - connectedAt) / 1_000, (now - max(client.arrival, connectedAt)) / 1_000
-    )
-    return client.description(facts)
   }
 
   /// Closes the connection or ends a wait, at the request of another client.
-  private func end(isWaiting: Bool, isError: Bool) -> Bool {
+  func end(isWaiting: Bool, isError: Bool) -> Bool {
     guard !isOver else { return false }
     if isWaiting {
       guard client.unblock(isError: isError) else { return false }
@@ -409,14 +378,47 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     }
     return true
   }
+}
 
-  private func usage() -> NodeUsage {
-    var usage = NodeUsage()
-    usage.process = context.process()
-    usage.commandsPerSecond = context.statistics.commandsPerSecond(at: connection.loop.milliseconds)
-    replica.read(.figures, .stale, within: nil) { answer in
-      if case .success(.figures(let figures)) = answer { usage.figures = figures }
+// MARK: - Shared steps
+
+extension RESPHandler: InPlaceHandler {
+  func take(inPlace bytes: UnsafeRawBufferPointer) -> Bool {
+    seat.isFree && !seat.isTaken && !isOver && sharedSteps.take(bytes, from: self)
+  }
+
+  /// Continues after a shared step that has answered all of the client's requests in it.
+  func resume(sending output: UnsafeRawBufferPointer) {
+    seat.isTaken = false
+    guard !isOver else { return }
+    connection.write(inPlace: output)
+    if !seat.isFree || connection.pendingBytes > 0 { pump() }
+  }
+
+  /// Continues after a shared step that leaves calls to the connection. Without a result, they haven't run.
+  func resume(
+    _ calls: [KeyValueCall], of step: SharedStep, with result: Result<KeyValueOutcome, ReplicaError>?
+  ) {
+    seat.isTaken = false
+    guard !isOver else { return }
+    client.takeOver(calls, isWrite: step.isWrite, hasResult: result != nil)
+    (latest, arrival, laterArrival) = (calls, step.arrival, nil)
+    guard let result else {
+      seat.pause()
+      return pump()
     }
-    return usage
+    answered(result, calls.count, reads: step.isWrite ? 0 : calls.count)
+  }
+
+  /// Tells the connection of the latest command in a shared step.
+  func passOnLastCommand() {
+    if let number = seat.lastCommand.take() { client.note(lastCommand: SharedCommand.infos[Int(number)]) }
+  }
+}
+
+extension RedisSettings {
+  /// Whether a request that has taken this long belongs in the slow log.
+  func isSlow(microseconds: UInt64) -> Bool {
+    slowMicroseconds >= 0 && microseconds >= UInt64(slowMicroseconds)
   }
 }

@@ -18,6 +18,8 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   private var isWatchingLeader = false
   private var lastID: UInt64 = 0
   private var handlers: [UInt64: RESPHandler] = [:]
+  private var steps: SharedSteps?
+  private weak var replica: KeyValueReplica?
 
   init(options: RESPOptions, feed: ChangeFeed) {
     (self.options, self.feed) = (options, feed)
@@ -27,6 +29,14 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func nextID() -> UInt64 {
     lastID += 1
     return lastID
+  }
+
+  /// Returns the steps that the clients of a replica share.
+  func sharedSteps(of replica: KeyValueReplica, in context: ClientContext) -> SharedSteps {
+    if let steps, replica === self.replica { return steps }
+    let steps = SharedSteps(of: replica, in: context, among: self)
+    (self.steps, self.replica) = (steps, replica)
+    return steps
   }
 
   /// Adds a client until its connection ends.

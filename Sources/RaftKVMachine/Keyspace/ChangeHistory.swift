@@ -179,7 +179,8 @@ public struct ChangeHistory: Sendable {
     guard index > forgottenThrough else { return }
     // An event has the namespace and the key without the 7 bytes around them.
     let mark = Mark(
-      index: index, bytes: pair.bytes.count - 7 + KeyEvent.overheadBytes, place: forgottenBytes + packed.count,
+      index: index, bytes: pair.bytes.count - 7 + KeyEvent.overheadBytes,
+      place: forgottenBytes + packed.count,
       packedBytes: UInt16(pair.bytes.count), keyBytes: UInt16(pair.keyBytes), isNew: isNew)
     pair.bytes.withMemoryRebound(to: UInt8.self) { packed.append(contentsOf: $0) }
     add(mark)

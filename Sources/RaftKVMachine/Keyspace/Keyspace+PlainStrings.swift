@@ -20,7 +20,8 @@ extension Keyspace {
     let isShort: Bool? = PlainPair.with(.values, namespace, key: key) { pair in
       backend.withValue(of: pair.key) { record in
         guard let (payload, expiry) = PlainPair.string(in: record), payload.count <= bytesMax else {
-          return result = .other
+          result = .other
+          return
         }
         guard expiry ?? .max > time else { return }
         result = .found
@@ -31,7 +32,9 @@ extension Keyspace {
   }
 
   /// Runs `SET key value` outside of scripts and transactions, with the same charges and changes as the command.
-  mutating func setPlainly(_ payload: ArraySlice<UInt8>, for key: ArraySlice<UInt8>, in namespace: Bytes) -> Reply {
+  mutating func setPlainly(_ payload: ArraySlice<UInt8>, for key: ArraySlice<UInt8>, in namespace: Bytes)
+    -> Reply
+  {
     do throws(CommandError) {
       try meter.beginCommand(words: 3)
       try meter.charge(WorkMeter.changeUnits + key.count + payload.count)
@@ -47,12 +50,16 @@ extension Keyspace {
       payload.withUnsafeBytes { storePlainly($0, for: key, in: namespace) }
     }
     guard !isStored else { return .ok }
-    store(StoredValue.encoded(.string, payload, expiry: nil, version: revision), expiry: nil, namespace, Bytes(key))
+    store(
+      StoredValue.encoded(.string, payload, expiry: nil, version: revision), expiry: nil, namespace,
+      Bytes(key))
     return .ok
   }
 
   /// Stores a string, unless the key has a value whose removal takes more than overwriting it.
-  private mutating func storePlainly(_ payload: PlainPair.Raw, for key: PlainPair.Raw, in namespace: Bytes) -> Bool {
+  private mutating func storePlainly(_ payload: PlainPair.Raw, for key: PlainPair.Raw, in namespace: Bytes)
+    -> Bool
+  {
     namespace.withUnsafeBytes { name in
       PlainPair.with(.values, name, key: key, payloadBytes: payload.count) { pair in
         pair.append(string: payload, version: revision)
@@ -65,7 +72,8 @@ extension Keyspace {
         guard isStored else { return false }
         let isNew = formerBytes == nil
         counts.change(
-          namespace, keys: isNew ? 1 : 0, bytes: pair.record.count - (formerBytes ?? -pair.keyBytes), expiring: 0)
+          namespace, keys: isNew ? 1 : 0, bytes: pair.record.count - (formerBytes ?? -pair.keyBytes),
+          expiring: 0)
         counts.changes &+= 1
         if isNew { countNewKey(in: namespace, named: name) }
         history.record(pair, at: revision, isNew: isNew)

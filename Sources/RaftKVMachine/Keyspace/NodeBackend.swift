@@ -65,7 +65,9 @@ public struct NodeBackend: Sendable {
 
   /// Lends the value of `key` to `body`. Returns false if the key is absent.
   func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    guard cleared.layers.isEmpty, case .none = view else { return get(Bytes(key))?.withUnsafeBytes(body) != nil }
+    guard cleared.layers.isEmpty, case .none = view else {
+      return get(Bytes(key))?.withUnsafeBytes(body) != nil
+    }
     if let state { return state.withValue(of: key, body) }
     return memory.withValue(of: key, body)
   }

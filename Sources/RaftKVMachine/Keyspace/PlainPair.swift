@@ -24,9 +24,11 @@ struct PlainPair: ~Copyable {
   /// if the namespace needs escapes.
   @inline(__always)
   static func with<Result>(
-    _ table: StoredTable, _ namespace: Raw, key: Raw, payloadBytes: Int = 0, _ body: (inout PlainPair) -> Result
+    _ table: StoredTable, _ namespace: Raw, key: Raw, payloadBytes: Int = 0,
+    _ body: (inout PlainPair) -> Result
   ) -> Result? {
-    guard 7 + namespace.count + key.count + headerBytes + payloadBytes <= bytesMax, !namespace.contains(0) else {
+    guard 7 + namespace.count + key.count + headerBytes + payloadBytes <= bytesMax, !namespace.contains(0)
+    else {
       return nil
     }
     return withUnsafeTemporaryAllocation(byteCount: bytesMax, alignment: 8) { memory in
@@ -70,7 +72,9 @@ struct PlainPair: ~Copyable {
   }
 
   @inline(__always)
-  private mutating func append(_ value: some FixedWidthInteger) { withUnsafeBytes(of: value) { append(raw: $0) } }
+  private mutating func append(_ value: some FixedWidthInteger) {
+    withUnsafeBytes(of: value) { append(raw: $0) }
+  }
 
   @inline(__always)
   private mutating func append(raw bytes: Raw) {

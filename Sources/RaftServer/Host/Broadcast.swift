@@ -23,7 +23,9 @@ final class Broadcast<Element: Sendable>: Sendable {
   /// - Parameter recentMax: The number of the latest values to keep for observers that come later.
   init(keeping recentMax: Int = 0) { self.recentMax = recentMax }
 
-  var isObserved: Bool { hasEverBeenObserved.load(ordering: .acquiring) && state.withLock { !$0.observers.isEmpty } }
+  var isObserved: Bool {
+    hasEverBeenObserved.load(ordering: .acquiring) && state.withLock { !$0.observers.isEmpty }
+  }
 
   // Observers are called outside the lock, because one that ends removes itself.
   func send(_ element: Element) {

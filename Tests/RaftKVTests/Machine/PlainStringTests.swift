@@ -8,7 +8,8 @@ import Testing
 struct PlainStringTests {
   private static let namespaces = ["default", "3", "shop", "a\0b", ""].map { Bytes($0.utf8) }
   private static let others = [
-    "SET k v PX 5", "SET k v EX 100", "HSET k f v", "DEL k", "RPUSH k e", "APPEND k more", "PEXPIRE k 3", "FLUSHDB",
+    "SET k v PX 5", "SET k v EX 100", "HSET k f v", "DEL k", "RPUSH k e", "APPEND k more", "PEXPIRE k 3",
+    "FLUSHDB",
   ]
 
   private static func pairs(of keyspace: Keyspace) -> [[Bytes]] {
@@ -23,7 +24,9 @@ struct PlainStringTests {
   private static func read(_ key: Bytes, in namespace: Bytes, from keyspace: Keyspace) -> Reply? {
     var found = Reply.null
     let result = key.withUnsafeBytes { key in
-      namespace.withUnsafeBytes { keyspace.readPlainly(key, in: $0, bytesMax: 900) { found = .bulk(Bytes($0)) } }
+      namespace.withUnsafeBytes {
+        keyspace.readPlainly(key, in: $0, bytesMax: 900) { found = .bulk(Bytes($0)) }
+      }
     }
     return result == .other ? nil : found
   }
@@ -51,11 +54,15 @@ struct PlainStringTests {
         let reply = CommandInterpreter.execute(words, namespace: namespace, on: &general)
         #expect(CommandInterpreter.execute(words, namespace: namespace, on: &plain) == reply)
       } else {
-        let value = Bytes(repeating: .random(in: 0...255, using: &random), count: .random(in: 0...990, using: &random))
-        let reply = CommandInterpreter.execute([Bytes("SET".utf8), key, value], namespace: namespace, on: &general)
+        let value = Bytes(
+          repeating: .random(in: 0...255, using: &random), count: .random(in: 0...990, using: &random))
+        let reply = CommandInterpreter.execute(
+          [Bytes("SET".utf8), key, value], namespace: namespace, on: &general)
         #expect(plain.setPlainly(value[...], for: key[...], in: namespace) == reply)
       }
-      #expect(plain.meter == general.meter && plain.counts == general.counts && plain.tally.keys == general.tally.keys)
+      #expect(
+        plain.meter == general.meter && plain.counts == general.counts
+          && plain.tally.keys == general.tally.keys)
       #expect(plain.history.remembered(from: 0) == general.history.remembered(from: 0))
       #expect(plain.history.forgottenThrough == general.history.forgottenThrough)
       guard let found = Self.read(key, in: namespace, from: plain) else { continue }

@@ -1,0 +1,67 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+// The facts for the commands that describe the node and its clients, such as INFO and CLIENT LIST.
+
+extension RESPHandler {
+  /// Describes the node and this client.
+  func facts() -> ServerInfo {
+    let status = replica.currentStatus
+    var facts = ServerInfo()
+    facts.address = status.address
+    facts.clientAddress = connection.remoteAddress
+    facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
+    facts.users = { [context] in context.access.knownUsers }
+    facts.isLeader = status.role == .leader
+    facts.leaderAddress = status.leaderAddress
+    facts.members = status.members.count
+    facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
+    facts.clientsMax = replica.clientConnectionsMax
+    facts.dataBytes = status.dataBytes
+    facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: status.dataBytesMax)
+    facts.uptimeSeconds =
+      (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
+    facts.wallMicroseconds = context.wallMicroseconds()
+    facts.isDurable = status.store == .durable
+    facts.id = status.id.description
+    facts.level = status.level
+    facts.term = status.term.rawValue
+    facts.applied = status.appliedIndex.rawValue
+    facts.usage = { [self] in usage() }
+    facts.topology = { [self] in clients.topology(status, at: connection.loop.milliseconds) }
+    facts.channels = clients.channels
+    facts.waitingClients = clients.waiting.count
+    facts.others = { [self] in
+      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }
+    }
+    facts.end = { [self] id, isWaiting, isError in
+      // This client is running the command, so it isn't waiting, and its state is in use.
+      guard let other = clients[id], other !== self else { return false }
+      return other.end(isWaiting: isWaiting, isError: isError)
+    }
+    return facts
+  }
+
+  /// The description of this client for CLIENT LIST.
+  private func description(at address: String) -> ClientDescription {
+    var facts = ServerInfo()
+    let now = connection.loop.milliseconds
+    (facts.address, facts.clientAddress) = (address, connection.remoteAddress)
+    (facts.clientSeconds, facts.idleSeconds) = (
+      (now - connectedAt) / 1_000, (now - max(client.arrival, seat.lastArrival, connectedAt)) / 1_000
+    )
+    passOnLastCommand()
+    return client.description(facts)
+  }
+
+  private func usage() -> NodeUsage {
+    var usage = NodeUsage()
+    usage.process = context.process()
+    usage.commandsPerSecond = context.statistics.commandsPerSecond(at: connection.loop.milliseconds)
+    replica.read(.figures, .stale, within: nil) { answer in
+      if case .success(.figures(let figures)) = answer { usage.figures = figures }
+    }
+    return usage
+  }
+}

@@ -1,0 +1,207 @@
+import Foundation
+import RaftCore
+import RaftServer
+import RaftStore
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+@testable import RaftTransport
+
+/// A program's handler in front of the node's. With it, no request shares a step.
+private final class Relay: StreamHandler {
+  let inner: any StreamHandler
+
+  init(_ inner: any StreamHandler) { self.inner = inner }
+
+  func received(_ bytes: Bytes, on connection: StreamConnection) { inner.received(bytes, on: connection) }
+  func inputEnded(on connection: StreamConnection) { inner.inputEnded(on: connection) }
+  func drained(_ connection: StreamConnection) { inner.drained(connection) }
+  func closed(_ connection: StreamConnection, reason: String) { inner.closed(connection, reason: reason) }
+}
+
+/// A node, and clients whose requests can arrive in one turn of its loop.
+private final class Stage: @unchecked Sendable {
+  let replica: KeyValueReplica
+  private let ports = [try? HeldPort(), try? HeldPort()]
+  private let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
+  private var sockets: [Int32] = []
+
+  init(clients: Int, isDurable: Bool = false, isRelayed: Bool = false, hasMajority: Bool = true) async throws
+  {
+    var options = ReplicaOptions()
+    options.requestMilliseconds = hasMajority ? 60_000 : 100
+    replica = try await Replica.start(
+      KeyValueMachine(), at: try #require(ports[0]).address,
+      peers: hasMajority ? [] : [try #require(ports[1]).address],
+      store: isDurable ? .durable(.init(path: folder.path)) : .memory(), options: options)
+    if hasMajority { try await replica.ready() }
+    let port = try ClientPort()
+    for client in 0..<clients {
+      var (ends, timeout): ([Int32], timeval) = ([0, 0], timeval(tv_sec: 60, tv_usec: 0))
+      try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0)
+      setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
+      _ = fcntl(ends[1], F_SETFL, O_NONBLOCK)
+      sockets.append(ends[0])
+      replica.loop.run {
+        let connection = StreamConnection(
+          descriptor: ends[1], remoteAddress: "", loop: replica.loop, isConnecting: false)
+        let handler = port.handler(for: .resp, connection, of: replica)
+        connection.handler = isRelayed ? Relay(handler) : handler
+        connection.start()
+      }
+      #expect(ask(client, "PING") == "+PONG\r\n")
+    }
+  }
+
+  func stop() async {
+    for socket in sockets { close(socket) }
+    await replica.stop()
+    try? FileManager.default.removeItem(at: folder)
+  }
+
+  /// Sends the lines of each client so that all arrive in one turn.
+  func send(_ lines: [Int: [String]]) {
+    replica.loop.run {
+      for client in lines.keys.sorted() {
+        let text = (lines[client] ?? []).map { line in
+          let words = line.split(separator: " ")
+          return "*\(words.count)\r\n" + words.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()
+        }
+        let bytes = Bytes(text.joined().utf8)
+        #expect(write(sockets[client], bytes, bytes.count) == bytes.count)
+      }
+    }
+  }
+
+  func endInput(of client: Int) { shutdown(sockets[client], Int32(SHUT_WR)) }
+
+  /// Returns the replies up to that of `ECHO end`, which it sends, or up to the end of the connection.
+  func replies(to client: Int, isOpen: Bool = true) -> String {
+    if isOpen { send([client: ["ECHO end"]]) }
+    var (all, buffer, end) = (Bytes(), Bytes(repeating: 0, count: 1 << 16), Bytes("$3\r\nend\r\n".utf8))
+    while Bytes(all.suffix(end.count)) != end {
+      let count = read(sockets[client], &buffer, buffer.count)
+      guard count > 0 else { return String(decoding: all, as: UTF8.self) }
+      all += buffer[..<count]
+    }
+    return String(decoding: all.dropLast(end.count), as: UTF8.self)
+  }
+
+  /// Sends lines, waits until they are in progress, and returns their replies.
+  func ask(_ lines: [Int: [String]]) -> [Int: String] {
+    send(lines)
+    // The loop has read the requests after one more turn, so they aren't joined with the next ones.
+    replica.loop.run {}
+    return Dictionary(uniqueKeysWithValues: lines.keys.map { ($0, replies(to: $0)) })
+  }
+
+  func ask(_ client: Int, _ line: String) -> String { ask([client: [line]])[client] ?? "" }
+
+  /// The revisions of the changes so far.
+  func revisions() async throws -> [UInt64] {
+    let query = ChangeQuery(
+      filter: KeyFilter(namespace: MachineLog.namespace, key: [], isPrefix: true),
+      position: HistoryPosition(index: 1),
+      bytesMax: .max)
+    guard case .changes(let page) = try await replica.read(.changes(query)) else { return [] }
+    return page.items.map(\.event.index)
+  }
+}
+
+@Suite("Short requests of several clients share a step", .serialized)
+struct SharedStepTests {
+  @Test("writes that arrive in one turn are one command of the log", arguments: [false, true])
+  func oneCommand(isRelayed: Bool) async throws {
+    let stage = try await Stage(clients: 3, isRelayed: isRelayed)
+    let replies = stage.ask([0: ["SET a 1", "INCR a"], 1: ["hset b f v"], 2: ["SETEX c 100 v"]])
+    #expect(replies == [0: "+OK\r\n:2\r\n", 1: ":1\r\n", 2: "+OK\r\n"])
+    let revisions = try await stage.revisions()
+    #expect(revisions.count == 4 && Set(revisions).count == (isRelayed ? 3 : 1))
+    await stage.stop()
+  }
+
+  @Test("replies and statistics are those that connections give on their own", arguments: [false, true])
+  func sameAsAlone(isDurable: Bool) async throws {
+    let stages = [
+      try await Stage(clients: 4, isDurable: isDurable), try await Stage(clients: 4, isRelayed: true),
+    ]
+    let writes = [
+      "SET K v", "set K 7", "SET K 1 NX", "SET K LONG", "INCR K", "DECRBY K 9", "DEL K", "HSET K f v",
+      "LPUSH K e",
+      "LPOP K", "GETDEL K", "SET K", "SET K v EX 0", "SET LONG v", "ZINCRBY K 1.5 m",
+    ]
+    let reads = [
+      "GET K", "GET K", "get K", "HGET K f", "EXISTS K", "MGET K none", "TYPE K", "GET LONG", "GET K K",
+    ]
+    let others = ["SELECT 1", "SELECT 0", "MULTI", "EXEC", "EXEC", "DISCARD", "RESET"]
+    for stage in stages { _ = stage.ask(3, "HELLO 3") }
+    var random = RandomSource(seed: isDurable ? 1 : 2)
+    for _ in 0..<120 {
+      var lines: [Int: [String]] = [:]
+      for client in 0..<4 {
+        let all = writes + reads + (client == 0 ? others : [])
+        let kinds = [writes, writes, reads, reads, ["GET K"], all].randomElement(using: &random) ?? []
+        lines[client] = (0...Int.random(in: 0..<3, using: &random)).map { _ in
+          (kinds.randomElement(using: &random) ?? "").replacing(" K", with: " k\(client)\(random.next() % 3)")
+            .replacing("LONG", with: String(repeating: "x", count: 5_000))
+        }
+      }
+      if lines[0]?.contains("MULTI") == true { lines[0]?.append("EXEC") }
+      #expect(stages[0].ask(lines) == stages[1].ask(lines), "\(lines)")
+    }
+    let counts = stages.map { stage in
+      stage.ask(1, "INFO all").matches(
+        of: /cmdstat_\w+:calls=\d+|(rejected|failed)_calls=\d+|keyspace_\w+:\d+|errorstat.*/
+      )
+      .map { String($0.output.0) }.sorted()
+    }
+    #expect(counts[0] == counts[1] && counts[0].count > 30)
+    for stage in stages { await stage.stop() }
+  }
+
+  @Test("a client that exceeds a limit costs the others in its step nothing")
+  func limits() async throws {
+    let stage = try await Stage(clients: 3, isDurable: true)
+    #expect(stage.ask(0, "SET long \(String(repeating: "x", count: 2_000))") == "+OK\r\n")
+    _ = try await stage.replica.propose(.set([SettingChange(.replyLimit, to: 1_024)]))
+    for request in ["GETDEL long", "GET long", "MGET long"] {
+      let others = request == "GETDEL long" ? ["INCR n", "DECR n"] : ["GET none", "EXISTS long"]
+      let expected = request == "GETDEL long" ? ":1\r\n:0\r\n" : "$-1\r\n:1\r\n"
+      let replies = stage.ask([0: others, 1: [request], 2: others])
+      #expect(replies[0] == expected && replies[2] == expected)
+      #expect(replies[1]?.hasSuffix("reply-limit)\r\n") == true)
+    }
+    await stage.stop()
+  }
+
+  @Test("a user's rights apply from the moment they change", arguments: [false, true])
+  func rights(isDurable: Bool) async throws {
+    let stage = try await Stage(clients: 3, isDurable: isDurable)
+    #expect(stage.ask(0, "ACL SETUSER ada on nopass ~* &* +@all") == "+OK\r\n")
+    for client in [1, 2] { #expect(stage.ask(client, "AUTH ada any") == "+OK\r\n") }
+    #expect(stage.ask([1: ["SET k v"], 2: ["GET none"]]) == [1: "+OK\r\n", 2: "$-1\r\n"])
+    #expect(stage.ask(0, "ACL SETUSER ada -set -get") == "+OK\r\n")
+    let replies = stage.ask([0: ["SET j v"], 1: ["SET k w"], 2: ["GET k"]])
+    #expect(replies.mapValues { $0.prefix(4) } == [0: "+OK\r\n", 1: "-NOP", 2: "-NOP"])
+    #expect(stage.ask(0, "GET k") == "$1\r\nv\r\n")
+    await stage.stop()
+  }
+
+  @Test("a client that has ended its input still gets its replies")
+  func halfClosed() async throws {
+    let stage = try await Stage(clients: 1, isDurable: true)
+    stage.send([0: ["SET k v", "APPEND k w"]])
+    stage.endInput(of: 0)
+    #expect(stage.replies(to: 0, isOpen: false) == "+OK\r\n:2\r\n")
+    await stage.stop()
+  }
+
+  @Test("without a cluster, each request of a step gets an error")
+  func failure() async throws {
+    let stage = try await Stage(clients: 3, hasMajority: false)
+    let replies = stage.ask([0: ["SET a 1", "INCR a"], 1: ["DEL b"], 2: ["GET a", "GET b"]])
+    #expect(replies.mapValues { $0.ranges(of: "-TRYAGAIN ").count } == [0: 2, 1: 1, 2: 2])
+    await stage.stop()
+  }
+}
