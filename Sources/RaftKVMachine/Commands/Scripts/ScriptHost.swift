@@ -6,20 +6,20 @@ final class ScriptHost {
   private static let keysName = Bytes("KEYS".utf8)
   private static let argumentsName = Bytes("ARGV".utf8)
   private let store: UnsafeMutablePointer<Keyspace>
-  private var namespace: Bytes
+  @exclusivity(unchecked) private var namespace: Bytes
   private let context: CommandContext
   private let isReadOnly: Bool
   /// The protocol version that determines the types of replies.
-  var version = 2
+  @exclusivity(unchecked) var version = 2
   /// The functions that the library has registered so far.
   var registered: [ScriptFunction] = []
   /// Their names, to find duplicates without a search.
   var registeredNames: Set<Bytes> = []
   /// Whether a library is being loaded. It can't run commands then.
-  private var isLoading = false
+  @exclusivity(unchecked) private var isLoading = false
   /// Whether the script may run commands that add data. On a full node, that holds only after its first write, as in
   /// Redis. Counter-example to rejecting a later command: the script has taken a job, and can't store it elsewhere.
-  var mayAddData: Bool
+  @exclusivity(unchecked) var mayAddData: Bool
 
   private var keyspace: Keyspace {
     unsafeAddress { UnsafePointer(store) }
@@ -66,6 +66,7 @@ final class ScriptHost {
       (run, version) throws(LuaError) in
       try load(library, run)
       guard let found = registered.first(where: { $0.name == function }) else { return .null }
+      if found.flags.contains(Bytes("allow-oom".utf8)) { mayAddData = true }
       let inputs = [LuaValue.table(try run.makeTable(keys)), .table(try run.makeTable(arguments))]
       return try run.reply(try run.call(found.body, inputs).first ?? .nil, version: version())
     }

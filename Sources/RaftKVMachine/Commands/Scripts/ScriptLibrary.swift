@@ -1,6 +1,8 @@
 import RaftCore
 import RaftScript
 
+import struct RaftSystem.ByteFiller
+
 /// The functions of the `redis` table, which scripts use to run commands.
 enum ScriptLibrary {
   private static let first = LuaLibrary(.first, adding: [("redis", table)])
@@ -66,19 +68,41 @@ enum ScriptLibrary {
     guard !arguments.isEmpty else {
       return (.error("ERR Please specify at least one argument for this redis lib call"), 2)
     }
-    var words: [Bytes] = []
-    words.reserveCapacity(arguments.count)
+    guard let words = try words(of: arguments, run) else {
+      return (.error("ERR Lua redis lib command arguments must be strings or integers"), 2)
+    }
+    return (try host.perform(words, run), host.version)
+  }
+
+  /// The maximum size of a number with 17 digits, as in `-1.2345678901234567e-308`.
+  private static let numberBytesMax = 24
+
+  /// Returns the words of a command, or nil if an argument is neither a string nor a number.
+  private static func words(of arguments: [LuaValue], _ run: LuaRun) throws(LuaError) -> Words? {
+    var (stringBytes, numberCount) = (0, 0)
     for argument in arguments {
       switch argument {
-      case .string(let bytes): words.append(bytes)
+      case .string(let bytes): stringBytes += bytes.count
       case .number(let number):
         try run.charge(LuaNumber.units(number))
-        words.append(LuaNumber.text(number, digits: 17))
-      default: return (.error("ERR Lua redis lib command arguments must be strings or integers"), 2)
+        numberCount += 1
+      default: return nil
       }
     }
-    try run.charge(words.reduce(0) { $0 + $1.count })
-    return (try host.perform(Words(words), run), host.version)
+    try run.charge(stringBytes)
+    let knownBytes = 4 * arguments.count + stringBytes
+    let bytes = Bytes(upTo: knownBytes + numberBytesMax * numberCount) { filler in
+      for argument in arguments {
+        let word =
+          if case .number(let number) = argument { LuaNumber.text(number, digits: 17) } else {
+            argument.bytes ?? []
+          }
+        filler.append(littleEndian: UInt32(word.count))
+        filler.append(word)
+      }
+    }
+    try run.charge(bytes.count - knownBytes)
+    return Words(bytes[...], count: arguments.count)
   }
 
   private static func setVersion(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {

@@ -70,24 +70,41 @@ enum LuaBase {
   private static func next(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let table = try run.table(arguments, 0)
     let key = arguments.count > 1 ? arguments[1] : .nil
+    return try pair(after: key, in: table, run).map { [$0.key, $0.value] } ?? [.nil]
+  }
+
+  /// Returns the next pair for `pairs`.
+  @inline(__always) static func pair(
+    after key: LuaValue, in table: LuaTable, _ run: LuaRun
+  ) throws(LuaError) -> (key: LuaValue, value: LuaValue)? {
     try run.charge(8 * key.length)
-    guard let (pair, passed) = table.next(after: key) else { throw run.failure("invalid key to 'next'") }
+    guard let (pair, passed) = table.next(after: key, guess: &run.pairGuess) else {
+      throw run.failure("invalid key to 'next'")
+    }
     try run.charge(16 * passed)
-    return pair.map { [$0.key, $0.value] } ?? [.nil]
+    return pair
+  }
+
+  /// Returns the next pair for `ipairs`.
+  @inline(__always) static func item(after index: Double, in table: LuaTable) -> (
+    key: LuaValue, value: LuaValue
+  )? {
+    var value = table.item(at: index + 1)
+    if value.isNil { value = table[.number(index + 1)] }
+    return value.isNil ? nil : (.number(index + 1), value)
   }
 
   private static func pairs(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    [.function(LuaNative("next", next)), .table(try run.table(arguments, 0)), .nil]
+    [.function(LuaNative(.pairs, next)), .table(try run.table(arguments, 0)), .nil]
   }
 
   private static func ipairs(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    [.function(LuaNative("ipairs", nextItem)), .table(try run.table(arguments, 0)), .number(0)]
+    [.function(LuaNative(.items, nextItem)), .table(try run.table(arguments, 0)), .number(0)]
   }
 
   private static func nextItem(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    let place = LuaValue.number(try run.number(arguments, 1) + 1)
-    let value = try run.table(arguments, 0)[place]
-    return value.isNil ? [.nil] : [place, value]
+    let index = try run.number(arguments, 1)
+    return item(after: index, in: try run.table(arguments, 0)).map { [$0.key, $0.value] } ?? [.nil]
   }
 
   private static func getMetatable(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {

@@ -15,7 +15,7 @@ enum LuaTables {
   private static func visitPairs(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let (table, function) = (try run.table(arguments, 0), try run.any(arguments, 1))
     var key = LuaValue.nil
-    while let (pair, passed) = table.next(after: key) {
+    while let (pair, passed) = table.next(after: key, guess: &run.pairGuess) {
       try run.charge(8 * key.length + 16 * passed)
       guard let pair else { return [] }
       if let result = try run.call(function, [pair.key, pair.value]).first, !result.isNil { return [result] }

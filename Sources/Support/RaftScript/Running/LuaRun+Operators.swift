@@ -23,6 +23,7 @@ enum ArithmeticOperation: String {
   case modulo = "%"
   case power = "^"
 
+  @inline(__always)
   func callAsFunction(_ one: Double, _ two: Double, _ run: LuaRun) throws(LuaError) -> Double {
     switch self {
     case .add: one + two
@@ -31,6 +32,17 @@ enum ArithmeticOperation: String {
     case .divide: one / two
     case .modulo: one - (one / two).rounded(.down) * two
     case .power: run.isFirstEdition ? LuaMath.power(one, two) : try RoundedMath.power(one, two, run)
+    }
+  }
+
+  var instruction: Instruction.Operation {
+    switch self {
+    case .add: .add
+    case .subtract: .subtract
+    case .multiply: .multiply
+    case .divide: .divide
+    case .modulo: .modulo
+    case .power: .power
     }
   }
 
@@ -59,12 +71,12 @@ extension LuaRun {
 
   /// Performs an operation on values that are not both numbers.
   func calculate(
-    _ operation: ArithmeticOperation, _ one: LuaValue, _ two: LuaValue, _ sources: (Expression, Expression)
+    _ operation: ArithmeticOperation, _ one: LuaValue, _ two: LuaValue, _ titles: (Title?, Title?)
   ) throws(LuaError) -> LuaValue {
     if let one = try number(one), let two = try number(two) { return .number(try operation(one, two, self)) }
     if let result = try callEither(operation.metamethod, one, two) { return result }
-    let (wrong, source) = one.double == nil ? (one, sources.0) : (two, sources.1)
-    throw failure("attempt to perform arithmetic on \(describe(wrong, source))")
+    let (wrong, title) = one.double == nil ? (one, titles.0) : (two, titles.1)
+    throw failure("attempt to perform arithmetic on \(describe(wrong, title))")
   }
 
   private func callEither(
@@ -75,22 +87,22 @@ extension LuaRun {
     return handler.isNil ? nil : try call(handler, [one, two]).first ?? .nil
   }
 
-  func negate(_ value: LuaValue, _ source: Expression) throws(LuaError) -> LuaValue {
+  func negate(_ value: LuaValue, _ title: Title?) throws(LuaError) -> LuaValue {
     if let number = try number(value) { return .number(-number) }
     if let result = try callEither(Metamethod.minus, value, value) { return result }
-    throw failure("attempt to perform arithmetic on \(describe(value, source))")
+    throw failure("attempt to perform arithmetic on \(describe(value, title))")
   }
 
   func concatenate(
-    _ one: LuaValue, _ two: LuaValue, _ sources: (Expression, Expression)
+    _ one: LuaValue, _ two: LuaValue, _ titles: (Title?, Title?)
   ) throws(LuaError) -> LuaValue {
     if let result = try callEither(Metamethod.concatenate, one, two) { return result }
-    let (wrong, source) = one.bytes == nil ? (one, sources.0) : (two, sources.1)
-    throw failure("attempt to concatenate \(describe(wrong, source))")
+    let (wrong, title) = one.bytes == nil ? (one, titles.0) : (two, titles.1)
+    throw failure("attempt to concatenate \(describe(wrong, title))")
   }
 
-  func isEqual(_ one: LuaValue, _ two: LuaValue) throws(LuaError) -> Bool {
-    if one.isSame(as: two) { return true }
+  /// Compares two values that are not the same.
+  func isEqualByMetatable(_ one: LuaValue, _ two: LuaValue) throws(LuaError) -> Bool {
     guard case .table(let first) = one, case .table(let second) = two, let metatable = first.metatable else {
       return false
     }

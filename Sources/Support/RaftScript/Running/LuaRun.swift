@@ -18,6 +18,13 @@ enum Work {
   static let rounded = 6_144
   /// Continuing on a ``FurtherStack``.
   static let stack = 1 << 20
+  /// The memory that setting a value in a table counts for, in bytes.
+  static let pairBytes = 64
+
+  /// Returns the cost of looking up a key in a table.
+  @inline(__always) static func lookup(_ key: LuaValue) -> Int { node + 8 * key.length }
+  /// Returns the cost of setting the value at a key.
+  @inline(__always) static func store(_ key: LuaValue) -> Int { entry + 8 * key.length }
 }
 
 /// A single run of a script, from its first statement to its result.
@@ -38,7 +45,7 @@ package final class LuaRun {
   /// The current line, for messages.
   @exclusivity(unchecked) package var line = 1
   /// The library function that is running, for messages.
-  @exclusivity(unchecked) private(set) var functionName = "?"
+  @exclusivity(unchecked) var functionName = "?"
   /// The script's settings for ``LuaJSON``.
   var json = JSONSettings()
   /// The state of the random numbers in ``LuaMath``.
@@ -50,7 +57,19 @@ package final class LuaRun {
   /// Named values that only this run can access.
   @exclusivity(unchecked) private var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
-  private(set) var callers: [Int] = []
+  @exclusivity(unchecked) var callers: [Int] = []
+  @exclusivity(unchecked) var stack = ValueStack()
+  /// The first place in the stack that a library function or a metamethod may use for a call.
+  @exclusivity(unchecked) var top = 0
+  /// The places of the open values in the stack. See ``Instruction``.
+  @exclusivity(unchecked) var open = (start: 0, count: 0)
+  /// An empty list, whose memory the next call of a library function reuses.
+  @exclusivity(unchecked) var spareArguments: [LuaValue] = []
+  /// The positions at which names were last found in a table. A right guess saves the search, and changes no charge.
+  @exclusivity(unchecked) var guesses = [Int](repeating: 0, count: guessCount)
+  static let guessCount = 64
+  /// The position of the pair that `next` returned last, as a guess for its next call.
+  @exclusivity(unchecked) var pairGuess = 0
   @exclusivity(unchecked) private var levels = 0
   @exclusivity(unchecked) private var objectCount = 0
   // All objects that may refer to themselves. They are taken apart when the run ends. Counter-example to
@@ -94,22 +113,23 @@ package final class LuaRun {
   /// Makes these values available to the script by name.
   package func define(_ values: [(name: Bytes, value: LuaValue)]) { globals = values }
 
-  /// Runs a script, and returns the first of its results.
-  package func execute(_ script: LuaScript) throws(LuaError) -> LuaValue {
-    try run(LuaClosure(script.code, [], number: 0), []).first ?? .nil
+  /// Returns one of the values that only this run can access, or nil if there is none of this name.
+  @inline(__always) func global(_ name: LuaValue) -> LuaValue {
+    for place in globals.indices where name.isString(globals[place].name) { return globals[place].value }
+    return .nil
   }
 
   /// Charges work that is about to be done.
-  package func charge(_ units: Int) throws(LuaError) {
+  @inline(__always) package func charge(_ units: Int) throws(LuaError) {
     guard units <= unitsLeft else {
       unitsLeft = 0
       throw .exhausted
     }
-    unitsLeft -= units
+    unitsLeft &-= units
   }
 
   /// Accounts for memory that is about to be allocated.
-  package func allocate(_ bytes: Int) throws(LuaError) {
+  @inline(__always) package func allocate(_ bytes: Int) throws(LuaError) {
     guard bytes <= bytesLeft else {
       (bytesLeft, unitsLeft) = (-1, 0)
       throw .exhausted
@@ -117,10 +137,15 @@ package final class LuaRun {
     bytesLeft -= bytes
   }
 
-  /// Charges for copying the results of a call, and returns them. The charge for the call covers a short list.
+  /// Charges for copying the results of a call, and returns them.
   func copying(_ results: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    if results.count > 256 { try charge(Work.item / 8 * results.count) }
+    try chargeForCopying(results.count)
     return results
+  }
+
+  /// Charges for copying results. The charge for their call covers a short list.
+  func chargeForCopying(_ count: Int) throws(LuaError) {
+    if count > 256 { try charge(Work.item / 8 * count) }
   }
 
   // MARK: - Objects of the script
@@ -152,126 +177,26 @@ package final class LuaRun {
   // MARK: - Errors
 
   /// Creates an error with a text that includes the line.
-  package func failure(_ text: String, at line: Int? = nil) -> LuaError {
+  @inline(never) package func failure(_ text: String, at line: Int? = nil) -> LuaError {
     if let line { self.line = line }
     unitsLeft -= min(unitsLeft, Work.failure)
     return .thrown(.text("\(Lexer.chunkName):\(self.line): \(text)"))
   }
 
   /// Returns a description of a value for messages.
-  func describe(_ value: LuaValue, _ source: Expression?) -> String {
-    source?.title.map { "\($0) (a \(value.typeName) value)" } ?? "a \(value.typeName) value"
+  func describe(_ value: LuaValue, _ title: Title?) -> String {
+    title.map { "\($0.text) (a \(value.typeName) value)" } ?? "a \(value.typeName) value"
   }
 
-  // MARK: - Names and keys
+  // MARK: - Depth
 
-  func global(_ name: Bytes) -> LuaValue? {
-    for global in globals where global.name == name { return global.value }
-    let value = library.globals[.string(name)]
-    return value.isNil ? nil : value
-  }
-
-  private static let indirectionsMax = 100
-
-  func index(_ value: LuaValue, _ key: LuaValue, title: Expression? = nil) throws(LuaError) -> LuaValue {
-    var object = value
-    for _ in 0..<Self.indirectionsMax {
-      try charge(Work.node + 8 * key.length)
-      let handler: LuaValue
-      switch object {
-      case .table(let table):
-        let found = table[key]
-        guard found.isNil, let metatable = table.metatable else { return found }
-        handler = metatable[Metamethod.index]
-        if handler.isNil { return .nil }
-      case .string: handler = library.strings
-      default: throw failure("attempt to index \(describe(object, title))")
-      }
-      if case .function = handler { return try call(handler, [object, key], title: nil).first ?? .nil }
-      object = handler
-    }
-    throw failure("loop in gettable")
-  }
-
-  func setIndex(
-    _ value: LuaValue, _ key: LuaValue, _ new: LuaValue, title: Expression?
-  ) throws(LuaError) {
-    var object = value
-    for _ in 0..<Self.indirectionsMax {
-      guard case .table(let table) = object else {
-        throw failure("attempt to index \(describe(object, title))")
-      }
-      guard let metatable = table.metatable, table[key].isNil else { return try set(table, key, new) }
-      try charge(Work.node + 8 * key.length)
-      let handler = metatable[Metamethod.newIndex]
-      if handler.isNil { return try set(table, key, new) }
-      if case .function = handler {
-        _ = try call(handler, [object, key, new], title: nil)
-        return
-      }
-      object = handler
-    }
-    throw failure("loop in settable")
-  }
-
-  /// Sets a value in a table directly, ignoring its metatable.
-  package func set(_ table: LuaTable, _ key: LuaValue, _ value: LuaValue) throws(LuaError) {
-    try charge(Work.entry + 8 * key.length)
-    guard !table.isReadOnly else { throw failure("Attempt to modify a readonly table") }
-    if key.isNil { throw failure("table index is nil") }
-    if case .number(let number) = key, number.isNaN { throw failure("table index is NaN") }
-    try allocate(64)
-    table[key] = value
-    guard table.rehashedBytes > 0 else { return }
-    try charge(8 * table.rehashedBytes)
-    table.rehashedBytes = 0
-  }
-
-  // MARK: - Calls
-
-  /// Calls a function.
-  package func call(_ function: LuaValue, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    try call(function, arguments, title: nil)
-  }
-
-  func call(
-    _ function: LuaValue, _ arguments: [LuaValue], title: Expression?
-  ) throws(LuaError) -> [LuaValue] {
-    try charge(Work.call + Work.item * arguments.count)
-    guard case .function(let called) = function else {
-      let handler = metamethod(Metamethod.call, of: function)
-      guard case .function = handler else { throw failure("attempt to call \(describe(function, title))") }
-      return try call(handler, [function] + arguments, title: title)
-    }
-    if let native = called as? LuaNative {
-      functionName = native.name
-      // The function may call the script again.
-      let before = bytesLeft
-      let results = try nested(Self.nativeLevels) { () throws(LuaError) in try native.body(self, arguments) }
-      // A function whose result can be far longer than its arguments has accounted for it in advance.
-      try allocate(max(results.reduce(0) { $0 + $1.length } - (before - bytesLeft), 0))
-      return results
-    }
-    guard let closure = called as? LuaClosure else { return [] }
-    callers.append(line)
-    defer { callers.removeLast() }
-    return try run(closure, arguments)
-  }
-
-  private static let nativeLevels = 4
-
-  private func run(_ closure: LuaClosure, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
-    try charge(Work.item * closure.code.slotCount)
-    return try nested(closure.code.body.depth + 2) { () throws(LuaError) in
-      let frame = try Frame(closure.code, closure.upvalues, arguments, self)
-      guard case .returned(let values) = try closure.code.body.execute(frame, self) else { return [] }
-      return values
-    }
-  }
+  /// Whether the current stack has room for `count` more levels.
+  func hasRoom(for count: Int) -> Bool { levels + count <= levelsOfStack }
 
   /// Runs `body` with the nesting depth increased by `count`.
+  @inline(__always)
   func nested<Result>(_ count: Int, _ body: () throws(LuaError) -> Result) throws(LuaError) -> Result {
-    guard levels + count <= levelsOfStack else { return try onFurtherStack(count, body) }
+    guard hasRoom(for: count) else { return try onFurtherStack(count, body) }
     levels += count
     defer { levels -= count }
     return try body()

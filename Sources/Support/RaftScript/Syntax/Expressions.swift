@@ -1,40 +1,36 @@
 import RaftCore
 
-/// A part of a script that has a value. The base class is `nil`, and subclasses override what differs.
-///
-/// Expressions never change once a script is compiled, and hold no state of a run.
+/// A part of a script that has a value, and writes the instructions that compute it. The base class is `nil`, and
+/// subclasses override what differs.
 class Expression {
   /// The line of the expression, for messages.
   let line: Int
-  /// The nesting depth, which determines how much of the stack the expression needs.
+  /// The nesting depth, which determines how much of the stack the compiler needs.
   var depth = 1
 
   init(line: Int) { self.line = line }
 
-  func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue { .nil }
-  /// Returns all values, if there can be more than one.
-  func values(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> [LuaValue] { [try value(frame, run)] }
-  var hasManyValues: Bool { false }
-  /// The name of the expression in messages.
-  var title: String? { nil }
-}
+  /// Computes the value into a register. If that belongs to a variable, only the last instruction may change it.
+  final func write(to target: Int, _ code: CodeWriter) { code.scope { compute(target, code) } }
 
-extension [Expression] {
-  /// Returns the values of a list. The last expression may have many.
-  func values(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> [LuaValue] {
-    guard let last else { return [] }
-    try run.charge(Work.item * count)
-    if count == 1, last.hasManyValues { return try last.values(frame, run) }
-    var values: [LuaValue] = []
-    values.reserveCapacity(count)
-    for expression in dropLast() { values.append(try expression.value(frame, run)) }
-    if last.hasManyValues {
-      values += try run.copying(try last.values(frame, run))
-    } else {
-      values.append(try last.value(frame, run))
-    }
-    return values
+  fileprivate func compute(_ target: Int, _ code: CodeWriter) { code.add(.move, target, code.constant(.nil)) }
+
+  /// Returns an operand that holds the value until the current scope ends.
+  func operand(_ code: CodeWriter) -> Int {
+    let register = code.reserve()
+    write(to: register, code)
+    return register
   }
+
+  /// Computes all values as the open values. Returns false, and writes nothing, if there is always exactly one.
+  func writeOpen(_ code: CodeWriter) -> Bool { false }
+
+  /// Returns jumps that are taken if the value's truth equals `truth`.
+  func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
+    code.scope { [code.add(.test, 0, operand(code), flag: truth)] }
+  }
+
+  var title: Title? { nil }
 }
 
 final class Constant: Expression {
@@ -43,7 +39,10 @@ final class Constant: Expression {
     self.constant = constant
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue { constant }
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    code.add(.move, target, operand(code))
+  }
+  override func operand(_ code: CodeWriter) -> Int { code.constant(constant) }
 }
 
 /// A local variable of the current function.
@@ -54,8 +53,12 @@ final class LocalName: Expression {
     (self.name, self.variable) = (name, variable)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue { frame[variable] }
-  override var title: String? { "local '\(String(decoding: name, as: UTF8.self))'" }
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    code.add(variable.isShared ? .loadCell : .move, target, variable.slot)
+  }
+  /// Copies only a shared variable, because no other can change within an expression.
+  override func operand(_ code: CodeWriter) -> Int { variable.isShared ? super.operand(code) : variable.slot }
+  override var title: Title? { Title(kind: .local, name: name) }
 }
 
 /// A local variable of an enclosing function.
@@ -66,10 +69,10 @@ final class OuterName: Expression {
     (self.name, self.index) = (name, index)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    frame.upvalues[index].value
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    code.add(.loadOuter, target, detail: index)
   }
-  override var title: String? { "upvalue '\(String(decoding: name, as: UTF8.self))'" }
+  override var title: Title? { Title(kind: .upvalue, name: name) }
 }
 
 final class GlobalName: Expression {
@@ -78,23 +81,22 @@ final class GlobalName: Expression {
     self.name = name
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    try run.charge(Work.node)
-    if let value = run.global(name) { return value }
-    let text = String(decoding: name, as: UTF8.self)
-    throw run.failure("Script attempted to access nonexistent global variable '\(text)'", at: line)
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    let key = code.constant(.string(name))
+    code.charge(Work.node)
+    code.add(.loadGlobal, target, key, guess: code.guess(for: key), line: line)
   }
-  override var title: String? { "global '\(String(decoding: name, as: UTF8.self))'" }
+  override var title: Title? { Title(kind: .global, name: name) }
 }
 
 /// `...`
 final class Rest: Expression {
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue { frame.rest.first ?? .nil }
-  override func values(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> [LuaValue] {
-    try run.charge(Work.node + 16 * frame.rest.count)
-    return frame.rest
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) { code.add(.loadRest, target) }
+  override func writeOpen(_ code: CodeWriter) -> Bool {
+    code.charge(Work.node)
+    code.add(.openRest)
+    return true
   }
-  override var hasManyValues: Bool { true }
 }
 
 /// An expression in parentheses, which has exactly one value.
@@ -104,30 +106,26 @@ final class Single: Expression {
     self.inner = inner
     super.init(line: inner.line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    try run.charge(Work.item)
-    return try inner.value(frame, run)
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    code.charge(Work.item)
+    inner.write(to: target, code)
+  }
+  override func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
+    code.charge(Work.item)
+    return inner.jumps(if: truth, code)
   }
 }
 
 final class FunctionExpression: Expression {
-  let code: FunctionCode
-  init(_ code: FunctionCode) {
-    self.code = code
-    super.init(line: code.line)
-    depth = 1 + code.body.depth
+  let function: FunctionCode
+  init(_ function: FunctionCode, line: Int) {
+    self.function = function
+    super.init(line: line)
+    depth = 1 + function.layout.depth
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    try run.charge(Work.object + Work.entry * code.captures.count)
-    let cells = code.captures.map { capture -> LuaCell in
-      switch capture {
-      case .outer(let index): return frame.upvalues[index]
-      case .variable(let variable):
-        if case .cell(let cell) = frame.slots[variable.slot] { return cell }
-        return LuaCell(frame.slots[variable.slot])
-      }
-    }
-    return .function(run.makeClosure(code, cells))
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    code.charge(Work.object + Work.entry * function.captures.count)
+    code.add(.makeClosure, target, detail: code.function(function))
   }
 }
 
@@ -138,49 +136,47 @@ final class Index: Expression {
     (self.object, self.key) = (object, key)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    let (object, key) = (try object.value(frame, run), try key.value(frame, run))
-    run.line = line
-    return try run.index(object, key, title: self.object)
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    let operand = object.operand(code)
+    code.load(key.operand(code), of: operand, object, to: target, line: line)
   }
-  override var title: String? {
+  override var title: Title? {
     guard let key = key as? Constant, case .string(let name) = key.constant else { return nil }
-    return "field '\(String(decoding: name.prefix(80), as: UTF8.self))'"
+    return Title(kind: .field, name: name)
   }
 }
 
 final class Call: Expression {
   let function: Expression
   /// The method to call, if the function is an object.
-  let method: LuaValue?
+  let method: Bytes?
   let arguments: [Expression]
-  init(_ function: Expression, method: LuaValue? = nil, _ arguments: [Expression], line: Int) {
+  private let calledTitle: Title?
+  init(_ function: Expression, method: Bytes? = nil, _ arguments: [Expression], line: Int) {
     (self.function, self.method, self.arguments) = (function, method, arguments)
+    calledTitle = method.map { Title(kind: .method, name: $0) } ?? function.title
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    try values(frame, run).first ?? .nil
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) { write(.call, target, code) }
+  override func writeOpen(_ code: CodeWriter) -> Bool {
+    code.scope { write(.callOpen, 0, code) }
+    return true
   }
-  override func values(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> [LuaValue] {
-    var called = try function.value(frame, run)
-    var list: [LuaValue]
+  private func write(_ operation: Instruction.Operation, _ target: Int, _ code: CodeWriter) {
+    let called = code.reserve()
     if let method {
-      run.line = line
-      let object = called
-      called = try run.index(object, method, title: function)
-      list = [object]
-      list += try arguments.values(frame, run)
+      let object = code.reserve()
+      function.write(to: object, code)
+      code.load(code.constant(.string(method)), of: object, function, to: called, line: line)
     } else {
-      list = try arguments.values(frame, run)
+      function.write(to: called, code)
     }
-    run.line = line
-    return try run.call(called, list, title: self)
+    let isOpen = code.write(arguments, gatheringFrom: called + 1)
+    code.add(
+      operation, target, called, code.free - called - 1, detail: code.titles([self]), flag: isOpen, line: line
+    )
   }
-  override var hasManyValues: Bool { true }
-  override var title: String? {
-    guard let method, case .string(let name) = method else { return function.title }
-    return "method '\(String(decoding: name, as: UTF8.self))'"
-  }
+  override var title: Title? { calledTitle }
 }
 
 final class Arithmetic: Expression {
@@ -191,14 +187,10 @@ final class Arithmetic: Expression {
     (self.operation, self.left, self.right) = (operation, left, right)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    let (one, two) = (try left.value(frame, run), try right.value(frame, run))
-    run.line = line
-    try run.charge(Work.node)
-    if case .number(let one) = one, case .number(let two) = two {
-      return .number(try operation(one, two, run))
-    }
-    return try run.calculate(operation, one, two, (left, right))
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    let (one, two) = (left.operand(code), right.operand(code))
+    code.charge(Work.node)
+    code.add(operation.instruction, target, one, two, detail: code.titles([left, right]), line: line)
   }
 }
 
@@ -211,17 +203,26 @@ final class Comparison: Expression {
     (self.comparison, self.left, self.right) = (comparison, left, right)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    let (one, two) = (try left.value(frame, run), try right.value(frame, run))
-    run.line = line
-    try run.charge(Work.node + min(one.length, two.length))
-    switch comparison {
-    case .equal: return .boolean(try run.isEqual(one, two))
-    case .unequal: return .boolean(try !run.isEqual(one, two))
-    case .less: return .boolean(try run.isLess(one, two))
-    case .lessOrEqual: return .boolean(try run.isLess(one, two, orEqual: true))
-    case .greater: return .boolean(try run.isLess(two, one))
-    case .greaterOrEqual: return .boolean(try run.isLess(two, one, orEqual: true))
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    let holds = jumps(if: true, code)
+    code.add(.move, target, code.constant(.boolean(false)))
+    let end = code.add(.jump)
+    code.direct(holds)
+    code.add(.move, target, code.constant(.boolean(true)))
+    code.direct([end])
+  }
+  override func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
+    code.scope {
+      let (one, two) = (left.operand(code), right.operand(code))
+      code.charge(Work.node)
+      switch comparison {
+      case .equal: return [code.add(.equal, 0, one, two, flag: truth, line: line)]
+      case .unequal: return [code.add(.equal, 0, one, two, flag: !truth, line: line)]
+      case .less: return [code.add(.less, 0, one, two, flag: truth, line: line)]
+      case .lessOrEqual: return [code.add(.lessOrEqual, 0, one, two, flag: truth, line: line)]
+      case .greater: return [code.add(.less, 0, two, one, flag: truth, line: line)]
+      case .greaterOrEqual: return [code.add(.lessOrEqual, 0, two, one, flag: truth, line: line)]
+      }
     }
   }
 }
@@ -235,33 +236,38 @@ final class Choice: Expression {
     (self.left, self.right, self.isAnd) = (left, right, isAnd)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    try run.charge(Work.node)
-    let first = try left.value(frame, run)
-    return first.isTrue == isAnd ? try right.value(frame, run) : first
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    // Counter-example to computing the left side into a variable: `a = b and a`.
+    let result = target < code.slotCount ? code.reserve() : target
+    code.charge(Work.node)
+    left.write(to: result, code)
+    let decided = code.add(.test, 0, result, flag: !isAnd)
+    right.write(to: result, code)
+    code.direct([decided])
+    if result != target { code.add(.move, target, result) }
+  }
+  override func jumps(if truth: Bool, _ code: CodeWriter) -> [Int] {
+    code.charge(Work.node)
+    let decided = left.jumps(if: !isAnd, code)
+    let others = right.jumps(if: truth, code)
+    if truth != isAnd { return decided + others }
+    code.direct(decided)
+    return others
   }
 }
 
 final class Unary: Expression {
-  enum Operator { case not, minus, length }
-  let operation: Operator
-  let operand: Expression
-  init(_ operation: Operator, _ operand: Expression, line: Int) {
-    (self.operation, self.operand) = (operation, operand)
+  /// `not`, `minus` or `length`.
+  let operation: Instruction.Operation
+  let inner: Expression
+  init(_ operation: Instruction.Operation, _ inner: Expression, line: Int) {
+    (self.operation, self.inner) = (operation, inner)
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    let value = try operand.value(frame, run)
-    run.line = line
-    try run.charge(Work.node)
-    switch (operation, value) {
-    case (.not, _): return .boolean(!value.isTrue)
-    case (.minus, .number(let number)): return .number(-number)
-    case (.minus, _): return try run.negate(value, operand)
-    case (.length, .string(let bytes)): return .number(Double(bytes.count))
-    case (.length, .table(let table)): return .number(Double(table.count))
-    case (.length, _): throw run.failure("attempt to get length of \(run.describe(value, operand))", at: line)
-    }
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    let value = inner.operand(code)
+    code.charge(Work.node)
+    code.add(operation, target, value, detail: code.titles([inner]), line: line)
   }
 }
 
@@ -272,32 +278,14 @@ final class Concatenation: Expression {
     self.parts = parts
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    var values: [LuaValue] = []
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
+    let first = code.free
     for part in parts {
-      values.append(try part.value(frame, run))
-      if case .number(let number)? = values.last { try run.charge(LuaNumber.units(number)) }
+      let register = code.reserve()
+      part.write(to: register, code)
+      code.add(.payText, 0, register)
     }
-    run.line = line
-    var result = values.removeLast()
-    while let left = values.popLast() {
-      // The strings are joined at once, unless a metatable defines the operation.
-      var strings: [Bytes] = []
-      if let last = result.bytes, let text = left.bytes {
-        strings = [last, text]
-        while let text = values.last?.bytes {
-          strings.append(text)
-          values.removeLast()
-        }
-        let count = strings.reduce(0) { $0 + $1.count }
-        try run.charge(Work.object + Work.node * strings.count + 2 * count)
-        try run.allocate(count)
-        result = .string(strings.count == 2 ? text + last : Bytes(strings.reversed().joined()))
-      } else {
-        result = try run.concatenate(left, result, (parts[values.count], parts[values.count + 1]))
-      }
-    }
-    return result
+    code.add(.concatenate, target, first, parts.count, detail: code.titles(parts), line: line)
   }
 }
 
@@ -309,24 +297,25 @@ final class TableExpression: Expression {
     self.fields = fields
     super.init(line: line)
   }
-  override func value(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> LuaValue {
-    var (items, pairs): ([LuaValue], [(key: LuaValue, value: LuaValue)]) = ([], [])
+  fileprivate override func compute(_ target: Int, _ code: CodeWriter) {
     // A deposit, because a field may raise an error, or recurse, before the table is charged.
-    let deposit = Work.item * fields.count
-    try run.charge(deposit)
+    code.charge(Work.item * fields.count)
+    let pairCount = fields.count { $0.key != nil }
+    let first = code.reserve(2 * pairCount)
+    let items = code.free
+    var (pair, isOpen) = (first, false)
     for (place, field) in fields.enumerated() {
       if let key = field.key {
-        pairs.append((try key.value(frame, run), try field.value.value(frame, run)))
-      } else if place == fields.count - 1, field.value.hasManyValues {
-        items += try field.value.values(frame, run)
+        key.write(to: pair, code)
+        field.value.write(to: pair + 1, code)
+        pair += 2
+      } else if place == fields.count - 1, field.value.writeOpen(code) {
+        code.add(.gather, 0, items, code.free - items)
+        isOpen = true
       } else {
-        items.append(try field.value.value(frame, run))
+        field.value.write(to: code.reserve(), code)
       }
     }
-    run.line = line
-    run.unitsLeft += deposit
-    let table = try run.makeTable(items)
-    for pair in pairs { try run.set(table, pair.key, pair.value) }
-    return .table(table)
+    code.add(.makeTable, target, first, pairCount, detail: fields.count - pairCount, flag: isOpen, line: line)
   }
 }

@@ -63,7 +63,7 @@ extension Parser {
 
   private mutating func parseUnary() throws(LuaSyntaxError) -> Expression {
     let start = line
-    let operation: Unary.Operator
+    let operation: Instruction.Operation
     switch token {
     case .symbol("not"): operation = .not
     case .symbol("-"): operation = .minus
@@ -128,7 +128,7 @@ extension Parser {
         try advance()
         let name = try takeName()
         let arguments = try parseArguments()
-        whole = try nested(Call(whole, method: .string(name), arguments, line: place), [whole] + arguments)
+        whole = try nested(Call(whole, method: name, arguments, line: place), [whole] + arguments)
       case .symbol("("), .string, .symbol("{"):
         let arguments = try parseArguments()
         whole = try nested(Call(whole, arguments, line: place), [whole] + arguments)

@@ -2,7 +2,7 @@ import RaftCore
 
 /// Compiles the text of a script.
 struct Parser {
-  /// The maximum nesting depth. Running a script takes up part of the stack for each level.
+  /// The maximum nesting depth. Compiling a script takes up part of the stack for each level.
   static let levelsMax = 200
   private static let variablesMax = 200
 
@@ -47,7 +47,7 @@ struct Parser {
       guard let outer else { return nil }
       if let variable = outer.find(name) {
         variable.isShared = true
-        captures.append((name, .variable(variable)))
+        captures.append((name, .variable(variable.slot)))
       } else if let index = outer.capture(name) {
         captures.append((name, .outer(index)))
       } else {
@@ -75,7 +75,7 @@ struct Parser {
     let body = try parseBlock()
     guard token == .end else { throw failure("'<eof>' expected") }
     return FunctionCode(
-      line: 1, parameters: [], takesRest: true, slotCount: scope.slotCount, captures: [], body: body)
+      parameters: [], takesRest: true, slotCount: scope.slotCount, captures: [], body: body)
   }
 
   // MARK: - Tokens
@@ -336,10 +336,10 @@ struct Parser {
     let body = try parseBlock()
     try expect("end", toClose: ("function", start))
     let code = FunctionCode(
-      line: start, parameters: parameters, takesRest: takesRest, slotCount: scope.slotCount,
+      parameters: parameters, takesRest: takesRest, slotCount: scope.slotCount,
       captures: scope.captures.map(\.capture), body: body)
     if let outer = scope.outer { scope = outer }
-    let function = FunctionExpression(code)
+    let function = FunctionExpression(code, line: start)
     try check(function.depth)
     return function
   }

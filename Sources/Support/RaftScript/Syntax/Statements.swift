@@ -1,18 +1,12 @@
-/// The effect of a statement on the ones after it.
-enum Flow {
-  case next
-  case broken
-  case returned([LuaValue])
-}
-
-/// A part of a script that performs an action. The base class does nothing, and subclasses override that.
+/// A part of a script that performs an action, and writes the instructions for it. The base class does nothing, and
+/// subclasses override that.
 class Statement {
   let line: Int
   var depth = 1
 
   init(line: Int) { self.line = line }
 
-  func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow { .next }
+  func write(_ code: CodeWriter) {}
 }
 
 /// A sequence of statements.
@@ -25,26 +19,20 @@ final class Block {
     depth = 1 + statements.reduce(0) { max($0, $1.depth) }
   }
 
-  func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
+  func write(_ code: CodeWriter) {
     for statement in statements {
-      try run.charge(Work.node)
-      let flow = try statement.execute(frame, run)
-      if case .next = flow { continue }
-      return flow
+      code.charge(Work.node)
+      code.scope { statement.write(code) }
     }
-    return .next
   }
 
-  /// Runs the body of a loop.
-  ///
-  /// - Returns: The effect that ends the loop, or nil if it continues.
-  func executeInLoop(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow? {
-    try run.charge(Work.node)
-    switch try execute(frame, run) {
-    case .next: return nil
-    case .broken: return .next
-    case .returned(let values): return .returned(values)
-    }
+  /// Writes the body of a loop whose variables are in their registers, and returns its label.
+  @discardableResult func writeInLoop(_ variables: [Variable] = [], _ code: CodeWriter) -> Int {
+    let start = code.label()
+    for variable in variables { code.declare(variable, from: variable.slot) }
+    code.charge(Work.node)
+    write(code)
+    return start
   }
 }
 
@@ -55,17 +43,15 @@ final class LocalStatement: Statement {
     (self.variables, self.values) = (variables, values)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
+  override func write(_ code: CodeWriter) {
     if variables.count == 1, values.count == 1 {
-      try frame.declare(variables[0], try values[0].value(frame, run), run)
+      values[0].write(to: variables[0].slot, code)
+      code.declare(variables[0], from: variables[0].slot)
     } else {
-      try run.charge(Work.item * variables.count)
-      let values = try values.values(frame, run)
-      for (place, variable) in variables.enumerated() {
-        try frame.declare(variable, place < values.count ? values[place] : .nil, run)
-      }
+      code.charge(Work.item * variables.count)
+      let first = code.write(values, count: variables.count)
+      for (place, variable) in variables.enumerated() { code.declare(variable, from: first + place) }
     }
-    return .next
   }
 }
 
@@ -77,59 +63,58 @@ final class LocalFunctionStatement: Statement {
     (self.variable, self.function) = (variable, function)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    try frame.declare(variable, .nil, run)
-    frame[variable] = try function.value(frame, run)
-    return .next
+  override func write(_ code: CodeWriter) {
+    guard variable.isShared else { return function.write(to: variable.slot, code) }
+    code.declare(variable, from: code.constant(.nil))
+    code.add(.storeCell, variable.slot, function.operand(code))
   }
 }
 
 final class Assignment: Statement {
+  /// The operands for the object and the key of a target.
+  private typealias Place = (object: Int, key: Int)
+
   let targets: [Expression]
   let values: [Expression]
   init(_ targets: [Expression], _ values: [Expression], line: Int) {
     (self.targets, self.values) = (targets, values)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
+  override func write(_ code: CodeWriter) {
     if targets.count == 1, values.count == 1 {
-      if let target = targets[0] as? LocalName {
-        frame[target.variable] = try values[0].value(frame, run)
-        return .next
+      if let target = targets[0] as? LocalName, !target.variable.isShared {
+        return values[0].write(to: target.variable.slot, code)
       }
-      let place = try place(of: targets[0], frame, run)
-      try assign(try values[0].value(frame, run), to: targets[0], place, frame, run)
-      return .next
+      let place = (targets[0] as? Index).map { ($0.object.operand(code), $0.key.operand(code)) }
+      return assign(values[0].operand(code), to: targets[0], place ?? (0, 0), code)
     }
-    try run.charge(Work.node * targets.count)
-    // All targets and values are evaluated before any of them change, as in `a, b = b, a`.
-    var places: [(LuaValue, LuaValue)] = []
-    for target in targets { places.append(try place(of: target, frame, run)) }
-    let values = try values.values(frame, run)
+    code.charge(Work.node * targets.count)
+    // All targets and values are copied before any of them change, as in `t[a], a = b, t[a]`.
+    let places = targets.map { target -> Place in
+      guard let target = target as? Index else { return (0, 0) }
+      let object = code.reserve(2)
+      target.object.write(to: object, code)
+      target.key.write(to: object + 1, code)
+      return (object, object + 1)
+    }
+    let first = code.write(values, count: targets.count)
     for position in targets.indices.reversed() {
-      let value = position < values.count ? values[position] : .nil
-      try assign(value, to: targets[position], places[position], frame, run)
+      if targets[position] is LocalName { code.add(.mark, line: line) }
+      assign(first + position, to: targets[position], places[position], code)
     }
-    return .next
   }
 
-  private func place(
-    of target: Expression, _ frame: Frame, _ run: LuaRun
-  ) throws(LuaError) -> (LuaValue, LuaValue) {
-    guard let target = target as? Index else { return (.nil, .nil) }
-    return (try target.object.value(frame, run), try target.key.value(frame, run))
-  }
-
-  private func assign(
-    _ value: LuaValue, to target: Expression, _ place: (object: LuaValue, key: LuaValue), _ frame: Frame,
-    _ run: LuaRun
-  ) throws(LuaError) {
-    run.line = line
+  private func assign(_ value: Int, to target: Expression, _ place: Place, _ code: CodeWriter) {
     switch target {
-    case let target as LocalName: frame[target.variable] = value
-    case let target as OuterName: frame.upvalues[target.index].value = value
-    case let target as Index: try run.setIndex(place.object, place.key, value, title: target.object)
-    default: throw run.failure("Attempt to modify a readonly table", at: line)
+    case let target as LocalName:
+      code.add(target.variable.isShared ? .storeCell : .move, target.variable.slot, value)
+    case let target as OuterName: code.add(.storeOuter, 0, value, detail: target.index, line: line)
+    case let target as Index:
+      let guess = code.guess(for: place.key)
+      code.add(
+        guess == nil ? .storeIndex : .storeField, place.object, place.key, value,
+        detail: code.titles([target.object]), guess: guess, line: line)
+    default: code.add(.storeGlobal, line: line)
     }
   }
 }
@@ -140,10 +125,7 @@ final class CallStatement: Statement {
     self.call = call
     super.init(line: call.line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    _ = try call.values(frame, run)
-    return .next
-  }
+  override func write(_ code: CodeWriter) { _ = call.writeOpen(code) }
 }
 
 final class BlockStatement: Statement {
@@ -152,9 +134,7 @@ final class BlockStatement: Statement {
     self.block = block
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    try block.execute(frame, run)
-  }
+  override func write(_ code: CodeWriter) { block.write(code) }
 }
 
 final class IfStatement: Statement {
@@ -164,12 +144,17 @@ final class IfStatement: Statement {
     (self.branches, self.otherwise) = (branches, otherwise)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    for branch in branches {
-      try run.charge(Work.node)
-      if try branch.condition.value(frame, run).isTrue { return try branch.block.execute(frame, run) }
+  override func write(_ code: CodeWriter) {
+    var ends: [Int] = []
+    for (place, branch) in branches.enumerated() {
+      code.charge(Work.node)
+      let skips = branch.condition.jumps(if: false, code)
+      branch.block.write(code)
+      if place < branches.count - 1 || otherwise != nil { ends.append(code.add(.jump)) }
+      code.direct(skips)
     }
-    return try otherwise?.execute(frame, run) ?? .next
+    otherwise?.write(code)
+    code.direct(ends)
   }
 }
 
@@ -180,11 +165,13 @@ final class WhileStatement: Statement {
     (self.condition, self.body) = (condition, body)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    while try condition.value(frame, run).isTrue {
-      if let end = try body.executeInLoop(frame, run) { return end }
+  override func write(_ code: CodeWriter) {
+    code.breakable {
+      let entry = code.add(.jump)
+      let start = body.writeInLoop([], code)
+      code.direct([entry])
+      code.direct(condition.jumps(if: true, code), to: start)
     }
-    return .next
   }
 }
 
@@ -195,11 +182,11 @@ final class RepeatStatement: Statement {
     (self.condition, self.body) = (condition, body)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    repeat {
-      if let end = try body.executeInLoop(frame, run) { return end }
-    } while try !condition.value(frame, run).isTrue
-    return .next
+  override func write(_ code: CodeWriter) {
+    code.breakable {
+      let start = body.writeInLoop([], code)
+      code.direct(condition.jumps(if: false, code), to: start)
+    }
   }
 }
 
@@ -212,23 +199,19 @@ final class CountStatement: Statement {
     (self.variable, self.bounds, self.body) = (variable, bounds, body)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    var numbers: [Double] = []
-    for (bound, name) in zip(bounds, ["initial", "limit", "step"]) {
-      let value = try bound.value(frame, run)
-      guard let number = try run.number(value) else {
-        throw run.failure("'for' \(name)\(name == "initial" ? " value" : "") must be a number", at: line)
+  override func write(_ code: CodeWriter) {
+    code.breakable {
+      let first = code.reserve(3)
+      for (place, bound) in bounds.enumerated() {
+        bound.write(to: first + place, code)
+        code.add(.checkBound, first + place, detail: place, line: line)
       }
-      numbers.append(number)
+      if bounds.count == 2 { code.add(.move, first + 2, code.constant(.number(1))) }
+      let skip = code.add(.startCount, 0, first, variable.slot)
+      let start = body.writeInLoop([variable], code)
+      code.direct([code.add(.count, 0, first, variable.slot)], to: start)
+      code.direct([skip])
     }
-    var index = numbers[0]
-    let (limit, step) = (numbers[1], numbers.count > 2 ? numbers[2] : 1)
-    while step > 0 ? index <= limit : index >= limit {
-      try frame.declare(variable, .number(index), run)
-      if let end = try body.executeInLoop(frame, run) { return end }
-      index += step
-    }
-    return .next
   }
 }
 
@@ -241,20 +224,14 @@ final class EachStatement: Statement {
     (self.variables, self.source, self.body) = (variables, source, body)
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    let source = try source.values(frame, run)
-    let (function, state) = (source.first ?? .nil, source.count > 1 ? source[1] : .nil)
-    var control = source.count > 2 ? source[2] : .nil
-    while true {
-      run.line = line
-      let values = try run.call(function, [state, control], title: nil)
-      control = values.first ?? .nil
-      if control.isNil { return .next }
-      try run.charge(Work.item * variables.count)
-      for (place, variable) in variables.enumerated() {
-        try frame.declare(variable, place < values.count ? values[place] : .nil, run)
-      }
-      if let end = try body.executeInLoop(frame, run) { return end }
+  override func write(_ code: CodeWriter) {
+    code.breakable {
+      let first = code.write(source, count: 3)
+      let entry = code.add(.jump)
+      let start = body.writeInLoop(variables, code)
+      code.direct([entry])
+      let end = code.add(.iterate, 0, first, variables[0].slot, detail: variables.count, line: line)
+      code.direct([end], to: start)
     }
   }
 }
@@ -265,11 +242,17 @@ final class ReturnStatement: Statement {
     self.values = values
     super.init(line: line)
   }
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow {
-    .returned(try values.values(frame, run))
+  override func write(_ code: CodeWriter) {
+    let first = code.free
+    if values.count == 1, let name = values[0] as? LocalName {
+      code.charge(Work.item)
+      code.add(.finish, 0, name.operand(code), 1)
+    } else {
+      code.add(code.write(values) ? .finishOpen : .finish, 0, first, values.count)
+    }
   }
 }
 
 final class BreakStatement: Statement {
-  override func execute(_ frame: Frame, _ run: LuaRun) throws(LuaError) -> Flow { .broken }
+  override func write(_ code: CodeWriter) { code.addBreak() }
 }

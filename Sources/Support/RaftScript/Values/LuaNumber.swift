@@ -11,10 +11,21 @@ package enum LuaNumber {
   package static func text(_ number: Double, digits: Int) -> Bytes {
     // Nearly all numbers are integers small enough to be written without an exponent.
     if number == number.rounded(.towardZero), abs(number) < 1e14, number != 0 || number.sign == .plus {
-      return Bytes(String(Int64(number)).utf8)
+      return decimal(Int(number))
     }
     if number.isNaN { return Bytes("-nan".utf8) }
     return formatted("%.\(digits)g", number)
+  }
+
+  private static func decimal(_ number: Int) -> Bytes {
+    var (count, rest) = (number < 0 ? 2 : 1, number.magnitude)
+    while rest >= 10 { (count, rest) = (count + 1, rest / 10) }
+    return Bytes(unsafeUninitializedCapacity: count) { text, length in
+      rest = number.magnitude
+      for place in (0..<count).reversed() { (text[place], rest) = (0x30 + UInt8(rest % 10), rest / 10) }
+      if number < 0 { text[0] = UInt8(ascii: "-") }
+      length = count
+    }
   }
 
   /// Returns the number, or always the same NaN for any NaN. Counter-example to keeping NaNs as they are: 0/0

@@ -20,7 +20,7 @@ package final class LuaTable: @unchecked Sendable {
   /// The metatable, which defines the table's behavior.
   @exclusivity(unchecked) package var metatable: LuaTable?
   /// Whether the table is read-only for scripts.
-  package private(set) var isReadOnly = false
+  @exclusivity(unchecked) package private(set) var isReadOnly = false
   /// The table's number within its run, in order of creation.
   @exclusivity(unchecked) var number = 0
 
@@ -83,7 +83,7 @@ package final class LuaTable: @unchecked Sendable {
     }
   }
 
-  private func arrayPlace(_ number: Double) -> Int? {
+  @inline(__always) private func arrayPlace(_ number: Double) -> Int? {
     guard number >= 1, number <= Double(array.count) else { return nil }
     let index = Int(number)
     return Double(index) == number ? index - 1 : nil
@@ -124,7 +124,8 @@ package final class LuaTable: @unchecked Sendable {
 
   // MARK: - Other pairs
 
-  private func place(of key: LuaValue) -> Int? {
+  /// Returns the position of a key among the other pairs.
+  func place(of key: LuaValue) -> Int? {
     if entries.count <= Self.searchedCount { return entries.firstIndex { $0.key.isSame(as: key) } }
     return Self.key(key).flatMap { places[$0] }
   }
@@ -171,18 +172,62 @@ package final class LuaTable: @unchecked Sendable {
     }
   }
 
+  // MARK: - Shortcuts
+
+  /// Returns the value at a key in the array, or nil for any other key.
+  @inline(__always) func item(at key: Double) -> LuaValue {
+    guard let place = arrayPlace(key) else { return .nil }
+    return array[place]
+  }
+
+  /// Returns the value at a position among the other pairs, or nil if that position doesn't hold the name.
+  @inline(__always) func value(at place: Int, named name: LuaValue) -> LuaValue {
+    holds(name, at: place) ? entries[place].value : .nil
+  }
+
+  @inline(__always) private func holds(_ name: LuaValue, at place: Int) -> Bool {
+    guard place < entries.count, case .string(let bytes) = name else { return false }
+    return entries[place].key.isString(bytes)
+  }
+
+  /// Replaces a value in the array, or appends one. Returns false if storing it would involve more than that.
+  @inline(__always) func storeItem(_ value: LuaValue, at key: Double) -> Bool {
+    guard isPlain, !value.isNil else { return false }
+    if let place = arrayPlace(key) {
+      guard !array[place].isNil else { return false }
+      array[place] = value
+    } else {
+      guard key == Double(array.count + 1), metatable == nil, !hasNames else { return false }
+      array.append(value)
+    }
+    return true
+  }
+
+  /// Replaces the value at a position among the other pairs. Returns false if that position doesn't hold the name, or
+  /// if storing the value would involve more.
+  @inline(__always) func replaceValue(at place: Int, named name: LuaValue, with value: LuaValue) -> Bool {
+    guard isPlain, holds(name, at: place), !entries[place].value.isNil, !value.isNil else { return false }
+    entries[place].value = value
+    return true
+  }
+
+  private var isPlain: Bool { !isReadOnly && rehashedBytes == 0 }
+
   // MARK: - All pairs
 
   /// Finds the pair after `key`, or the first pair if `key` is nil.
   ///
+  /// - Parameter guess: A position among the other pairs that may hold `key`. It becomes that of the result.
   /// - Returns: The pair and the number of positions passed to find it, or nil if the key does not exist.
-  func next(after key: LuaValue) -> (pair: (key: LuaValue, value: LuaValue)?, passed: Int)? {
+  func next(after key: LuaValue, guess: inout Int) -> (pair: (key: LuaValue, value: LuaValue)?, passed: Int)?
+  {
     let start: Int
     if key.isNil {
       start = 0
     } else if case .number(let number) = key, let place = arrayPlace(number) {
       start = place + 1
-    } else if let place = place(of: key) {
+    } else if let place = guess < entries.count && entries[guess].key.isSame(as: key) ? guess : place(of: key)
+    {
       start = array.count + place + 1
     } else if case .number(let number) = key, number > Double(array.count) {
       // A loop has removed the last value of the array while it was at that value.
@@ -196,8 +241,8 @@ package final class LuaTable: @unchecked Sendable {
       place += 1
     }
     while place < array.count + entries.count {
-      let entry = entries[place - array.count]
-      if !entry.value.isNil { return (entry, place - start) }
+      guess = place - array.count
+      if !entries[guess].value.isNil { return (entries[guess], place - start) }
       place += 1
     }
     return (nil, place - start)

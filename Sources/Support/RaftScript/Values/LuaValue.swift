@@ -20,7 +20,7 @@ package enum LuaValue: @unchecked Sendable {
   package static func text(_ text: String) -> LuaValue { .string(Bytes(text.utf8)) }
 
   /// Whether the value counts as true in a condition.
-  package var isTrue: Bool {
+  @inline(__always) package var isTrue: Bool {
     switch self {
     case .nil, .boolean(false): false
     default: true
@@ -45,6 +45,31 @@ package enum LuaValue: @unchecked Sendable {
 
   /// The number of bytes that must be read to compare or hash the value.
   var length: Int { if case .string(let bytes) = self { bytes.count } else { 0 } }
+
+  /// The result of `#`, or nil if the value has no length.
+  @inline(__always) var count: Int? {
+    switch self {
+    case .string(let bytes): bytes.count
+    case .table(let table): table.count
+    default: nil
+    }
+  }
+
+  /// Whether the value is a string or a number.
+  var isText: Bool {
+    switch self {
+    case .string, .number: true
+    default: false
+    }
+  }
+
+  /// The value in a cell.
+  @inline(__always) var cellValue: LuaValue { if case .cell(let cell) = self { cell.value } else { self } }
+
+  /// Whether the value is this string.
+  @inline(__always) func isString(_ text: Bytes) -> Bool {
+    if case .string(let bytes) = self { bytes == text } else { false }
+  }
 
   /// The cost of converting the value to text.
   var textUnits: Int {
@@ -89,14 +114,25 @@ package enum LuaValue: @unchecked Sendable {
 
 /// A variable that several functions share.
 package final class LuaCell {
-  var value: LuaValue
+  @exclusivity(unchecked) var value: LuaValue
   init(_ value: LuaValue) { self.value = value }
 }
 
 /// A function that scripts can call.
 package class LuaFunction {
   /// The function's number within its run, in order of creation.
-  var number = 0
+  let number: Int
+  /// The order in which the function goes through a table, if it's the iterator of `pairs` or `ipairs`.
+  let iteration: Iteration?
+
+  enum Iteration {
+    case pairs, items
+
+    /// The name of the function.
+    var name: String { self == .pairs ? "next" : "ipairs" }
+  }
+
+  init(number: Int, iteration: Iteration? = nil) { (self.number, self.iteration) = (number, iteration) }
 }
 
 /// A function provided by a library.
@@ -111,6 +147,13 @@ package final class LuaNative: LuaFunction {
   package init(_ name: String, _ body: @escaping Body) {
     self.name = name
     self.body = body
+    super.init(number: 0)
+  }
+
+  init(_ iteration: Iteration, _ body: @escaping Body) {
+    name = iteration.name
+    self.body = body
+    super.init(number: 0, iteration: iteration)
   }
 }
 
@@ -122,8 +165,7 @@ final class LuaClosure: LuaFunction {
   init(_ code: FunctionCode, _ upvalues: [LuaCell], number: Int) {
     self.code = code
     self.upvalues = upvalues
-    super.init()
-    self.number = number
+    super.init(number: number)
   }
 }
 
