@@ -140,7 +140,8 @@ classics: ## Check that the explorer of small worlds finds five classic bugs, an
 
 ##@ Measure
 
-bench: release ## Compare with etcd and Redis, in half an hour; QUICK=1 takes ten minutes; RECORD=1 updates Benchmarks/results, README and Docs
+bench: release ## Compare with etcd and Redis, in seven minutes; QUICK=1 takes three; RECORD=1 updates Benchmarks/results, README and Docs
+	@swift build --configuration release --product raftbench-counter
 	@python3 Benchmarks/compare/compare.py $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
 
 bench-core: ## Measure the core, in a release build; ARGUMENTS for the program: --check, --only TEXT, --rounds COUNT

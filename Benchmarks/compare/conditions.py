@@ -24,7 +24,7 @@ def alternating(loads, repeats, raftnode, say):
                 (server, {**options, "order": "grouped"}, where))
             yield scaling.throughputs(
                 f"SET GET SET GET …, 32 deep, to the same commands grouped, at {'a' if where == 'follower' else 'the'} "
-                f"{where}", results, 0.8, say, unit="requests/s")
+                f"{where}", results, say, unit="requests/s")
 
 
 class SlowDisks(servers.Raftnode):
@@ -82,7 +82,7 @@ def slow_disk(loads, repeats, raftnode, shim, say):
 
 def node_encryption(loads, repeats, raftnode, say):
     yield scaling.of_clusters(
-        "raftnode-key", "raftnode", "TLS between nodes to plain text", 0.95, loads, repeats, raftnode, say)
+        "raftnode-key", "raftnode", "TLS between nodes to plain text", loads, repeats, raftnode, say)
 
 
 def client_encryption(loads, repeats, raftnode, say):
@@ -98,7 +98,7 @@ def client_encryption(loads, repeats, raftnode, say):
             options = {"keys": rows.KEYS, **options}
             results = scaling.in_turns(
                 loads, repeats, (server, {**options, "authority": authority}, "any"), (server, options, "any"))
-            yield scaling.throughputs(f"{title}: TLS clients to plain ones", results, None, say, unit="requests/s")
+            yield scaling.throughputs(f"{title}: TLS clients to plain ones", results, say, unit="requests/s")
 
 
 def measure(loads, repeats, raftnode, shim, say):

@@ -1,7 +1,10 @@
 """Installs the compared servers from Debian packages, and builds the client for etcd."""
 import os
 import shutil
+import statistics
 import subprocess
+import tempfile
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 REPOSITORY = os.path.dirname(os.path.dirname(HERE))
@@ -76,14 +79,15 @@ def disable_services(prefix, packages):
                 [*prefix, "systemctl", "disable", service], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
-def build():
+def build(with_etcd=True):
     """Builds the client for etcd, the allocation counter, and the library that slows down disks. Returns the paths."""
     os.makedirs(BUILT, exist_ok=True)
     etcdload, counter, disk = (os.path.join(BUILT, name) for name in ("etcdload", "counting.so", "failing.so"))
     environment = dict(
         os.environ, GO111MODULE="off", GOPATH="/usr/share/gocode", GOFLAGS="",
         GOCACHE=os.path.join(BUILT, "go-cache"))
-    run([find("go"), "build", "-o", etcdload, "."], os.path.join(HERE, "etcdload"), environment)
+    if with_etcd:
+        run([find("go"), "build", "-o", etcdload, "."], os.path.join(HERE, "etcdload"), environment)
     run([find("gcc"), "-O2", "-Wall", "-shared", "-fPIC", "-o", counter, "counting.c"], HERE, dict(os.environ))
     source = os.path.join(REPOSITORY, "Scripts", "faults", "failing.c")
     run([find("gcc"), "-O2", "-Wall", "-shared", "-fPIC", "-o", disk, source, "-ldl"], HERE, dict(os.environ))
@@ -110,7 +114,22 @@ def versions(raftnode):
         "system": system_name(),
         "processor": processor_name(),
         "cores": os.cpu_count(),
+        "memory_gib": round(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30),
+        "file_system": first("findmnt", "--noheadings", "--output", "FSTYPE", "--target", BUILT),
+        "sync_ms": sync_milliseconds(),
     }
+
+
+def sync_milliseconds():
+    """Returns the median time to append a few bytes to a file and sync it, on the disk that the servers use."""
+    times = []
+    with tempfile.TemporaryFile(dir=BUILT, buffering=0) as file:
+        for _ in range(101):
+            began = time.monotonic()
+            file.write(bytes(128))
+            os.fdatasync(file.fileno())
+            times.append(1000 * (time.monotonic() - began))
+    return statistics.median(times)
 
 
 def system_name():

@@ -27,7 +27,7 @@ PIPELINED = {"clients": 50, "pipeline": 32}
 
 SYNCED = ("raftnode", "redis-durable")
 SCRIPT = "return(redis.call('SET',KEYS[1],ARGV[1]))"
-# Each of these rows is judged against the first one. The collections have 10,000 members.
+# Each of these rows is compared with the first one. The collections have 10,000 members.
 COMMANDS = [
     Row(name.lower().split()[0], f"durable {name}, 50 clients", SYNCED, {"clients": 50, **options}, "leader")
     for name, options in [
@@ -91,7 +91,7 @@ def fill(loads, server, keys, limit=None, value_bytes=100):
 
 
 def groups(rows):
-    """Groups the rows that are judged against each other."""
+    """Groups the rows that are compared with each other."""
     commands = [row for row in rows if row in COMMANDS]
     return [[row] for row in rows if row not in COMMANDS] + [commands] * bool(commands)
 
@@ -112,6 +112,7 @@ def measure(rows, loads, repeats, raftnode, say):
             for row, system, server in turns:
                 options = {"keys": KEYS, "value-bytes": 100, **row.options, **row.changes.get(system, {})}
                 results[row.id][system].append(loads.run(server, options, row.where))
+                server.await_idle()
             turns.reverse()
     outcomes = []
     for row in rows:

@@ -17,18 +17,18 @@ def in_turns(loads, repeats, first, second):
     return results
 
 
-def throughputs(title, results, bound, say, note=None, unit="writes/s"):
+def throughputs(title, results, say, note=None, unit="writes/s"):
     more, base = (stats.summary(stats.field(runs, "throughput")) for runs in results)
     outcome = {"title": title, "unit": unit, "more": more, "base": base,
-               "ratio": more["median"] / base["median"], "bound": bound, "sense": "at least", "note": note,
+               "ratio": more["median"] / base["median"], "note": note,
                "errors": sum(run["failed"] for runs in results for run in runs)}
     say(f"{title}: {outcome['ratio']:.2f}")
     return outcome
 
 
 def latencies(title, results, percentiles, say, note=None):
-    """Compares latencies. Only the first percentile has to meet the bound."""
-    outcome = {"title": title, "unit": "ms", "bound": 2.0, "sense": "at most", "note": note,
+    """Compares latencies. The report shows only the first percentile."""
+    outcome = {"title": title, "unit": "ms", "note": note,
                "errors": sum(run["failed"] for runs in results for run in runs)}
     told = []
     for percentile in percentiles:
@@ -43,7 +43,7 @@ def latencies(title, results, percentiles, say, note=None):
     return outcome
 
 
-def of_clusters(first, second, title, target, loads, repeats, raftnode, say):
+def of_clusters(first, second, title, loads, repeats, raftnode, say):
     """Compares durable writes to two clusters that run side by side."""
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(rows.make(name, raftnode)) for name in (first, second)]
@@ -51,11 +51,11 @@ def of_clusters(first, second, title, target, loads, repeats, raftnode, say):
             server.await_all()
         options = {"clients": 64, "keys": rows.KEYS}
         results = in_turns(loads, repeats, *((server, options, "any") for server in servers))
-    return throughputs(f"durable writes, 64 clients: {title}", results, target, say)
+    return throughputs(f"durable writes, 64 clients: {title}", results, say)
 
 
 def nodes(*run):
-    return of_clusters("raftnode-5", "raftnode", "5 nodes to 3", 0.6, *run)
+    return of_clusters("raftnode-5", "raftnode", "5 nodes to 3", *run)
 
 
 def keys(loads, repeats, raftnode, many, limit, say):
@@ -78,7 +78,7 @@ def keys(loads, repeats, raftnode, many, limit, say):
             loads, repeats, (full, {"clients": 64, "keys": wanted}, "any"),
             (small, {"clients": 64, "keys": rows.KEYS}, "any"))
     return throughputs(
-        f"durable writes, 64 clients: {written:,} keys to {rows.KEYS:,}", results, 0.7, say, note)
+        f"durable writes, 64 clients: {written:,} keys to {rows.KEYS:,}", results, say, note)
 
 
 def connections(loads, repeats, raftnode, many, say):
@@ -87,7 +87,7 @@ def connections(loads, repeats, raftnode, many, say):
         results = in_turns(
             loads, repeats, (server, {"clients": many, "keys": rows.KEYS, "timeout": 30}, "any"),
             (server, {"clients": 64, "keys": rows.KEYS}, "any"))
-    return throughputs(f"durable writes: {many:,} connections to 64", results, 0.7, say)
+    return throughputs(f"durable writes: {many:,} connections to 64", results, say)
 
 
 def half_load(loads, repeats, raftnode, say):

@@ -1,6 +1,7 @@
 """Starts the compared servers on loopback, in separate folders, and observes them from outside."""
 import json
 import os
+import select
 import shutil
 import signal
 import socket
@@ -80,8 +81,8 @@ class Server:
         os.makedirs(folder, exist_ok=True)
         with open(f"{self.root}/{number}.log", "ab") as log:
             self.processes[number] = subprocess.Popen(
-                self.command(number), cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                env=self.environment(number), **popen)
+                self.command(number), cwd=folder, stderr=log, env=self.environment(number),
+                **{"stdin": subprocess.DEVNULL, "stdout": log, **popen})
 
     def folder(self, number):
         return f"{self.root}/{number}"
@@ -138,6 +139,14 @@ class Server:
         """Waits until the nodes have finished all earlier work, as far as that's visible."""
         time.sleep(0.3)
 
+    def await_idle(self):
+        """Waits briefly for work in the background, such as compaction, which would slow down the next server."""
+        for _ in range(30):
+            before = self.processor_seconds()
+            time.sleep(0.1)
+            if self.processor_seconds() - before < 0.025:
+                return
+
     def leader(self):
         """Returns the number of the leader."""
         return 0
@@ -174,14 +183,17 @@ class Server:
     def running(self):
         return [process.pid for process in self.processes if process]
 
-    def processor_seconds(self):
+    def processor_seconds(self, with_kernel=True):
         """Returns the total processor time that all nodes have used so far."""
         total = 0
         for pid in self.running():
             with open(f"/proc/{pid}/stat") as stat:
                 fields = stat.read().rsplit(")", 1)[1].split()
-            total += int(fields[11]) + int(fields[12])
+            total += int(fields[11]) + (int(fields[12]) if with_kernel else 0)
         return total / TICKS
+
+    def resident_bytes(self):
+        return sum(self.status(pid, "VmRSS") for pid in self.running()) * 1024
 
     def peak_megabytes(self):
         """Returns the highest peak memory usage of any node."""
@@ -258,6 +270,44 @@ class Raftnode(Server):
             if address in self.addresses():
                 return self.addresses().index(address)
         return None
+
+
+class Embedder(Server):
+    """Three processes of Benchmarks/bench-counter, which takes its orders on its standard input."""
+
+    name = "raftbench-counter"
+
+    def __init__(self, binary):
+        self.binary = binary
+        super().__init__(3)
+
+    def command(self, number):
+        return [self.binary, self.folder(number), self.addresses()[number], *self.addresses()]
+
+    def start_node(self, number):
+        super().start_node(number, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+
+    def await_service(self):
+        for number in range(self.count):
+            self.ask(number, "leads")
+
+    def ask(self, number, line, seconds=0):
+        process = self.processes[number]
+        process.stdin.write(f"{line}\n".encode())
+        is_ready = select.select([process.stdout], [], [], seconds + self.patience)[0]
+        answer = is_ready and process.stdout.readline()
+        if not answer:
+            raise Failed(f"{self.name} {number} does not answer: {self.last_words(number)}")
+        return json.loads(answer)
+
+    def leader(self):
+        return next((number for number in range(self.count) if self.ask(number, "leads")), None)
+
+    def rate(self, tasks, seconds):
+        """Returns the commands per second of tasks in the leader's process."""
+        result = self.ask(self.await_leader(), f"run {tasks} {seconds}", seconds)
+        self.await_idle()
+        return result["succeeded"] / result["seconds"]
 
 
 class Etcd(Server):

@@ -88,14 +88,18 @@ struct DocumentTests {
     }
   }
 
-  @Test("the figures of throughput are those of the recorded run")
-  func throughput() throws {
-    let page = try SourceTree.text("Docs/reference/benchmarks.md")
-    let section = try #require(page.components(separatedBy: "\n### ").first { $0.hasPrefix("Throughput") })
-    let rows = section.split(separator: "\n").filter { $0.hasPrefix("| ") }.dropFirst()
-    let report = try SourceTree.text("Benchmarks/results/compare.md")
-    #expect(!rows.isEmpty)
-    for row in rows { #expect(report.has(String(row)), "not in the recorded run: \(row)") }
+  /// The numbers in the section of a document that `make bench RECORD=1` writes.
+  private static func recordedFigures(in document: String) throws -> Set<Substring> {
+    let section = /<!-- benchmarks: [^>]*-->(.*)<!-- end of benchmarks -->/.dotMatchesNewlines()
+    let text = try #require(try SourceTree.text(document).firstMatch(of: section), "\(document)").output.1
+    // The README's count of the targets that are met has no counterpart.
+    return Set(text.replacing(/meets \d+ of \[\d+/, with: "").matches(of: /\d+(?:[,.]\d+)*/).map(\.output))
+  }
+
+  @Test("the README quotes the run that the manual shows")
+  func headlineFigures() throws {
+    let recorded = try Self.recordedFigures(in: "Docs/reference/benchmarks.md")
+    #expect(try Self.recordedFigures(in: "README.md").subtracting(recorded) == [])
   }
 
   @Test("every file that is named in a document exists", arguments: documents)
