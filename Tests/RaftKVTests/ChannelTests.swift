@@ -23,6 +23,16 @@ struct ChannelTests {
     #expect(meter.refusal != nil)
   }
 
+  @Test("a client may have more channels than patterns")
+  func limits() {
+    var (subscriptions, writer) = (Subscriptions(of: 1, in: Channels()), RESPWriter())
+    let request = Words((0...Subscriptions.patternCountMax + 1).map { Bytes("\($0)".utf8) })
+    subscriptions.change(request, "subscribe", &writer)
+    subscriptions.change(request, "psubscribe", &writer)
+    #expect(subscriptions.count(of: .channel) == 10_001 && subscriptions.count(of: .pattern) == 10_000)
+    #expect(String(decoding: writer.bytes.suffix(60), as: UTF8.self).hasSuffix("10000 patterns\r\n"))
+  }
+
   @Test("a message reaches the clients of its channel and of matching patterns")
   func receivers() {
     let channels = Channels()

@@ -22,8 +22,9 @@ struct Subscriptions: Sendable {
   /// Whether the client has sent MONITOR.
   private(set) var isMonitor = false
 
-  /// The maximum number of channels and patterns together.
-  static let countMax = 10_000
+  /// The maximum number of patterns, each of which costs time for every message. Counter-example to counting channels
+  /// too: Celery subscribes to one for each task of a group, and never gets the results of the later ones.
+  static let patternCountMax = 10_000
   /// The maximum memory use in bytes.
   static let bytesMax = 64 << 20
 
@@ -33,7 +34,7 @@ struct Subscriptions: Sendable {
 
   /// Returns the memory for a name. Each byte of a pattern takes up to 100 bytes once it's parsed.
   private static func memory(of name: Bytes, _ kind: Kind) -> Int {
-    (kind == .pattern ? 100 : 1) * name.count + 128
+    (kind == .pattern ? 100 : 1) * name.count + 192
   }
 
   private func names(_ kind: Kind) -> [Bytes] {
@@ -99,8 +100,8 @@ struct Subscriptions: Sendable {
   /// Adds a name, or returns the error if it exceeds a limit.
   private mutating func listen(to name: Bytes, _ kind: Kind) -> String? {
     guard numbers[kind]?[name] == nil else { return nil }
-    guard count < Self.countMax else {
-      return "ERR a client can listen to \(Self.countMax) channels and patterns"
+    guard kind != .pattern || count(of: .pattern) < Self.patternCountMax else {
+      return "ERR a client can listen to \(Self.patternCountMax) patterns"
     }
     guard bytes + Self.memory(of: name, kind) <= Self.bytesMax else {
       return "ERR the channels and patterns of this client take too much memory"

@@ -48,6 +48,7 @@ enum FieldExpiryCommands {
     }
     let (new, condition) = (amount * unit + start, call.option(3))
     let fields = try fields(call, at: ["NX", "XX", "GT", "LT"].contains(condition) ? 4 : 3)
+    if new <= store.time { store.command = "hdel" }
     return try answer(fields, call, hash, &store) { field, old, hash, store throws(CommandError) in
       // No expiry counts as the latest one.
       switch condition {
