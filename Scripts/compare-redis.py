@@ -5,6 +5,7 @@ the manual doesn't list. The same seed always produces the same input."""
 import argparse
 import os
 import random
+import re
 import subprocess
 import sys
 from collections import Counter, deque
@@ -86,6 +87,9 @@ class Comparison:
             yield words[0], f"{' '.join(words)!r}: Redis {redis.raw!r}, node {node.raw!r}"
         elif words[0] == "SPOP" and len(words) == 2 and redis.raw != node.raw:
             yield words[0], "SPOP has taken another member"
+        elif words[0] == "BITFIELD" and re.search(r"SAT .*SET (u\d+ \S+ -|i\d \S+ -\d{19})", " ".join(words)):
+            # The reply has only the former value, so a difference would show at some later read.
+            yield words[0], "BITFIELD may have saturated at the other end"
 
     def event_differences(self, ran: list[list[str]]) -> list[tuple[str, str]]:
         """Compares the events of the commands that have just run."""

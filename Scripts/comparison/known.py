@@ -6,10 +6,12 @@ from pathlib import Path
 # Each has words from the manual, and a pattern for the line that reports the difference.
 KNOWN = [
     ("random members", r": SPOP has taken another member"),
+    ("Redis may store the highest", r": BITFIELD may have saturated at the other end"),
     ("the encoding depends only on the current value", r": 'OBJECT ENCODING [^']*': Redis b'\$\d.*node b'\$\d"),
     ("no ACL changes in transactions", r"node b'-ERR (ACL|AUTH) is not allowed in transactions"),
     ("`EVAL_RO` doesn't store", r": (.EVALSHA.*node b'-NOSCRIPT|'SCRIPT EXISTS.*node b'\*1..\\n:0)"),
     ("several faults", r": '(X[A-Z]+|[LZ]MPOP|SORT(_RO)?) [^']*': Redis b.-[A-Z]+ .*, node b.-[A-Z]+ "),
+    ("several faults", r": 'FCALL_RO .*: Redis b.-ERR (Number|Bad number) of keys.*, node b'-ERR Can not execute"),
     (
         "an empty word",
         r": '(X[A-Z]+|Z[A-Z]+)( [^']*)?( |  1)( [^']*)?': .*node"
@@ -29,6 +31,7 @@ KNOWN = [
     ("aren't valid UTF-8", r": return redis\.(error|status)_reply\('\\200"),
     ("a zero byte", r": return (redis\.\w+_reply|tonumber)\('a\\0"),
     ("`GETKEYS` accepts", r": 'COMMAND GETKEYS \w+': Redis b.-ERR wrong number of arguments for 'command\|getkeys'"),
+    ("`PFMERGE` with one key", r": 'COMMAND GETKEYS PFMERGE \S+': Redis b'-ERR Invalid arguments"),
     ("an unknown subcommand", r"Redis b.-ERR unknown subcommand '.*node b'\+QUEUED"),
     ("The order of members in hashes and sets differs", r": 'SORT(_RO)? \S+ BY NOSORT.*: Redis b'(\*\d+).*node b'\2"),
     ("omits the key after `STORE`", r": 'COMMAND GETKEYS (SORT|GEORADIUS\w*) .* STORE "),
