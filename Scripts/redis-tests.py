@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the tests of Redis 7.0 for its data types against three nodes, with each store: redis-tests.py RAFTNODE [UNIT…]
 
-The source of Redis comes from its website, or from the folder in REDIS_SOURCE.
+The source of Redis comes from its website, or from the folder in REDIS_SOURCE. STORE selects one store.
 Tests/EndToEndTests/Redis/differences.txt lists the tests to skip, with reasons. Exits with status 1 if any other test
 fails.
 """
@@ -21,7 +21,8 @@ import urllib.request
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 VERSION = "7.0.15"
 UNITS = ["type/string", "type/incr", "expire", "keyspace", "scan", "type/hash", "type/set", "type/zset", "type/list",
-         "type/stream", "type/stream-cgroups", "scripting", "multi", "pubsub", "bitops", "bitfield", "dump", "other"]
+         "type/stream", "type/stream-cgroups", "scripting", "multi", "pubsub", "bitops", "bitfield", "dump", "geo",
+         "other"]
 # Features of a single server: restarts, replicas, debugging, and values of several gigabytes.
 TAGS = ("-needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:reset -external:skip -cluster -large-memory "
         "-slow")
@@ -49,7 +50,7 @@ def free_port():
 def start(raftnode, store, folder):
     addresses = [f"127.0.0.1:{free_port()}" for _ in range(3)]
     nodes = [subprocess.Popen(
-        [raftnode, "--ip", address, "--store", store, "--volume", f"{folder}/{place}", "--value-bytes-max", "16777216",
+        [raftnode, "--ip", address, "--store", store, "--volume", f"{folder}/{place}",
          "--peers", ",".join(other for other in addresses if other != address)],
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for place, address in enumerate(addresses)]
     port = int(addresses[1].split(":")[1])
@@ -85,7 +86,7 @@ def main(raftnode, units):
             (folder / "src" / program).symlink_to(shutil.which(program) or "/bin/false")
     names = (ROOT / "Tests/EndToEndTests/Redis/differences.txt").read_text().splitlines()
     failures = 0
-    for store in ("memory", "database"):
+    for store in os.environ.get("STORE", "memory database").split():
         with tempfile.TemporaryDirectory() as place:
             skipped = pathlib.Path(place) / "skipped"
             skipped.write_text("".join(f"{name}\n" for name in names if name and not name.startswith("#")))
