@@ -3,8 +3,9 @@
 
 Each one runs three times: with all nodes, while the leader is killed, and with the two nodes that are left.
 Then Sentinel and Cluster clients lose the node that they are connected to; see failing_over.py.
+Last, job queues and caches fill and clear backlogs of 50,000; see backlogs.py.
 Sidekiq, Predis and phpredis come from Debian. The others come from PyPI, and are installed in .build/apps.
-Prints a line for each, and exits with status 1 if one fails.
+STORE=memory or STORE=database selects one store. Prints a line for each, and exits with status 1 if one fails.
 """
 
 import asyncio
@@ -20,12 +21,13 @@ import tempfile
 import threading
 import time
 
+import backlogs
 import failing_over
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LIBRARIES = ["redis", "limits", "dogpile.cache", "aiocache", "django-redis", "redlock-py", "rq", "celery",
              "channels-redis", "python-socketio", "Flask", "Flask-Limiter", "huey", "dramatiq", "pytest<9",
-             "pytest-timeout", "valkey-glide-sync"]
+             "pytest-timeout", "valkey-glide-sync", "bullmq"]
 # A version of redis-py whose tests were written for Redis 7, and those of them that need no module, cluster or sentinel.
 REDIS_PY = "5.0.8"
 REDIS_PY_UNITS = ["commands", "encoding", "function", "lock", "pipeline", "pubsub", "scripting"]
@@ -427,7 +429,7 @@ def report(title, work):
         print(f"ok      {title}", work() or "", flush=True)
         return 0
     except Exception as error:  # Any exception from a library is its result.
-        print(f"FAILED  {title}: {error!r}", flush=True)
+        print(f"FAILED  {title}: {type(error).__name__}: {str(error)[:1000]}", flush=True)
         return 1
 
 
@@ -435,15 +437,19 @@ def main(raftnode, names):
     from django.conf import settings
     settings.configure()
     known = {application.__name__: application for application in APPLICATIONS}
-    everything = [*known, *failing_over.CLIENTS]
+    everything = [*known, *failing_over.CLIENTS, *backlogs.LIBRARIES]
     if not set(names) <= set(everything):
         sys.exit(f"the names are: {', '.join(everything)}")
     failures = 0
-    for store in ("memory", "database"):
+    for store in os.environ.get("STORE", "memory database").split():
         for name in names or everything:
             if name in failing_over.CLIENTS:
-                failures += report(f"{store:8} its own node dies: {name}",
+                failures += report(f"{store:8} its own node fails: {name}",
                                    lambda: failing_over.fail_over(failing_over.CLIENTS[name], raftnode, store))
+                continue
+            if name in backlogs.LIBRARIES:
+                failures += report(f"{store:8} {backlogs.COUNT:,} at once: {name}",
+                                   lambda: backlogs.run(backlogs.LIBRARIES[name], raftnode, store))
                 continue
             with contextlib.closing(Nodes(raftnode, store)) as nodes:
                 nodes.start()

@@ -1,4 +1,4 @@
-"""Kills the node that a Sentinel or Cluster client uses, and measures how long the client takes to carry on.
+"""Kills or freezes the node that a Sentinel or Cluster client uses, and measures how long the client takes to carry on.
 
 Each client is a program in `Tests/EndToEndTests/Programs`, with the configuration that the manual gives. For each key
 on its standard input, it has the key set, tries again after errors, and then prints the key.
@@ -6,18 +6,22 @@ on its standard input, it has the key set, tries again after errors, and then pr
 
 import os
 import select
+import signal
 import subprocess
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from harness.cluster import Cluster, NeverHappened, Node, eventually
 
 PROGRAMS = Path(__file__).resolve().parents[1] / "Tests/EndToEndTests/Programs"
 PAUSE_SECONDS_MAX = 2
+# The time for which the programs wait for a reply.
+TIMEOUT_SECONDS = 5
 WRITE_COUNT = 100
 
 
@@ -26,6 +30,8 @@ class Client:
     command: Sequence[str | Path]
     # The program that runs the jobs, if the client only queues them.
     worker: Sequence[str | Path] = ()
+    # If this isn't 0, the node freezes instead of dying, and the client may wait so often for a reply of it.
+    timeouts: int = 0
 
 
 def python(name: str) -> list[str | Path]:
@@ -43,6 +49,9 @@ CLIENTS = {
     "cluster_redis_py": Client(python("cluster")),
     "cluster_phpredis": Client(["php", PROGRAMS / "writers.php", "phpredis"]),
     "cluster_glide": Client(python("glide")),
+    # It waits for the master, and then for the same node as the first sentinel.
+    "frozen_sentinel_redis_py": Client(python("sentinel"), timeouts=2),
+    "frozen_cluster_redis_py": Client(python("cluster"), timeouts=2),
 }
 
 
@@ -66,12 +75,17 @@ def has_served_writes(node: Node) -> bool:
         return b"cmdstat_set:" in client.insist("INFO", "commandstats").text
 
 
-def write(writer: subprocess.Popen[bytes], key: str, witness: Node, victim: Node | None) -> None:
-    """Has a key set, and waits until it's there. The victim dies while the write is under way."""
+def freeze(node: Node) -> None:
+    assert node.process
+    node.process.send_signal(signal.SIGSTOP)
+
+
+def write(writer: subprocess.Popen[bytes], key: str, witness: Node, fault: Callable[[], None] | None) -> None:
+    """Has a key set, and waits until it's there. The fault happens while the write is under way."""
     assert writer.stdin and writer.stdout
     writer.stdin.write(f"{key}\n".encode())
-    if victim:
-        victim.kill()
+    if fault:
+        fault()
     if not select.select([writer.stdout], [], [], 60)[0] or writer.stdout.readline() != f"{key}\n".encode():
         raise NeverHappened(f"the client has never acknowledged {key}")
     eventually(f"{key} is set", lambda: count(witness, [key]))
@@ -90,14 +104,16 @@ def fail_over(client: Client, raftnode: str, store: str) -> str:
         for key in keys[: WRITE_COUNT // 2]:
             write(writer, key, others[0], None)
         assert [node for node in cluster.nodes if has_served_writes(node)] == [leader], "the client uses another node"
-        pauses = []
+        fault = partial(freeze if client.timeouts else Node.kill, leader)
+        pauses: list[float] = []
         # A queue loses a job that its worker has taken but not received, as with Redis. So none is under way.
         if client.worker:
-            leader.kill()
+            fault()
         for key in keys[WRITE_COUNT // 2 :]:
             began = time.monotonic()
-            write(writer, key, others[0], leader if leader.is_running else None)
+            write(writer, key, others[0], None if pauses else fault)
             pauses.append(time.monotonic() - began)
         assert [count(node, keys) for node in others] == [WRITE_COUNT] * 2, "an acknowledged write is lost"
-        assert max(pauses) <= PAUSE_SECONDS_MAX, f"the client paused for {max(pauses):.2f} s"
+        limit = PAUSE_SECONDS_MAX + client.timeouts * TIMEOUT_SECONDS
+        assert max(pauses) <= limit, f"the client paused for {max(pauses):.2f} s"
         return f"(paused for {max(pauses):.2f} s)"
