@@ -81,6 +81,9 @@ struct Rules: Hashable, Sendable {
   var unitsOnlyReject: Bool { level >= 6 }
   /// Whether changes that may be undone cost no extra lookup, and clear ranges. Before, they cleared key by key.
   var undoesCheaply: Bool { level >= 6 }
+  /// Whether DEL in a script or a transaction only looks up absent keys. Before, those after the first present one were
+  /// removed and charged too.
+  var skipsAbsentKeys: Bool { level >= 6 }
   /// Whether a script that the cluster has stored isn't charged for compiling.
   var compilesKnownScriptsFree: Bool { level >= 6 }
 

@@ -20,6 +20,19 @@ struct KeyCommandTests {
     #expect(bench.run("DBSIZE") == .integer(0))
   }
 
+  @Test("DEL in a transaction pays only for looking up absent keys, and is undone beyond the limit")
+  func absentKeys() {
+    func deletion(absent count: Int) -> [String] { ["DEL a a " + (0..<count).map { "k\($0) " }.joined() + "b"] }
+    var log = MachineLog()
+    log.run(["SET a 1", "HSET b f 2"])
+    log.set(.workLimit, 1)
+    let before = log.snapshot
+    #expect(log.run(deletion(absent: 1_000), marks: .transaction).first?.isOver(.workLimit) == true)
+    #expect(log.snapshot == before)
+    #expect(log.run(deletion(absent: 400), marks: .transaction) == [.integer(2)])
+    #expect(log.run("DBSIZE") == .integer(0))
+  }
+
   @Test("A renamed key keeps its expiry")
   func rename() {
     _ = bench.run("SET a 1 EX 100")

@@ -38,8 +38,12 @@ enum KeyCommands {
   private static func delete(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     // A key that is named twice counts only once.
     var removed: Set<Bytes> = []
+    // While a change is pending, the store also removes absent keys. Counter-example to leaving it at that: BullMQ names
+    // six keys for each job, of which one exists, and exceeds the limit on work when it cleans 50,000 jobs.
+    let removesAtOnce = store.rules.skipsAbsentKeys && store.backend.undoLog.isOpen
     for key in call.arguments.dropFirst() where !removed.contains(key) {
       if try store.remove(namespace: call.namespace, key: key) { removed.insert(key) }
+      if removesAtOnce { store.makeChanges() }
     }
     return .integer(Int64(removed.count))
   }
