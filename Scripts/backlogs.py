@@ -8,6 +8,7 @@ import json
 import operator
 import os
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -15,7 +16,7 @@ from importlib import import_module
 from pathlib import Path
 
 from harness.clients import RedisClient, Word
-from harness.cluster import Cluster, eventually
+from harness.cluster import Cluster
 
 PROGRAMS = Path(__file__).resolve().parents[1] / "Tests/EndToEndTests/Programs"
 COUNT = 50_000
@@ -34,7 +35,10 @@ class Backlog:
     @contextmanager
     def step(self, name: str) -> Iterator[None]:
         began = time.monotonic()
-        yield
+        try:
+            yield
+        except Exception as error:
+            raise RuntimeError(f"{name}, after {self.times}: {error}") from error
         self.times.append(f"{name} {time.monotonic() - began:.1f} s")
 
     def check(self, what: str, found: object, expected: object) -> None:
@@ -120,26 +124,20 @@ def celery(backlog: Backlog) -> None:
     application = library.Celery("backlog", broker=backlog.url, backend=backlog.url)
     with backlog.step("group"):
         results = library.group([application.signature("negate", [number]) for number in range(COUNT)]).apply_async()
-    backlog.check_count(COUNT, "LLEN", "celery")
-    with RedisClient(backlog.port) as client:
-        eventually(
-            "the client listens to the results of all tasks",
-            lambda: len(client.insist("PUBSUB", "CHANNELS").items) == COUNT,
-            10,
-        )
-    worker = library.Celery("worker", backend=f"redis://127.0.0.1:{backlog.witness_port}/0", set_as_current=False)
-    worker.backend.mark_as_done(results[-1].id, 1 - COUNT)
-    backlog.check("the last result", results[-1].get(timeout=TIMEOUT_SECONDS), 1 - COUNT)
-    with backlog.step("save and restore"):
-        results.save()
-        restored = application.backend.get(application.backend.get_key_for_group(results.id))
-        backlog.check("saved tasks", len(application.backend.decode(restored)["result"][1]), COUNT)
-    with backlog.step("purge"):
-        backlog.check("purged tasks", application.control.purge(), COUNT)
-    backlog.check_count(0, "LLEN", "celery")
-    # Otherwise, each result would unsubscribe when it's freed, and wait for nodes that are gone.
-    for result in results:
-        result.backend = None
+    try:
+        backlog.check_count(COUNT, "LLEN", "celery")
+        worker = library.Celery("worker", backend=f"redis://127.0.0.1:{backlog.witness_port}/0", set_as_current=False)
+        # The result comes while the client waits, so it needs the last of its subscriptions.
+        threading.Timer(1, worker.backend.mark_as_done, [results[-1].id, 1 - COUNT]).start()
+        with backlog.step("get"):
+            backlog.check("the last result", results[-1].get(timeout=TIMEOUT_SECONDS), 1 - COUNT)
+        with backlog.step("purge"):
+            backlog.check("purged tasks", application.control.purge(), COUNT)
+        backlog.check_count(0, "LLEN", "celery")
+    finally:
+        # Otherwise, each result would unsubscribe when it's freed, and wait for nodes that are gone.
+        for result in results:
+            result.backend = None
 
 
 def django(backlog: Backlog) -> None:

@@ -22,7 +22,9 @@ struct KeyCommandTests {
 
   @Test("DEL in a transaction pays only for looking up absent keys, and is undone beyond the limit")
   func absentKeys() {
-    func deletion(absent count: Int) -> [String] { ["DEL a a " + (0..<count).map { "k\($0) " }.joined() + "b"] }
+    func deletion(absent count: Int) -> [String] {
+      ["DEL a a " + (0..<count).map { "k\($0) " }.joined() + "b"]
+    }
     var log = MachineLog()
     log.run(["SET a 1", "HSET b f 2"])
     log.set(.workLimit, 1)
