@@ -32,6 +32,12 @@ def commands(size: int) -> Iterator[list[bytes]]:
         yield [name, b"key:%d" % number, *words]
 
 
+def processor_seconds(cluster: Cluster) -> float:
+    """The processor time of all nodes so far."""
+    lines = [Path(f"/proc/{node.process.pid}/stat").read_text() for node in cluster.nodes if node.process]
+    return sum(int(ticks) for line in lines for ticks in line.rsplit(")")[-1].split()[11:13]) / os.sysconf("SC_CLK_TCK")
+
+
 def timed(command: list[str], source: Path) -> tuple[float, float]:
     """Returns the seconds that a command takes, and its peak memory in MiB."""
     start = time.monotonic()
@@ -65,6 +71,7 @@ def main() -> None:
                     pipe = ["redis-cli", "-p", str(node.port), "--pipe", "--pipe-timeout", "0"]
                     load = [options.raftnode, "import", str(dump), "--ip", node.address, "--patience", "120"]
                     found.append(timed(load if name == "raftnode import" else pipe, requests))
+                    print(f"{name}: {found[-1][0]:.1f} s; nodes used {processor_seconds(cluster):.1f} s", flush=True)
                     if int(node.redis().insist("DBSIZE").text) != keys:
                         sys.exit(f"{name} has lost keys")
     piped, imported = (statistics.median(seconds for seconds, _ in found) for found in results.values())

@@ -146,6 +146,26 @@ struct RDBFileTests {
     #expect(throws: RDBError.overBudget) { try RDBDump(writer.finishDump(), workMax: 999)?.read { _ in } }
   }
 
+  @Test("get a small collection as a dump, but not a large one or one with expiring fields")
+  func packing() throws {
+    let values: [(RDBKind, RDBItem)] = [
+      (.list, .element([1])), (.set, .element([])), (.sortedSet, .scored([1], -.infinity)),
+      (.hash, .field([1], [2], expiry: nil)),
+    ]
+    for (kind, item) in values {
+      var (packer, items) = (try #require(RDBPacker(kind)), [RDBItem]())
+      let fits = [packer.take(item), packer.take(item)]
+      let dump = try #require(RDBDump(packer.dump))
+      try dump.read { items.append($0) }
+      #expect(fits == [true, true] && dump.kind == kind && items == [item, item])
+      let later = (0..<5_000).map { _ in packer.take(item) }
+      #expect(later.last == false)
+    }
+    var packer = RDBPacker(.hash)
+    let isFit = packer?.take(.field([1], [2], expiry: 3))
+    #expect(isFit == false && RDBPacker(.stream) == nil)
+  }
+
   @Test("have the checksum that Redis documents")
   func checksum() { #expect(CRC64.extend(0, by: bytes("123456789")[...]) == 0xE9C6_D914_C4B8_D9CA) }
 

@@ -67,9 +67,16 @@ extension Keyspace {
 
   /// Sets the value of a member's stored key.
   ///
+  /// - Parameter isAbsent: Whether the caller knows that there is none, which saves a look-up.
   /// - Returns: The previous value; nil if there was none.
   @discardableResult
-  mutating func setMember(_ stored: Bytes, to value: Bytes) throws(CommandError) -> Bytes? {
+  mutating func setMember(_ stored: Bytes, to value: Bytes, isAbsent: Bool = false) throws(CommandError)
+    -> Bytes?
+  {
+    guard !isAbsent else {
+      try addMember(stored, value, units: WorkMeter.memberUnits)
+      return nil
+    }
     try meter.charge(WorkMeter.memberUnits + stored.count + value.count)
     beginUndo()
     let former = backend.replace(value, for: stored)

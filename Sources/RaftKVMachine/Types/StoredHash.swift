@@ -28,12 +28,13 @@ struct StoredHash: DataType {
   /// Sets a field, and returns whether it's new.
   @discardableResult
   mutating func set(
-    _ field: ArraySlice<UInt8>, to value: Bytes, keepsExpiry: Bool = false, _ store: inout Keyspace
+    _ field: ArraySlice<UInt8>, to value: Bytes, keepsExpiry: Bool = false, isAbsent: Bool = false,
+    _ store: inout Keyspace
   ) throws(CommandError) -> Bool {
     let wasExpired = try store.isExpired(field: field, in: record)
     if wasExpired || !keepsExpiry { try setExpiry(nil, of: field, &store) }
     try StoredString.checkLength(value.count, store)
-    let isNew = try store.setMember(record.stored(member: field), to: value) == nil
+    let isNew = try store.setMember(record.stored(member: field), to: value, isAbsent: isAbsent) == nil
     if isNew { record.count += 1 }
     if max(field.count, value.count) > 64 || count > Self.compactFieldsMax { record.isLarge = true }
     return isNew || wasExpired

@@ -18,8 +18,12 @@ struct StoredSet: DataType {
 
   /// Adds a member, and returns whether it's new.
   @discardableResult
-  mutating func add(_ member: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    guard try store.setMember(record.stored(member: member), to: []) == nil else { return false }
+  mutating func add(_ member: ArraySlice<UInt8>, isAbsent: Bool = false, _ store: inout Keyspace)
+    throws(CommandError) -> Bool
+  {
+    guard try store.setMember(record.stored(member: member), to: [], isAbsent: isAbsent) == nil else {
+      return false
+    }
     record.count += 1
     if NumberText.integer(member) == nil { record.isOfIntegers = false }
     if count > 512 { record.isLarge = true }

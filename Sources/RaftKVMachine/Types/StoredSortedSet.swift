@@ -29,7 +29,8 @@ struct StoredSortedSet: DataType {
   ///
   /// - Parameter isLast: Whether the member sorts after every member that the set has ever held.
   mutating func set(
-    _ member: ScoredMember, formerly former: Double?, isLast: Bool = false, _ store: inout Keyspace
+    _ member: ScoredMember, formerly former: Double?, isLast: Bool = false, isAbsent: Bool = false,
+    _ store: inout Keyspace
   ) throws(CommandError) {
     if let former {
       guard former != member.score else { return }
@@ -39,7 +40,7 @@ struct StoredSortedSet: DataType {
       record.count += 1
     }
     let value = Bytes(upTo: 8) { $0.append(littleEndian: member.score.bitPattern) }
-    try store.setMember(record.stored(member: member.member), to: value)
+    try store.setMember(record.stored(member: member.member), to: value, isAbsent: isAbsent)
     try OrderIndex.add(
       OrderedRecord(place: member.place, value: member.mark), isLast: isLast, to: &record, &store)
     if member.member.count > 64 || record.count > 128 { record.isLarge = true }

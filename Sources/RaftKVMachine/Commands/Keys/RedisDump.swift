@@ -86,6 +86,8 @@ private struct Restored {
   private(set) var string = Bytes()
   private var group = StreamGroup([], [])
   private var consumer = Bytes()
+  /// The members so far. The collection is new, so no others need a look-up in the store. A dump may repeat one.
+  private var members = Set<Bytes>()
 
   init(_ record: StoredCollection?) { self.record = record }
 
@@ -101,15 +103,17 @@ private struct Restored {
       self.record = list.record
     case (.element(let member), let record?):
       var set = StoredSet(record)
-      try set.add(member[...], &store)
+      try set.add(member[...], isAbsent: members.insert(member).inserted, &store)
       self.record = set.record
     case (.scored(let member, let score), let record?):
       var set = StoredSortedSet(record)
-      try set.set(ScoredMember(member, score), formerly: try set.score(of: member, &store), &store)
+      let isAbsent = members.insert(member).inserted
+      let former = isAbsent ? nil : try set.score(of: member, &store)
+      try set.set(ScoredMember(member, score), formerly: former, isAbsent: isAbsent, &store)
       self.record = set.record
     case (.field(let field, let value, let expiry), let record?):
       var hash = StoredHash(record)
-      try hash.set(field[...], to: value, &store)
+      try hash.set(field[...], to: value, isAbsent: members.insert(field).inserted, &store)
       if let expiry {
         try hash.setExpiry(min(max(expiry, 1), Keyspace.fieldExpiryMax), of: field[...], &store)
       }

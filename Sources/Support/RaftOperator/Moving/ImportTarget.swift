@@ -11,11 +11,13 @@ final class ImportTarget {
     case key(RDBKey)
     /// Strings that were sent as one MSET.
     case strings([Pair])
+    case dump(Dump)
     case selection
     /// A command of ``run(_:)``.
     case result
   }
 
+  typealias Dump = (key: RDBKey, bytes: Bytes, expiry: UInt64?)
   private typealias Pair = (key: RDBKey, value: Bytes)
 
   /// One connection, with the commands that it hasn't answered yet.
@@ -49,16 +51,21 @@ final class ImportTarget {
   private var (strings, refusedStrings) = ([Pair](), [Pair]())
   /// Whether the node has taken every MSET so far.
   private var joinsStrings = true
+  /// Whether the node has taken every RESTORE so far. It needs feature level 6, and a right of its own.
+  private(set) var takesDumps = true
+  private var refusedDumps: [Dump] = []
   /// The answers to SELECT and DBSIZE, for each database so far.
   private var databases: [UInt64: (refusal: String?, wasEmpty: Bool)] = [:]
 
-  /// Connects to the first node that answers, and logs in.
+  /// Connects to the first node that answers, or to its leader, and logs in.
   init(_ node: NodeOptions) throws {
     var errors: [NodeError] = []
     for endpoint in try NodeAddresses.endpoints(node.givenIP) {
       do throws(NodeError) {
+        let first = try Self.open(endpoint, seconds: node.patience)
+        let chosen = Self.leader(knownTo: first, at: endpoint) ?? endpoint
         lanes = try (0..<Self.laneCount).map { _ throws(NodeError) in
-          Lane(try Self.open(endpoint, seconds: node.patience))
+          Lane(try Self.open(chosen, seconds: node.patience))
         }
         return
       } catch {
@@ -67,6 +74,23 @@ final class ImportTarget {
       }
     }
     throw errors.count == 1 ? errors[0] : NodeError.nobody(errors)
+  }
+
+  /// Returns the leader's address, if it answers. A follower would have to forward all data to it.
+  ///
+  /// The node must have been reached at its own address. Counter-example: it is behind a tunnel, and its leader's
+  /// address belongs to another cluster on this side.
+  private static func leader(knownTo link: RedisLink, at endpoint: Endpoint) -> Endpoint? {
+    let shard = (try? link.ask("CLUSTER SLOTS"))?.items.first?.items.dropFirst(2) ?? []
+    let members = shard.map(\.items).map { node -> Endpoint? in
+      guard node.count > 1, let host = node[0].string,
+        let port = node[1].number.flatMap(UInt16.init(exactly:))
+      else { return nil }
+      return try? Endpoint(host: host, port: port)
+    }
+    guard members.dropFirst().contains(endpoint), let leader = members[0] else { return nil }
+    let answer = try? open(leader, seconds: 2).ask("CLUSTER MYID")
+    return answer != nil && answer == shard.first?.items.dropFirst(2).first ? leader : nil
   }
 
   private static func open(_ endpoint: Endpoint, seconds: Int) throws(NodeError) -> RedisLink {
@@ -131,6 +155,16 @@ final class ImportTarget {
     if strings.count == 64 || strings.first?.key.database != key.database { try sendStrings() }
     strings.append((key, value))
   }
+
+  /// Replaces a key with a dump. If that's refused, ``takeRefusedDumps()`` returns it.
+  func restore(_ key: RDBKey, from dump: Bytes, expiry: UInt64?) throws {
+    let command = [Bytes("RESTORE".utf8), key.name, Bytes("\(expiry ?? 0)".utf8), dump] + Self.restoreOptions
+    try send(command, in: key.database, .dump((key, dump, expiry)))
+  }
+
+  private static let restoreOptions = [Bytes](command: "REPLACE ABSTTL")
+
+  func takeRefusedDumps() -> [Dump] { Swift.exchange(&refusedDumps, with: []) }
 
   private func sendStrings() throws {
     guard let database = strings.first?.key.database else { return }
@@ -210,6 +244,9 @@ final class ImportTarget {
     case (.strings(let pairs), _):
       joinsStrings = false
       refusedStrings += pairs
+    case (.dump(let dump), _):
+      takesDumps = false
+      refusedDumps.append(dump)
     case (.result, _): break
     }
   }

@@ -31,6 +31,9 @@ final class KeyLoader {
   /// The keys that get another try, and were already named.
   private var named = Set<RDBKey>()
   private var current: (key: RDBKey, commands: RDBCommands)?
+  /// The items of the current key, as long as it may be sent as a dump.
+  private var packer: RDBPacker?
+  private var (expiry, mayExist) = (UInt64?.none, false)
   private var now = Timestamp.now.sinceEpoch
 
   init(_ target: ImportTarget, _ line: ProgressLine) {
@@ -115,7 +118,7 @@ final class KeyLoader {
       var pendingIDs: [RDBStreamID] = []
       try first.read { if case .pending(let id, _, _) = $0 { pendingIDs.append(id) } }
       try begin(
-        key, first.kind ?? .module, expiry: expiry, pendingIDs.sorted(), mayExist: false, isNewTurn: false)
+        key, first.kind ?? .module, expiry: expiry, pendingIDs.sorted(), mayExist: false, isOfFile: false)
       try second.read(take)
       try end()
     } catch let error as RDBError {
@@ -125,6 +128,11 @@ final class KeyLoader {
 
   /// Waits for all answers, and removes the keys that were refused. A part of a collection would pass for the whole.
   func settle() throws {
+    try target.drain()
+    for (key, dump, expiry) in target.takeRefusedDumps() {
+      keys -= 1
+      try replace(key, with: dump, expiry: expiry)
+    }
     try target.drain()
     for key in exchange(&broken, with: []) where try target.state(of: key.database).refusal == nil {
       try target.send([Self.delete, key.name], for: key)
@@ -140,7 +148,7 @@ final class KeyLoader {
 
   private func begin(
     _ key: RDBKey, _ kind: RDBKind, expiry: UInt64?, _ pendingIDs: [RDBStreamID], mayExist: Bool,
-    isNewTurn: Bool = true
+    isOfFile: Bool = true
   ) throws {
     if let expiry { expires(key, expiry) }
     guard expiry ?? .max > now else {
@@ -149,22 +157,36 @@ final class KeyLoader {
     }
     keys += 1
     if let refusal = try target.state(of: key.database).refusal { return report(key, refusal) }
-    if isNewTurn { try target.beginKey() }
-    if mayExist, kind != .string { try target.send([Self.delete, key.name], for: key) }
+    if isOfFile { try target.beginKey() }
+    (self.expiry, self.mayExist) = (expiry, mayExist && kind != .string)
+    packer = isOfFile && target.takesDumps ? RDBPacker(kind) : nil
     let commands = RDBCommands(key: key.name, kind, expiry: expiry, pendingIDs: pendingIDs, now: now) {
       [target] command in
       try kind == .string && expiry == nil ? target.set(key, to: command[2]) : target.send(command, for: key)
     }
     current = (key, commands)
+    if packer == nil { try beginCommands() }
+  }
+
+  /// Starts to send the current key as commands, with the items that were held back.
+  private func beginCommands() throws {
+    if mayExist, let key = current?.key { try target.send([Self.delete, key.name], for: key) }
+    for item in packer.take()?.items ?? [] { try take(item) }
   }
 
   private func take(_ item: RDBItem) throws {
+    if let isFit = packer?.take(item) { return isFit ? () : try beginCommands() }
     guard case .skipped(let reason) = item else { return try current?.commands.take(item) ?? () }
     if let key = current.take()?.key { report(key, reason) }
   }
 
   private func end() throws {
-    try current?.commands.finish()
+    if packer?.items.isEmpty == true { try beginCommands() }
+    if let key = current?.key, let dump = packer.take()?.dump {
+      try target.restore(key, from: dump, expiry: expiry)
+    } else {
+      try current?.commands.finish()
+    }
     current = nil
   }
 
