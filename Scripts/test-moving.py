@@ -44,16 +44,23 @@ def same(one: RedisClient, other: RedisClient) -> None:
 
 
 def same_after_loading(file: Path, expected: RedisClient) -> None:
-    subprocess.run(["redis-check-rdb", file], check=True, capture_output=True)
+    subprocess.run([SERVER.removesuffix("-server") + "-check-rdb", file], check=True, capture_output=True)
     with RedisServer(SERVER, "--sanitize-dump-payload", "yes", file=file) as loaded, loaded.client() as client:
         same(expected, client)
+
+
+def is_later_server(client: RedisClient) -> bool:
+    """Whether the server packs the lengths in streams as Redis 8.8 and Valkey 9.1 do."""
+    facts = dict(line.split(b":", 1) for line in client.insist("INFO", "server").text.splitlines() if b":" in line)
+    name, first = (b"valkey_version", [9, 1]) if b"valkey_version" in facts else (b"redis_version", [8, 8])
+    return [int(number) for number in facts[name].split(b".")] >= first
 
 
 @contextmanager
 def filled(*arguments: str | int) -> Iterator[tuple[RedisServer, RedisClient]]:
     with RedisServer(SERVER, *arguments) as server, server.client() as client:
         insist_all(client, [*sample(1_200), ["FUNCTION", "LOAD", LIBRARY]])
-        if b"redis_version:7.0." in client.insist("INFO", "server").text:
+        if not is_later_server(client):
             # Later versions pack this length differently, and can't read their predecessors' form.
             client.insist("XADD", "boundary", "1-1", "f", "x" * 16_378)
         yield server, client
@@ -79,9 +86,24 @@ def files() -> None:
             same_after_loading(cluster.folder / "sync.rdb", redis)
 
 
+def lengths() -> None:
+    """A stream with the lengths that servers encode in two ways is named, and exported in either."""
+    with RedisServer(SERVER) as server, Cluster(RAFTNODE, 1, store="memory") as cluster:
+        node, redis = cluster.nodes[0], server.client()
+        for side in (redis, node.redis()):
+            side.insist("XADD", "lengths", "1-1", "f", "x" * 16_378, "g", "x" * 2_097_146)
+        for flags in ([], ["--new-streams"]):
+            file = cluster.folder / f"export{len(flags)}.rdb"
+            assert "--new-streams" in run(node, "export", file, *flags)
+            assert (b"x\x7f\xff" in file.read_bytes()) == bool(flags)
+            if bool(flags) == is_later_server(redis):
+                same_after_loading(file, redis)
+        assert "two copies" in run(node, "export", cluster.folder / "third.rdb", status=75)
+
+
 def dumps() -> None:
     """Each side restores the other's dumps. At level 5, a node keeps to its own."""
-    with filled("--sanitize-dump-payload", "yes") as (_, redis), Cluster(RAFTNODE, 1, store="memory") as cluster:
+    with filled("--sanitize-dump-payload", "yes") as (server, redis), Cluster(RAFTNODE, 1, store="memory") as cluster:
         client = cluster.nodes[0].redis()
         for database in (3, 0):
             for side in (redis, client):
@@ -94,6 +116,7 @@ def dumps() -> None:
         for side in (redis, client):
             insist_all(side, [["PFADD", "count", *range(90, 300)], ["PFMERGE", "merged", "count"]])
         assert value(redis, b"merged") == value(client, b"merged")
+        repeated_members(client)
         cluster.nodes[0].json().insist({"type": "put", "key": "json", "value": [1]})
         for side in (redis, client):
             side.insist("RESTORE", "copy", 0, client.insist("DUMP", "json").text)
@@ -108,6 +131,23 @@ def dumps() -> None:
             for side in (old, client):
                 side.insist("RESTORE", "old", 0, old.insist("DUMP", "hash").text)
                 assert value(side, b"old") == {b"a": b"b"}
+            # The importer falls back from RESTORE to commands.
+            insist_all(redis, [["FLUSHALL"], ["HSET", "old", "c", "d"], ["PEXPIREAT", "old", FAR_FUTURE]])
+            assert json.loads(run(held.nodes[0], "import", server.save(), "--json"))["keys"] == 1
+            assert value(old, b"old") == {b"c": b"d"} and int(old.insist("PEXPIRETIME", "old").text) == FAR_FUTURE
+
+
+def repeated_members(client: RedisClient) -> None:
+    """A dump that repeats a member still makes a sound collection."""
+    for count, body in (("SCARD", b"\2\2\1a\1a"), ("HLEN", b"\4\2\1a\0\1a\0"), ("ZCARD", b"\3\2\1a\x011\1a\x012")):
+        checksum = 0
+        for byte in (body := body + b"\x0a\0"):
+            checksum ^= byte
+            for _ in range(8):
+                checksum = checksum >> 1 ^ (checksum & 1) * 0x95AC9329AC4BC9B5
+        client.insist("RESTORE", "twice", 0, body + checksum.to_bytes(8, "little"), "REPLACE")
+        assert client.insist(count, "twice").text == b"1"
+    assert value(client, b"twice") == [(b"a", 2)]
 
 
 def refusals() -> None:
@@ -216,11 +256,13 @@ def follow() -> None:
 
         writer = threading.Thread(target=write, daemon=True)
         writer.start()
-        node = cluster.nodes[1]
+        leader = cluster.await_leader()
+        node = next(node for node in cluster.nodes if node is not leader)
         command = [RAFTNODE, "import", server.url, "--follow", "--json", "--ip", node.address, "--patience", "60"]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as importer, node.redis() as client:
             try:
                 await_state("following")
+                assert leader.redis().insist("CLIENT", "LIST").text.count(b"\n") > 4, "the importer uses the leader"
                 await_writes()
                 assert redis.insist("CLIENT", "KILL", "TYPE", "replica").text == b"1"
                 # This is more work than a node does at once.
@@ -254,5 +296,5 @@ def renew_while_stopped(importer: subprocess.Popen[bytes], redis: RedisClient, c
 
 
 if __name__ == "__main__":
-    {scenario.__name__: scenario for scenario in (files, dumps, refusals, secure, follow)}[sys.argv[2]]()
+    {scenario.__name__: scenario for scenario in (files, lengths, dumps, refusals, secure, follow)}[sys.argv[2]]()
     print("no difference")

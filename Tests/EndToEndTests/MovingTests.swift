@@ -6,7 +6,7 @@ extension EndToEnd {
   struct MovingTests {
     @Test(
       "agrees with a real Redis", .enabled("there is a redis-server 7.0") { RedisComparisonTests.hasRedis },
-      arguments: ["files", "dumps", "refusals", "secure"])
+      arguments: ["files", "lengths", "dumps", "refusals", "secure"])
     func scenario(_ name: String) throws { try Self.run(name) }
 
     static func run(_ scenario: String) throws {

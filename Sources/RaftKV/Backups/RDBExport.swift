@@ -8,6 +8,8 @@ package struct RDBExport {
   package private(set) var libraries = 0
   /// The namespaces that have no number, and so no place in the file, with their numbers of keys.
   package private(set) var otherNamespaces: [(name: Bytes, keys: Int)] = []
+  /// The first stream that only earlier or only later servers can read.
+  package private(set) var disputedStream: RDBKey?
   /// The number of Bloom filters, for which Redis has no type.
   private var filters = 0
   /// The number of hashes that are in the file without the expiry times of their fields.
@@ -20,16 +22,19 @@ package struct RDBExport {
   ///
   /// - Parameters:
   ///   - only: A namespace that becomes database 0, and the only one. If it's nil, the file has all numbered ones.
+  ///   - isForLaterServers: Whether streams get the form of Redis 8.8 instead of that of Redis 7.0.
   ///   - omit: Receives each such filter or hash, with the reason.
   ///   - output: Receives the file in pieces.
   package init(
-    _ records: SnapshotRecords, only: Bytes? = nil, omit: (RDBKey, String) -> Void = { _, _ in },
+    _ records: SnapshotRecords, only: Bytes? = nil, isForLaterServers: Bool = false,
+    omit: (RDBKey, String) -> Void = { _, _ in },
     output: @escaping (Bytes) throws -> Void
   ) throws {
     var failure: (any Error)?
     let writer = RDBWriter { piece in
       do { if failure == nil { try output(piece) } } catch { failure = error }
     }
+    writer.isForLaterServers = isForLaterServers
     var (time, selected) = (UInt64(0), Int?.none)
     try records.scan(StoredTable.time.prefix) { time = try UInt64(decoding: $1) }
     try records.scan(StoredTable.libraries.prefix) { _, text in
@@ -58,6 +63,9 @@ package struct RDBExport {
       writer.begin(kind, key: key, expiry: value.expiry)
       try Self.write(value, in: namespace, at: time, from: records, to: writer)
       keys += 1
+      if writer.hasDisputedLength, disputedStream == nil {
+        disputedStream = RDBKey(key, in: UInt64(database))
+      }
     }
     // Redis logs a note whose name starts with a percent sign.
     if omissions > 0 {

@@ -70,7 +70,7 @@ package struct RDBStreamWriter {
       (0..<words.count / 2).map { words[2 * $0 + offset] }
     }
     let shared = column(0, of: firstWords)
-    var list = Listpack()
+    var list = Listpack(isForLaterServers: writer.isForLaterServers)
     for number in [node.count, 0, shared.count] { list.add(Int64(number)) }
     for field in shared { list.add(field) }
     list.add(0)
@@ -86,6 +86,7 @@ package struct RDBStreamWriter {
     }
     writer.write(start.raw)
     writer.write(list.encoded)
+    if list.hasDisputedLength { writer.hasDisputedLength = true }
     node = []
   }
 
@@ -112,8 +113,15 @@ package struct RDBStreamWriter {
 
 /// Builds what ``PackedList`` reads as a listpack.
 private struct Listpack {
+  private let isForLaterServers: Bool
   private var elements = Bytes()
   private(set) var count = 0
+  private(set) var hasDisputedLength = false
+
+  /// The longest lengths that fit into two, three and four bytes. Earlier servers use one more byte for them.
+  private static let disputedLengths = [16_383, 2_097_151, 268_435_455]
+
+  init(isForLaterServers: Bool) { self.isForLaterServers = isForLaterServers }
 
   var encoded: Bytes {
     var bytes = Bytes()
@@ -146,10 +154,14 @@ private struct Listpack {
     close(from: start)
   }
 
-  /// Appends the length of an element. The limits are those of Redis 7.0, which are one lower than the bits allow.
+  /// Appends the length of an element, with seven bits in each byte.
   private mutating func close(from start: Int) {
     let length = elements.count - start
-    let extra = [128, 16_383, 2_097_151, 268_435_455].count { length >= $0 }
+    var extra = (Int.bitWidth - length.leadingZeroBitCount - 1) / 7
+    if Self.disputedLengths.contains(length) {
+      hasDisputedLength = true
+      if !isForLaterServers { extra += 1 }
+    }
     for index in (0...extra).reversed() {
       elements.append(UInt8(length >> (7 * index) & 0x7F) | (index == extra ? 0 : 0x80))
     }

@@ -5,6 +5,12 @@ import RaftCore
 package final class RDBWriter {
   private static let version: UInt64 = 10
 
+  /// Whether streams get the form of Redis 8.8 and Valkey 9.1. It differs from that of earlier versions for elements
+  /// of 2^14 - 1, 2^21 - 1 and 2^28 - 1 bytes. No encoding of such an element suits both.
+  package var isForLaterServers = false
+  /// Whether a stream has had such an element.
+  package internal(set) var hasDisputedLength = false
+
   private var bytes = Bytes()
   /// The checksum of the bytes that ``output`` has received.
   private var checksum: UInt64 = 0

@@ -49,14 +49,14 @@ extension SnapshotCommand {
       let line = ProgressLine()
       defer { line.end() }
       line.tell("\(ip) is taking a snapshot")
-      let taken = try data(of: NodeRequest("snapshot"))
+      let taken = try data(in: try NodeLink.takeCopy(at: ip, seconds: patience))
       let head = try head(taken)
       guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
       let writer = try SnapshotFileWriter(file, head)
       while writer.bytes < head.bytes {
         var request = NodeRequest("snapshot", [("id", id)])
         request.add("offset", writer.bytes)
-        let fields = try data(of: request)
+        let fields = try data(in: try NodeLink.askOnce(request, at: ip, seconds: patience))
         guard let text = fields["piece"]?.string, let piece = Bytes(base64: text.utf8), !piece.isEmpty,
           UInt64(piece.count) <= head.bytes - writer.bytes
         else { throw NodeError.unreadable(ip) }
@@ -70,8 +70,7 @@ extension SnapshotCommand {
           ? head.json(file: file) : "\(file): all data up to entry \(head.last), \(head.bytes) bytes")
     }
 
-    private func data(of request: NodeRequest) throws -> JSONValue {
-      let reply = try NodeLink.askOnce(request, at: ip, seconds: patience)
+    private func data(in reply: NodeReply) throws -> JSONValue {
       guard let data = reply.fields["data"], data.members != nil else { throw NodeError.unreadable(ip) }
       return data
     }
@@ -86,6 +85,20 @@ extension SnapshotCommand {
         last: EntryID(term: Term(term), index: LogIndex(index)), cluster: cluster,
         bytes: bytes,
         fingerprint: fingerprint, takenAt: Timestamp.now.sinceEpoch)
+    }
+  }
+}
+
+extension NodeLink {
+  /// Has a node make a copy of its data.
+  static func takeCopy(at address: String, seconds: Int) throws(NodeError) -> NodeReply {
+    do throws(NodeError) {
+      return try askOnce(NodeRequest("snapshot"), at: address, seconds: seconds)
+    } catch {
+      guard case .refused(let failure) = error, failure.code == "busy" else { throw error }
+      throw .notInTime(
+        "\(address) is busy. A node keeps at most two copies of its data, each for a minute after it was read; "
+          + "try again then, or name another node in --ip")
     }
   }
 }

@@ -14,10 +14,15 @@ struct ExportCommand: OperatorCommand {
       The command names what Redis has no place for, and then ends with status 1.
       """)
 
-  @Argument(help: "The file. It must not exist yet.", completion: .file()) var file: String
+  @Argument(help: "The file. It must not exist yet.", completion: .file(), transform: TypedText.path)
+  var file: String
 
   @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
   var namespace: String?
+
+  @Flag(
+    help: "Write streams for Redis 8.8, Valkey 9.1 and later. The command says when this matters.")
+  var newStreams = false
 
   @OptionGroup var node: NodeOptions
 
@@ -36,7 +41,8 @@ struct ExportCommand: OperatorCommand {
     }
     var bytes = 0
     let only = namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
-    let export = try RDBExport(try download(line), only: only) { key, reason in
+    let export = try RDBExport(try download(line), only: only, isForLaterServers: newStreams) {
+      key, reason in
       omit("\(key.quoted) in database \(key.database): \(reason)")
     } output: { piece in
       try Self.onDisk { try draft.append(piece[...]) }
@@ -49,6 +55,15 @@ struct ExportCommand: OperatorCommand {
         "\(keys) keys of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace")
     }
     line.end()
+    if let key = export.disputedStream {
+      let advice =
+        newStreams
+        ? "only Redis 8.8, Valkey 9.1 and later can read it. For earlier ones, leave out"
+        : "Redis 8.8, Valkey 9.1 and later cannot read it. For them, add"
+      StandardError.write(
+        "raftnode: the stream \(key.quoted) in database \(key.database) has a length that servers encode "
+          + "in two ways: \(advice) --new-streams")
+    }
     let omitted = export.omissions
     print(
       node.json
@@ -72,7 +87,7 @@ struct ExportCommand: OperatorCommand {
     }
     let ip = address ?? node.addresses.last ?? ""
     // Making the copy takes as long as the data is large.
-    let taken = try NodeLink.askOnce(NodeRequest("snapshot"), at: ip, seconds: max(node.patience, 600))
+    let taken = try NodeLink.takeCopy(at: ip, seconds: max(node.patience, 600))
     guard let id = taken.fields["data"]?["id"]?.string,
       let size: UInt64 = taken.fields["data"]?["bytes"]?.integer()
     else { throw NodeError.unreadable(ip) }
