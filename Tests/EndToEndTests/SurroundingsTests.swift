@@ -93,6 +93,13 @@ extension EndToEnd {
       #expect(try put(as: "b") != .exited(0))
     }
 
+    @Test("has the system's authorities in its container image, for buckets with HTTPS")
+    func image() throws {
+      let file = try String(
+        contentsOf: BuiltProduct.packageFolder.appending(path: "Containerfile"), encoding: .utf8)
+      #expect(file.contains(/apt-get install .* ca-certificates/))
+    }
+
     @Test("sends a joining node a snapshot instead of a long log, even a complete one")
     func joining() async throws {
       try await withNode(store: .memory) { node in
