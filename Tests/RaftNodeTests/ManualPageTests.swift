@@ -169,7 +169,7 @@ struct ManualPageTests {
       (["status", "--patience", "x"], "--patience"), (["status", "--watch", "0"], "1 to 3600"),
       (["status", "--ip", ","], "--ip"), (["status", "--ip", "a:1", "--ip", "b:1"], "more than once"),
       (["member", "replace", "a:1"], "host:port"), (["member", "exchange"], "exchange"),
-      (["scan", "--limit=-1"], "0 or more"),
+      (["scan", "--limit=-1"], "it is negative"),
       (["completions", "tcsh"], "bash, zsh or fish"),
       (["snapshot", "save", "f", "--ip", "a:1,b:1"], "one node"), (["get"], "key"),
       (["recover", "--volume", "v", "--json", "--force-new-cluster"], "--yes"),

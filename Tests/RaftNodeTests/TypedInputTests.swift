@@ -129,6 +129,65 @@ struct TypedInputTests {
     #expect(check.volume == "\(home)/data")
   }
 
+  @Test("the commands for members, keys and files read their values in the same way")
+  func commands() throws {
+    let home = try TypedText.path("~")
+    let status: StatusCommand = try command("status", "--can-stop", "redis://a:1")
+    let repair: MemberCommand.Repair = try command("member", "repair", "tcp://a:1/", "--from", " b:2\n")
+    #expect(status.canStop == "a:1" && repair.member == "a:1" && repair.from == "b:2")
+    let verify: VerifyCommand = try command("verify", "--limit", "1k")
+    let scan: ScanCommand = try command("scan", "-l", "10,000")
+    #expect(verify.limit == 1_000 && scan.limit == 10_000)
+    let inspect: SnapshotCommand.Inspect = try command("snapshot", "inspect", "~/s")
+    let restore: SnapshotCommand.Restore = try command("snapshot", "restore", "~/s", "-v", "v", "--ip", "a:1")
+    let load: ImportCommand = try command("import", "~/s")
+    let export: ExportCommand = try command("export", "~/s")
+    #expect([inspect.file, restore.source, load.source, export.file].allSatisfy { $0 == "\(home)/s" })
+    let secure: ImportCommand = try command("import", "rediss://a", "--source-authority=~/s")
+    #expect(secure.sourceAuthority == "\(home)/s")
+    #expect(try RedisSource("'redis://db.example.'\n")?.endpoint.description == "db.example:6379")
+    let line = refusal("import", "rediss://a", "--source-certificate=-----BEGIN PRIVATE KEY-----secret")
+    #expect(line?.contains("secret") == false)
+  }
+
+  @Test("every option and argument names its parser, unless it is plain text")
+  func declarations() throws {
+    let plain = "key value prefix namespace name user shell masterName writeCommand readCommand seed reads"
+    // Their types parse them, or their commands do, to name the option or a range in an error.
+    let later = """
+      role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place
+      Options.volume Options.certificate Options.authority Options.revoked
+      OperatorCommand.certificate OperatorCommand.authority
+      """
+    let exempt = Set("\(plain) \(later)".split(whereSeparator: \.isWhitespace).map(String.init))
+    let sources = URL(filePath: #filePath).appending(path: "../../../Sources").standardized
+    var count = 0
+    for folder in ["raftnode", "Support/RaftOperator"].map({ sources.appending(path: $0) }) {
+      for path in try FileManager.default.subpathsOfDirectory(atPath: folder.path)
+      where path.hasSuffix(".swift") {
+        let file = folder.appending(path: path)
+        let text = try String(contentsOf: file, encoding: .utf8)
+        for match in text.matches(of: /(?s)@(?:Option|Argument)\((.*?)\)\s+var\s+(\w+)/) {
+          count += 1
+          let names = ["\(match.2)", "\(file.deletingPathExtension().lastPathComponent).\(match.2)"]
+          let hasParser = ["transform:", "read:", "\\."].contains { match.1.contains($0) }
+          #expect(hasParser || !exempt.isDisjoint(with: names), "\(names[1]) needs TypedText or Quantity")
+        }
+      }
+    }
+    #expect(count > 100)
+  }
+
+  @Test("a size is shown in a unit, and read back the same")
+  func shownSizes() throws {
+    #expect(ConfigCommand.words("536870912", of: .workMemoryLimit) == "512MiB")
+    #expect(
+      ConfigCommand.words("0", of: .dataLimit) == "0" && ConfigCommand.words("5s", of: .workLimit) == "5s")
+    for bytes in (0...61).flatMap({ [1 << $0, 3 << $0, 1 << $0 + 1] }) {
+      #expect(try Quantity.bytes(Quantity.text(bytes: bytes)) == bytes)
+    }
+  }
+
   @Test("a password keeps its blanks, and loses what an editor has added")
   func passwords() {
     for bytes in savedForms(of: " pä ss \n") { #expect(Password.firstLine(of: bytes) == " pä ss ") }

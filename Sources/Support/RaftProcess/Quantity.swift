@@ -33,6 +33,12 @@ package enum Quantity {
     return try single(size.hasSuffix("/s") ? String(size.dropLast(2)) : size, sizeUnits, advice)
   }
 
+  /// Returns a size in the largest unit that keeps it whole, such as `512MiB`. ``bytes(_:)`` reads it back.
+  package static func text(bytes: Int) -> String {
+    let power = bytes == 0 ? 0 : min(bytes.trailingZeroBitCount / 10, 5)
+    return "\(bytes >> (10 * power))" + ["", "KiB", "MiB", "GiB", "TiB", "PiB"][power]
+  }
+
   /// Parses `10000`, `10,000` or `10k`.
   package static func count(_ text: String) throws(UsageError) -> Int {
     try single(text, ["": 1, "k": 1_000, "m": 1_000_000], "write a whole number such as 500 or 10k")

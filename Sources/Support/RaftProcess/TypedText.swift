@@ -63,15 +63,17 @@ package enum TypedText {
     return inside.contains(last) ? text : String(inside)
   }
 
+  /// The start of a key or certificate, and the error for one in the place of a path.
+  package static let keyMark = "-----BEGIN"
+  package static let keyAsPath = "a key or certificate was given instead of the name of its file"
+
   /// Expands a leading `~` or `~USER`, as shells don't after `=`, in quotes or in files.
   ///
   /// A path that exists as written stays. Counter-example: version 0.3 stored a node's data in a folder
   /// named `~`, and after an upgrade the node starts empty.
   package static func path(_ text: String) throws(UsageError) -> String {
     // The message must not repeat the secret.
-    guard !text.contains("-----BEGIN") else {
-      throw UsageError("a key or certificate was given instead of the name of its file")
-    }
+    guard !text.contains(keyMark) else { throw UsageError(keyAsPath) }
     guard text.hasPrefix("~"), access(text, F_OK) != 0 else { return text }
     let user = text.dropFirst().prefix { $0 != "/" }
     let account = user.isEmpty ? getpwuid(getuid()) : getpwnam(String(user))

@@ -1,7 +1,6 @@
 import RaftCore
 import RaftProcess
 import RaftServer
-import RaftTransport
 
 extension NodeStatus {
   /// Parses the answer of a node.
@@ -20,7 +19,7 @@ extension NodeStatus {
 
   /// Returns the member with an address or id. Of several at one address, it is the one that is running.
   func member(named name: String) throws(NodeError) -> MemberStatus {
-    let address = (try? Endpoint(name))?.description ?? name
+    let address = NodeAddresses.member(name)
     let named = members.filter { $0.address == address || "\($0.id)" == name }
     guard let member = named.first(where: \.isReachable) ?? named.first else {
       throw .senseless(

@@ -20,7 +20,9 @@ package enum Invocation {
       arguments.first == "--generate-completion-script" ? ["completions"] + arguments.dropFirst() : arguments
     let command = Self.command(of: arguments, in: program)
     func refusal(_ message: String) -> Self {
-      let text = message.split(whereSeparator: \.isNewline).joined(separator: " ")
+      // The parser quotes a value that it refuses, even a private key.
+      let shown = message.contains(TypedText.keyMark) ? TypedText.keyAsPath : message
+      let text = shown.split(whereSeparator: \.isNewline).joined(separator: " ")
       return .refuse("raftnode: \(text) (see raftnode \(command.map { "\($0) " } ?? "")--help)")
     }
     do {

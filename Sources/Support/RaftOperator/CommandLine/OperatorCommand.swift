@@ -190,11 +190,13 @@ struct TransferCommand: OperatorCommand {
     discussion: "This takes a moment. To see which node leads, run raftnode status.")
 
   @OptionGroup var node: NodeOptions
-  @Argument(help: "Address or id of the member. (default: the one with the most complete log)")
+  @Argument(
+    help: "Address or id of the member. (default: the one with the most complete log)",
+    transform: NodeAddresses.member)
   var member: String?
 
   func perform() throws {
-    let request = NodeRequest("transfer", [("addr", member.map(NodeAddresses.member))])
+    let request = NodeRequest("transfer", [("addr", member)])
     let status = Words.command("raftnode", "status", "--ip", node.ip)
     node.show(try node.ask(request), "leadership is being transferred; see \(status)")
   }

@@ -21,6 +21,12 @@ struct ConfigCommand: ParsableCommand {
     return setting
   }
 
+  /// Returns a value as people read it. Nodes give sizes in bytes.
+  static func words(_ text: String, of setting: ClusterSetting) -> String {
+    guard case .bytes = setting.kind, let bytes = Int(text) else { return text }
+    return Quantity.text(bytes: bytes)
+  }
+
   struct Get: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Show one setting, or all of them.")
 
@@ -31,9 +37,13 @@ struct ConfigCommand: ParsableCommand {
 
     func perform() throws {
       let reply = try node.ask(NodeRequest("config"))
-      func value(_ setting: ClusterSetting) -> String { reply.fields["data"]?[setting.name]?.string ?? "" }
+      func value(_ setting: ClusterSetting) -> String {
+        words(reply.fields["data"]?[setting.name]?.string ?? "", of: setting)
+      }
       if let chosen = try name.map(setting) { return node.show(reply, value(chosen)) }
-      let rows = ClusterSetting.allCases.map { [$0.name, value($0), $0.text(of: $0.standard)] }
+      let rows = ClusterSetting.allCases.map {
+        [$0.name, value($0), words($0.text(of: $0.standard), of: $0)]
+      }
       node.show(reply, TextTable(["SETTING", "VALUE", "DEFAULT"], rows).text)
     }
   }
@@ -70,7 +80,7 @@ struct ConfigCommand: ParsableCommand {
     func perform() throws {
       let (setting, text) = try change()
       let reply = try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
-      node.show(reply, "\(setting.name) is now \(text.isEmpty ? "empty" : text)")
+      node.show(reply, "\(setting.name) is now \(text.isEmpty ? "empty" : words(text, of: setting))")
     }
   }
 }

@@ -77,17 +77,13 @@ struct ScanCommand: OperatorCommand {
   @OptionGroup var node: NodeOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
   @Option(
-    name: .shortAndLong,
-    help: ArgumentHelp("The maximum number of keys to print; 0 for all.", valueName: "count"))
+    name: .shortAndLong, "The maximum number of keys to print; 0 for all.", valueName: "count",
+    read: Quantity.count)
   var limit = 1_000
   @Argument(help: "The prefix. (default: all keys)") var prefix = ""
 
   /// The maximum number of keys per request.
   static let portion = 1_000
-
-  func validate() throws {
-    guard limit >= 0 else { throw ValidationError("--limit is '\(limit)'; it must be 0 or more") }
-  }
 
   func perform() throws {
     var entries: [Bytes] = []

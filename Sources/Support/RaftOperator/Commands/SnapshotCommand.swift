@@ -15,7 +15,9 @@ struct SnapshotCommand: ParsableCommand {
   struct Inspect: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Verify and describe a snapshot file.")
 
-    @Argument(help: "The file, or a backup as for snapshot restore.") var file: String
+    @Argument(
+      help: "The file, or a backup as for snapshot restore.", completion: .file(), transform: TypedText.path)
+    var file: String
 
     @Flag(help: "Print the result as JSON.")
     var json = false
@@ -34,8 +36,8 @@ struct SnapshotCommand: ParsableCommand {
 
     @Argument(
       help:
-        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one."
-    )
+        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one.",
+      completion: .file(), transform: TypedText.path)
     var source: String
 
     @Option(

@@ -14,7 +14,7 @@ struct VerifyCommand: OperatorCommand {
       """)
 
   @OptionGroup var node: WaitingOptions
-  @Option(help: ArgumentHelp("How many differing keys to list for a node; 0 to 1000.", valueName: "count"))
+  @Option("How many differing keys to list for a node; 0 to 1000.", valueName: "count", read: Quantity.count)
   var limit = 10
 
   func validate() throws {
@@ -100,8 +100,11 @@ extension MemberCommand {
         """)
 
     @OptionGroup var node: WaitingOptions
-    @Argument(help: "Address or id of the member whose data is replaced.") var member: String
-    @Option(help: ArgumentHelp("Address or id of the member whose data is right.", valueName: "member"))
+    @Argument(help: "Address or id of the member whose data is replaced.", transform: NodeAddresses.member)
+    var member: String
+    @Option(
+      help: ArgumentHelp("Address or id of the member whose data is right.", valueName: "member"),
+      transform: NodeAddresses.member)
     var from: String
 
     func perform() throws {

@@ -16,7 +16,8 @@ struct ImportCommand: OperatorCommand {
   @Argument(
     help: ArgumentHelp(
       "An RDB file, - for standard input, or redis://[[USER]:PASSWORD@]HOST[:PORT]; rediss:// for TLS. "
-        + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file())
+        + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
+    transform: TypedText.path)
   var source: String
 
   @Flag(
@@ -30,12 +31,12 @@ struct ImportCommand: OperatorCommand {
     help: ArgumentHelp(
       "The authorities that signed the source's certificate. (default: those of the system)",
       valueName: "file"),
-    completion: .file())
+    completion: .file(), transform: TypedText.path)
   var sourceAuthority: String?
 
   @Option(
     help: ArgumentHelp("A certificate to show to the source, with its private key.", valueName: "file"),
-    completion: .file())
+    completion: .file(), transform: TypedText.path)
   var sourceCertificate: String?
 
   @OptionGroup var node: NodeOptions

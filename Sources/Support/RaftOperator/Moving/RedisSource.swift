@@ -17,7 +17,7 @@ struct RedisSource {
 
   /// Returns nil if the text has no scheme, and so names a file. Errors never quote the password.
   init?(_ text: String) throws(UsageError) {
-    let parts = text.split(separator: ":", maxSplits: 1)
+    let parts = TypedText.unquoted(TextFile.trimmed(text)).split(separator: ":", maxSplits: 1)
     guard parts.count == 2, parts[1].hasPrefix("//") else { return nil }
     let scheme = parts[0].lowercased()
     guard ["redis", "rediss", "valkey", "valkeys"].contains(scheme) else {
@@ -39,7 +39,7 @@ struct RedisSource {
       throw UsageError("the address of the source must end after its port; an import copies all databases")
     }
     let hasPort = host.contains(":") && !host.hasSuffix("]")
-    guard let endpoint = try? Endpoint(hasPort ? String(host) : "\(host):6379") else {
+    guard let endpoint = try? TypedText.endpoint(hasPort ? String(host) : "\(host):6379") else {
       throw UsageError("the source has no valid HOST:PORT; write redis://[[USER]:PASSWORD@]HOST[:PORT]")
     }
     self.endpoint = endpoint
@@ -59,18 +59,14 @@ struct RedisSource {
   /// Reads the files for TLS. Without an authority, it trusts those of the system.
   mutating func secure(authority: String?, certificate: String?) throws(UsageError) {
     guard isEncrypted else { return }
-    func content(_ path: String) throws(UsageError) -> Bytes {
-      if let bytes = FileContent.bytes(of: path) { return bytes }
-      throw UsageError("\(path) cannot be read: \(String(cString: strerror(errno)))")
-    }
     let bundles = [
       "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem",
     ]
-    let system = Environment.value(of: "SSL_CERT_FILE") ?? bundles.first { access($0, R_OK) == 0 }
+    let system = Environment.text(of: "SSL_CERT_FILE") ?? bundles.first { access($0, R_OK) == 0 }
     guard let path = authority ?? system else {
       throw UsageError("this system has no trusted authorities; add --source-authority FILE")
     }
-    let (trusted, own) = (try content(path), try certificate.map(content))
+    let (trusted, own) = (try FileContent.smallFile(at: path), try certificate.map(FileContent.smallFile))
     do {
       context =
         try own.map { try TLSContext(certificate: $0, authority: trusted) } ?? TLSContext(authority: trusted)
