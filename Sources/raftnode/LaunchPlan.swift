@@ -47,7 +47,8 @@ struct NodeSettings: Settings, Hashable {
   /// Lowers the defaults of buffers to shares of the memory, in bytes, that the node may use.
   fileprivate mutating func fit(into memory: Int) {
     replica.logBytesMax = min(replica.logBytesMax, UInt64(memory / 8))
-    replica.retainedBytesMax = min(replica.retainedBytesMax, UInt64(memory / 16))
+    // Entries that every member holds are rarely needed again. With 64 MiB of them, a large value is in memory once more.
+    replica.retainedBytesMax = min(16 << 20, UInt64(memory / 16))
     replica.snapshotBytes = min(replica.snapshotBytes, memory / 16)
     volume.cacheBytes = min(volume.cacheBytes, memory / 16)
     writeBufferBytes = min(writeBufferBytes, max(1 << 20, memory / 64))

@@ -1,7 +1,6 @@
 import RaftCore
 import RaftStore
 import RaftTransport
-import Synchronization
 import Testing
 
 @testable import RaftServer
@@ -65,6 +64,37 @@ struct LargeCommandTests {
     #expect(network.values == [1_111, 1_111, 1_111] && !network.holdsParts.contains(true))
     #expect(!network.drivers[origin].hasRequests && network.drivers[origin].core.largeWrites.isEmpty)
     #expect(network.drivers[origin].core.writes.bytes == 0)
+  }
+
+  @Test("their own node applies the command that it has, but only for its current chain")
+  func knownCommand() throws {
+    var (network, _, origin) = try cluster()
+    // The two differ here only to show which one runs.
+    func add(_ amount: Int, known: Int, at position: Int, within ticks: UInt64 = 1_000) -> UInt64 {
+      var pieces = CommandPieces([Register.Add(amount, padding: 1_992).encoded()[...]])
+      pieces.command = Register.Add(known)
+      network.drivers[position].advance(to: network.moment(at: position))
+      return network.drivers[position].core.submit(
+        pieces, session: .none, level: 1, version: 1, deadline: Deadline(ticks: Ticks(network.now + ticks)))
+    }
+    let ticket = add(1, known: 2, at: origin)
+    try network.run(ticks: 30)
+    #expect(network.ending(ticket, at: origin) == "2" && network.values.sorted() == [1, 1, 2])
+    #expect(!network.holdsParts.contains(true))
+
+    // The first one ends as unknown. When it runs after all, the node is sending the last part of the second one.
+    let late = add(10, known: 20, at: origin, within: 10)
+    try network.deliver(batches: 19)
+    var pieces = CommandPieces([Register.Add(100, padding: 192).encoded()[...]])
+    pieces.command = Register.Add(200)
+    _ = network.drivers[origin].core.submit(
+      pieces, session: .none, level: 1, version: 1, deadline: Deadline(ticks: Ticks(.max)))
+    network.now += 15
+    network.drivers[origin].advance(to: network.moment(at: origin))
+    for _ in 0..<2 { network.drivers[origin].flushRequests() }
+    try network.run(ticks: 30)
+    #expect(network.ending(late, at: origin) == "outcome unknown: the deadline passed")
+    #expect(network.values.sorted() == [111, 111, 212])
   }
 
   @Test("a change of leader after any part neither loses nor repeats them", arguments: [1, 7, 19, 20])
@@ -177,7 +207,7 @@ struct LargeCommandTests {
     for entry in rest { restored.apply(entry) }
     #expect(restored.machine.value == 5 && restored.snapshot() == network.drivers[leader].applier.snapshot())
 
-    let state = MachineState(Device(), generation: 1)
+    let state = MachineState(MemoryDevice(), generation: 1)
     var (writer, stored, loaded) = (SnapshotWriter(), ChainTable(), ChainTable())
     half.chains.encode(into: &writer)
     var reader = SnapshotReader(writer.writer.bytes)
@@ -227,17 +257,5 @@ struct LargeCommandTests {
     #expect(try await outcome == 5)
     for replica in others { #expect(try await replica.read((), within: 60_000).value == 5) }
     await cluster.stop()
-  }
-
-  private final class Device: StateDevice {
-    private let content = Mutex(MemoryBackend())
-
-    func get(_ key: Bytes) -> Bytes? { content.withLock { $0.get(key) } }
-    func apply(_ batch: WriteBatch) { content.withLock { $0.apply(batch) } }
-    func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-      content.withLock { $0 }.scan(from: lower, to: upper, visit)
-    }
-    func flush() {}
-    func view() -> any OrderedView { content.withLock { $0 } }
   }
 }

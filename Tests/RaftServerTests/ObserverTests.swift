@@ -51,7 +51,9 @@ struct ObserverTests {
     var changes = second.changes().makeAsyncIterator()
     await #expect(throws: ChangesMissed.snapshot) { try await changes.next() }
     try await second.ready()
-    #expect(try await second.read { $0.words.count } == 300)
+    // Without a type from its context, the answer must still have that of the closure.
+    let count = try await second.read { $0.words.count }
+    #expect(count + 1 == 301)
     for replica in [first, second] { await replica.stop(timeout: .milliseconds(100)) }
   }
 

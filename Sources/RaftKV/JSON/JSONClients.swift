@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 /// The state shared by a node's JSON handlers: the clients that watch changes, and the refresh of the data's
 /// age.
@@ -21,6 +22,8 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   /// Whether this node is testing whether it can write backups. Only one test runs at a time.
   var isTestingBackups = false
   private var isRefreshing = false
+  /// The thread that reads the fields of large requests.
+  private(set) lazy var reading = EventLoop.inBackground(label: "raftnode.json", isAwaited: true)
 
   init(options: JSONProtocolOptions, feed: ChangeFeed) {
     (self.options, self.feed) = (options, feed)

@@ -38,6 +38,8 @@ package struct JSONConnection: Sendable {
   package let options: JSONProtocolOptions
 
   private enum Slot {
+    /// The request is so large that the shell reads its fields on another thread; nil once the shell has taken it.
+    case unread(JSONDocument?, bytes: Int)
     /// The request can't start yet.
     case waiting(JSONRequest)
     /// The request is running.
@@ -93,6 +95,11 @@ package struct JSONConnection: Sendable {
   private var answeredBytes = 0
   /// The maximum number of concurrent reads. Each of them may return a value of the maximum size.
   private static let readsRunningMax = 16
+  /// The size from which a request is read on another thread, if the shell does that; see ``takeUnread()``.
+  var unreadBytesMin = Int.max
+  /// The size from which a request gets room for the largest one, so that it's never copied again. Only the pages that it
+  /// fills take memory.
+  private static let largeBytes = 4 << 20
   /// The client's watches.
   private(set) var watches: WatchTable
   /// Whether no operation may start, because the node is checking a login or the rights for the last
@@ -176,6 +183,9 @@ package struct JSONConnection: Sendable {
         guard beginRequest(unparsed[unparsedStart], at: now) else { return }
         continue
       }
+      if parser.text.count >= Self.largeBytes {
+        parser.text.reserveCapacity(min(options.requestBytesMax, 128 << 20))
+      }
       do throws(JSONError) {
         unparsedStart = try parser.parse(unparsed, from: unparsedStart)
       } catch {
@@ -219,14 +229,39 @@ package struct JSONConnection: Sendable {
     let document = parser.takeDocument()
     lastStaysOpen = JSONRequest.keepsOpen(document)
     if lastStaysOpen { isPersistent = true }
-    do throws(RequestRefusal) {
-      var request = try JSONRequest(document, options: options)
-      request.template.arrivedAt = arrivedAt
-      slots.append(.waiting(request))
-      waitingBytes += request.bytes
-    } catch {
-      slots.append(.refused(error))
+    guard document.text.count < unreadBytesMin else {
+      waitingBytes += document.text.count
+      return slots.append(.unread(document, bytes: document.text.count))
     }
+    slots.append(slot(for: JSONRequest.read(document, options: options)))
+  }
+
+  private mutating func slot(for result: Result<JSONRequest, RequestRefusal>) -> Slot {
+    switch result {
+    case .success(var request):
+      request.template.arrivedAt = arrivedAt
+      waitingBytes += request.bytes
+      return .waiting(request)
+    case .failure(let refusal): return .refused(refusal)
+    }
+  }
+
+  /// Returns the next request to start if its fields must be read first. The shell then calls ``didRead(_:)``.
+  ///
+  /// Counter-example to reading them on the loop: a batch of 128 MiB holds it up for a second.
+  mutating func takeUnread() -> JSONDocument? {
+    guard startedCount < slots.count, case .unread(let document?, let bytes) = slots[startedCount] else {
+      return nil
+    }
+    slots[startedCount] = .unread(nil, bytes: bytes)
+    return document
+  }
+
+  /// Takes the result for the document from ``takeUnread()``.
+  mutating func didRead(_ result: Result<JSONRequest, RequestRefusal>) {
+    guard startedCount < slots.count, case .unread(nil, let bytes) = slots[startedCount] else { return }
+    waitingBytes -= bytes
+    slots[startedCount] = slot(for: result)
   }
 
   /// Answers invalid bytes with an error, and ignores all further bytes. All watches end.
@@ -252,6 +287,7 @@ package struct JSONConnection: Sendable {
   package mutating func nextOperation() -> (number: UInt64, operation: ClientOperation)? {
     while startedCount < slots.count, !isHeld {
       guard case .waiting(let request) = slots[startedCount] else {
+        if case .unread = slots[startedCount] { return nil }
         startedCount += 1
         continue
       }
@@ -372,9 +408,12 @@ package struct JSONConnection: Sendable {
     var writtenCount = 0
     loop: while writtenCount < slots.count, unsentBytes + writer.bytes.count < options.outputBytesMax {
       switch slots[writtenCount] {
-      case .waiting, .running: break loop
+      case .unread, .waiting, .running: break loop
       case .answered(let template, let answer):
-        answeredBytes -= answer.bytes
+        let bytes = answer.bytes
+        // Growing step by step would copy a long value twice.
+        if bytes >= Self.largeBytes { writer.bytes.reserveCapacity(writer.bytes.count + 2 * bytes) }
+        answeredBytes -= bytes
         startedBytes -= template.bytes
         if let refusal = watches.note(answer, mayBegin: input == .open) {
           writer.write(refusal)

@@ -28,6 +28,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     self.clients = clients
     number = clients.nextNumber()
     client = JSONConnection(options: clients.options)
+    client.unreadBytesMin = 2 << 20
     super.init(.json, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     login = context.access.login(of: connection)
   }
@@ -97,6 +98,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     var isWorking = true
     while isWorking {
       while let (number, operation) = client.nextOperation() { admit(operation, number) }
+      readLargeRequest()
       let output = client.takeOutput(unsentBytes: connection.pendingBytes, at: connection.loop.milliseconds)
       connection.write(output)
       isWorking = !output.isEmpty && connection.isOpen
@@ -104,6 +106,22 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     tellChanges()
     isPumping = false
     settle()
+  }
+
+  /// Reads the fields of the next request on another thread, if it's large.
+  ///
+  /// If this is inlined, Swift 6.3 merges its access to the client with that of the loop before it, and ends only one
+  /// of them. The node then traps at its first request.
+  @inline(never)
+  private func readLargeRequest() {
+    guard let document = client.takeUnread() else { return }
+    clients.reading.async { [self, options = client.options, loop = connection.loop] in
+      let result = JSONRequest.read(document, options: options)
+      loop.async { [self] in
+        client.didRead(result)
+        pump()
+      }
+    }
   }
 
   /// The amount of unsent data above which no events are added. They stay in the history in the meantime.

@@ -158,6 +158,13 @@ struct JSONRequest: Hashable, Sendable {
     template = ReplyTemplate(kind: kind, document: document, bytes: bytes)
   }
 
+  /// Returns the request, or the reason why the document isn't one.
+  static func read(_ document: JSONDocument, options: JSONProtocolOptions) -> Result<Self, RequestRefusal> {
+    do throws(RequestRefusal) { return .success(try Self(document, options: options)) } catch {
+      return .failure(error)
+    }
+  }
+
   /// Whether the request explicitly keeps the connection open.
   static func keepsOpen(_ document: JSONDocument) -> Bool {
     guard let range = document.value(of: Field.keep) else { return false }

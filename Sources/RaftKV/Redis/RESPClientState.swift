@@ -31,12 +31,14 @@ struct RESPClientState: Sendable {
     subscriptions = Subscriptions(of: id, in: channels)
     gate = AccessGate(statistics: server.statistics)
     writer.counts = server.statistics.byCommand
+    writer.pieceBytes = pieceBytes
   }
 
   private var options: RESPOptions { server.options }
+  private var pieceBytes: Int { max(options.outputBytesMax, 1 << 20) }
 
   /// The memory use in bytes.
-  var heldBytes: Int { writer.bytes.count + transaction.bytes + session.bytes + subscriptions.bytes }
+  var heldBytes: Int { writer.heldBytes + transaction.bytes + session.bytes + subscriptions.bytes }
 
   /// Ignores further requests. The connection closes once all output is sent.
   mutating func close() { isClosing = true }
@@ -87,7 +89,7 @@ struct RESPClientState: Sendable {
     let comesAgain = name == "hello" && gate.credentials(inHello: request) != nil
     if !comesAgain { subscriptions.registry.monitors.note(request, info, in: session.namespace) }
     if transaction.isOpen, !Transaction.isImmediate(name) {
-      enqueue(request, name)
+      enqueue(request, info, name)
       return nil
     }
     let counts = server.statistics.byCommand
@@ -100,6 +102,8 @@ struct RESPClientState: Sendable {
 
   /// Runs a valid request that isn't queued.
   private mutating func run(_ request: Words, _ name: String, _ facts: () -> ServerInfo) -> Begun? {
+    // Messages go straight to the socket, and must not land between two pieces of an answer.
+    defer { writer.pieceBytes = subscriptions.count > 0 || subscriptions.isMonitor ? .max : pieceBytes }
     if name == "config", let change = ConfigChange(request, server.settings) {
       return (.write([change.call]), .config(change))
     }
@@ -111,6 +115,7 @@ struct RESPClientState: Sendable {
     case "namespaces": return (.namespaces, .namespaces)
     case "reset": reset()
     case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe":
+      writer.pieceBytes = .max
       subscriptions.change(request, name, &writer)
     case "auth", "hello", "acl":
       if let step = gate.step(for: request, name) {
@@ -196,7 +201,7 @@ struct RESPClientState: Sendable {
     writer.write(.ok)
   }
 
-  private mutating func enqueue(_ request: Words, _ name: String) {
+  private mutating func enqueue(_ request: Words, _ info: CommandInfo, _ name: String) {
     if let fault = transaction.fault(adding: request, options) { return refuse(fault) }
     if let part = lastCommand, !part.accepts(argumentCount: request.count) {
       return refuse("ERR wrong number of arguments for '\(part.name)' command")
@@ -205,7 +210,7 @@ struct RESPClientState: Sendable {
     else {
       return refuse("ERR \(name.uppercased()) is not allowed in transactions")
     }
-    transaction.append(request)
+    transaction.append(request, info, in: session.namespace)
     writer.write(.status("QUEUED"))
   }
 
@@ -221,17 +226,31 @@ struct RESPClientState: Sendable {
       return nil
     }
     let (isAborted, watched) = (transaction.isAborted, transaction.watched.keys)
+    var unusual = transaction.unusual[...]
     transaction = Transaction()
     guard !isAborted else {
       writer.write(.error("EXECABORT Transaction discarded because of previous errors."))
       return nil
+    }
+    guard !unusual.isEmpty else {
+      let items = Array(repeating: Transaction.Queued.call(channel: nil), count: queued.count)
+      return (.transaction(queued, watched: watched), .transaction(items, session))
     }
     // Settings changed in the transaction apply to its later commands. They persist only if the transaction
     // runs.
     let before = session
     var (calls, items): ([KeyValueCall], [Transaction.Queued]) = ([], [])
     var meter = WorkMeter()
-    for request in queued {
+    calls.reserveCapacity(queued.count)
+    items.reserveCapacity(queued.count)
+    for (position, call) in queued.enumerated() {
+      let request = call.arguments
+      guard position == unusual.first else {
+        calls.append(KeyValueCall(namespace: session.namespace, arguments: request))
+        items.append(.call(channel: nil))
+        continue
+      }
+      unusual.removeFirst()
       let isConnection = CommandTable.command(of: request)?.isConnection ?? true
       if isConnection, let change = ConfigChange(request, server.settings),
         facts().level >= FeatureLevel.ofReservedCalls

@@ -169,6 +169,7 @@ package struct RESPConnection: Sendable {
   /// Whether the connection closes once all output is sent.
   package var isFinished: Bool {
     !isUnderway && remainder.isEmpty && waiting == nil && (state.isClosing || isInputOver && reader.isDrained)
+      && !state.writer.hasRest
   }
 
   // MARK: - Shared steps
@@ -212,8 +213,8 @@ package struct RESPConnection: Sendable {
 
   /// Returns the next step, or nil if there is none at the moment.
   package mutating func next(_ facts: () -> ServerInfo) -> Step? {
-    hasMore = false
-    guard !isUnderway, state.writer.bytes.count < options.outputBytesMax else { return nil }
+    hasMore = state.writer.hasRest
+    guard !hasMore, !isUnderway, state.writer.bytes.count < options.outputBytesMax else { return nil }
     if let waiting { return waiting.isWoken ? begin([waiting.call], isWrite: !waiting.call.isRead) : nil }
     guard remainder.isEmpty else {
       let (calls, isWrite) = remainder.takeNext()

@@ -1,3 +1,4 @@
+import DequeModule
 import RaftCore
 import RaftSystem
 
@@ -35,17 +36,26 @@ struct RESPParser: Sendable {
   private static let lineBytesMax = 64 << 10
   /// The maximum number of parsed bytes that stay in the buffer while more arrive.
   private static let readBytesKept = 64 << 10
+  /// The number of unparsed bytes from which further ones wait outside the buffer. Counter-example to one buffer: a client
+  /// sends 128 MiB before it reads a reply, and each time the buffer grows or shrinks, the loop copies half of that.
+  private static let unparsedBytesMax = 256 << 10
+  /// The size from which a request gets room for the largest one, so that it's never copied again. Only the pages that it
+  /// fills take memory.
+  private static let largeBytes = 4 << 20
 
   /// The maximum size of a word in bytes.
   private let wordBytesMax: Int
   private var buffer: Bytes = []
   private var start = 0
+  /// The bytes that follow the buffer, and their number.
+  private var later: Deque<Bytes> = []
+  private var laterBytes = 0
   /// The words of the current request, in the format of ``Words``.
   private var words = ByteWriter()
   private var wordCount = 0
   /// The number of words that the current request still needs; nil between requests.
   private var missing: Int?
-  /// The length of the next word; nil if it hasn't been read yet.
+  /// The number of bytes that the current word still needs; nil if its length hasn't been read yet.
   private var length: Int?
   /// The number of bytes that must still be discarded.
   private var excessBytes = 0
@@ -55,12 +65,21 @@ struct RESPParser: Sendable {
   init(wordBytesMax: Int) { self.wordBytesMax = wordBytesMax }
 
   /// The memory use in bytes.
-  var heldBytes: Int { buffer.count + words.count }
+  var heldBytes: Int { buffer.count + laterBytes + words.count }
 
   /// Whether a part of a request has arrived.
-  var isInRequest: Bool { missing != nil || start < buffer.count }
+  var isInRequest: Bool { missing != nil || start < buffer.count || laterBytes > 0 }
 
   mutating func append(_ bytes: Bytes) {
+    guard laterBytes > 0 || buffer.count - start >= Self.unparsedBytesMax else { return extend(by: bytes) }
+    laterBytes += bytes.count
+    guard !later.isEmpty, later[later.count - 1].count < Self.readBytesKept else {
+      return later.append(bytes)
+    }
+    later[later.count - 1] += bytes
+  }
+
+  private mutating func extend(by bytes: Bytes) {
     if start == buffer.count {
       buffer = bytes
       start = 0
@@ -76,6 +95,11 @@ struct RESPParser: Sendable {
   /// Returns the next complete request, or nil if there is none. A request has at least one word.
   mutating func next() throws(RESPProtocolError) -> Words? {
     if let request = try read() { return request }
+    while laterBytes > 0, let bytes = later.popFirst() {
+      laterBytes -= bytes.count
+      extend(by: bytes)
+      if let request = try read() { return request }
+    }
     // Idle clients hold no memory.
     if start == buffer.count {
       buffer = []
@@ -154,6 +178,10 @@ struct RESPParser: Sendable {
     missing = nil
     guard wordCount > 0 else { return nil }
     defer { wordCount = 0 }
+    guard words.count < Self.largeBytes else {
+      defer { words = ByteWriter() }
+      return Words(words.bytes[...], count: wordCount)
+    }
     // An array created from a slice that covers all of another array shares its memory. Counter-example:
     // after a request of 4 KB, ten thousand short ones wait in a transaction. Each takes 4 KB, but counts as
     // a hundredth of that.
@@ -190,10 +218,15 @@ struct RESPParser: Sendable {
       begin(wordOf: Int(count))
       return true
     }
-    guard buffer.count - start >= length + 2 else { return false }
-    words.write(UInt32(length))
-    words.writeRaw(buffer[start..<(start + length)])
-    start += length + 2
+    let count = min(length, buffer.count - start)
+    if words.count + count >= Self.largeBytes {
+      words.bytes.reserveCapacity(Self.requestBytesMax + 4 * Self.wordsMax)
+    }
+    words.writeRaw(buffer[start..<(start + count)])
+    start += count
+    self.length = length - count
+    guard count == length, buffer.count - start >= 2 else { return false }
+    start += 2
     self.length = nil
     finishWord()
     return true
@@ -206,6 +239,7 @@ struct RESPParser: Sendable {
       refusal = "ERR the request is too long; the limit is \(Self.requestBytesMax) bytes"
     } else {
       length = count
+      words.write(UInt32(count))
       return
     }
     excessBytes = count + 2

@@ -1,8 +1,32 @@
 import RaftCore
+import RaftSystem
 
 /// Writes answers in the client's version of the protocol, RESP2 or RESP3.
+///
+/// Long answers are encoded in pieces, as the output is taken. Counter-example to encoding them at once: ten million
+/// members hold up the loop for a second, and are in memory twice.
 struct RESPWriter: Sendable {
+  /// Output that isn't encoded yet.
+  private enum Rest: Sendable {
+    case raw(ArraySlice<UInt8>)
+    case replies(ArraySlice<Reply>)
+    case pairs(ArraySlice<Reply.Pair>, areNested: Bool)
+    case transaction(ArraySlice<Transaction.Queued>, ArraySlice<Reply>)
+  }
+
+  /// The number of elements from which freeing a list would hold up the loop.
+  private static let manyElements = 100_000
+  /// The size of the pieces after the first. Other clients wait for one of them in each turn.
+  private static let laterPieceBytes = 32 << 10
+
+  /// The next piece of the output, which isn't empty if more follows.
   private(set) var bytes: Bytes = []
+  /// The output after that piece, in order, with its version of the protocol.
+  private var rest: [(item: Rest, version: Int)] = []
+  /// The approximate size of the answers that those items belong to.
+  private var restBytes = 0
+  /// The size of the output from which further output waits for ``take()``.
+  var pieceBytes = Int.max
   /// The version of the protocol, 2 or 3.
   var version = 2
   /// Whether the client has turned answers off.
@@ -12,40 +36,49 @@ struct RESPWriter: Sendable {
   /// The statistics that count the errors.
   var counts: CommandCounts?
 
-  /// Returns the output, and clears it.
+  /// The memory use in bytes.
+  var heldBytes: Int { bytes.count + restBytes }
+  /// Whether more output follows the next piece.
+  var hasRest: Bool { !rest.isEmpty }
+  private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
+
+  /// Returns the next piece of the output.
   mutating func take() -> Bytes {
-    defer { bytes = [] }
-    return bytes
+    let piece = exchange(&bytes, with: [])
+    guard !rest.isEmpty else { return piece }
+    var waiting = exchange(&rest, with: [])[...]
+    let current = (version, pieceBytes)
+    pieceBytes = min(pieceBytes, Self.laterPieceBytes)
+    while !isFull, let next = waiting.popFirst() {
+      version = next.version
+      append(next.item)
+    }
+    (version, pieceBytes) = current
+    rest += waiting
+    if rest.isEmpty { restBytes = 0 }
+    return piece
   }
 
   /// Writes the answer to a request.
   mutating func write(_ reply: Reply) {
     guard isExpected else { return }
-    // Growing step by step would copy a long answer twice.
-    if bytes.isEmpty, case .array = reply { bytes.reserveCapacity(reply.bytes) }
     append(reply)
+    if !rest.isEmpty { restBytes += reply.bytes }
   }
 
   /// Writes the answer to a transaction. It combines the answers of the connection with those of the data, in
   /// the order of the commands.
   mutating func write(_ queued: [Transaction.Queued], _ replies: [Reply]) {
     guard isExpected else { return }
-    var rest = replies[...]
-    writeLine("*", String(queued.count))
-    for item in queued {
-      switch item {
-      case .answered(let reply, let version):
-        self.version = version
-        bytes += reply
-      case .call: append(rest.popFirst() ?? .null)
-      }
-    }
+    append(raw: Bytes("*\(queued.count)\r\n".utf8)[...])
+    append(queued[...], replies[...])
+    if !rest.isEmpty { restBytes += Reply.array(replies).bytes }
   }
 
   /// Writes a message that isn't an answer, or is one of several. RESP3 distinguishes such messages from
   /// answers.
   mutating func write(push parts: [Reply]) {
-    bytes += Self.encoded(push: parts, version: version)
+    append(raw: Self.encoded(push: parts, version: version)[...])
   }
 
   static func encoded(push parts: [Reply], version: Int) -> Bytes {
@@ -74,7 +107,59 @@ struct RESPWriter: Sendable {
     }
   }
 
+  private mutating func postpone(_ item: Rest) { rest.append((item, version)) }
+
+  private mutating func append(_ item: Rest) {
+    switch item {
+    case .raw(let content): append(raw: content)
+    case .replies(let replies):
+      append(replies)
+      if rest.isEmpty, replies.endIndex >= Self.manyElements { SystemMemory.releaseLater(replies) }
+    case .pairs(let pairs, let areNested):
+      append(pairs, areNested: areNested)
+      if rest.isEmpty, pairs.endIndex >= Self.manyElements { SystemMemory.releaseLater(pairs) }
+    case .transaction(let queued, let replies): append(queued, replies)
+    }
+  }
+
+  private mutating func append(raw content: ArraySlice<UInt8>) {
+    let room = hasRest ? 0 : max(0, pieceBytes - bytes.count)
+    guard content.count > room else { return bytes.append(contentsOf: content) }
+    bytes += content.prefix(room)
+    postpone(.raw(content.dropFirst(room)))
+  }
+
+  private mutating func append(_ replies: ArraySlice<Reply>) {
+    for place in replies.indices {
+      guard !isFull else { return postpone(.replies(replies[place...])) }
+      append(replies[place])
+    }
+  }
+
+  private mutating func append(_ pairs: ArraySlice<Reply.Pair>, areNested: Bool) {
+    for place in pairs.indices {
+      guard !isFull else { return postpone(.pairs(pairs[place...], areNested: areNested)) }
+      if areNested { write("*2\r\n") }
+      append(pairs[place].key)
+      append(pairs[place].value)
+    }
+  }
+
+  private mutating func append(_ queued: ArraySlice<Transaction.Queued>, _ replies: ArraySlice<Reply>) {
+    var replies = replies
+    for place in queued.indices {
+      guard !isFull else { return postpone(.transaction(queued[place...], replies)) }
+      switch queued[place] {
+      case .answered(let reply, let version):
+        self.version = version
+        append(raw: reply[...])
+      case .call: append(replies.popFirst() ?? .null)
+      }
+    }
+  }
+
   private mutating func append(_ reply: Reply) {
+    guard !isFull else { return postpone(.replies([reply])) }
     switch reply {
     case .null: write(version == 3 ? "_\r\n" : "$-1\r\n")
     case .nullArray: write(version == 3 ? "_\r\n" : "*-1\r\n")
@@ -89,17 +174,10 @@ struct RESPWriter: Sendable {
     case .set(let replies): writeList(version == 3 ? "~" : "*", replies)
     case .map(let pairs):
       writeLine(version == 3 ? "%" : "*", String(version == 3 ? pairs.count : 2 * pairs.count))
-      for pair in pairs {
-        append(pair.key)
-        append(pair.value)
-      }
+      append(pairs[...], areNested: false)
     case .pairs(let pairs):
       writeLine("*", String(version == 3 ? pairs.count : 2 * pairs.count))
-      for pair in pairs {
-        if version == 3 { writeLine("*", "2") }
-        append(pair.key)
-        append(pair.value)
-      }
+      append(pairs[...], areNested: version == 3)
     case .streams(let pairs):
       append(version == 3 ? .map(pairs) : .array(pairs.map { .array([$0.key, $0.value]) }))
     case .boolean(let value):
@@ -109,19 +187,26 @@ struct RESPWriter: Sendable {
       writeLine("=", String(text.count + 4))
       bytes += format.utf8
       bytes.append(UInt8(ascii: ":"))
-      bytes += text
-      write("\r\n")
+      writeContent(text)
     }
   }
 
   private mutating func writeList(_ mark: Unicode.Scalar, _ replies: [Reply]) {
     writeLine(mark, String(replies.count))
-    for reply in replies { append(reply) }
+    append(replies[...])
   }
 
   private mutating func writeBulk(_ content: Bytes) {
-    if bytes.isEmpty { bytes.reserveCapacity(content.count + Reply.overheadBytes) }
+    if bytes.isEmpty { bytes.reserveCapacity(min(content.count, pieceBytes) + Reply.overheadBytes) }
     writeLine("$", String(content.count))
+    writeContent(content)
+  }
+
+  private mutating func writeContent(_ content: Bytes) {
+    guard content.count <= pieceBytes - bytes.count else {
+      append(raw: content[...])
+      return append(raw: [0x0D, 0x0A])
+    }
     bytes += content
     write("\r\n")
   }

@@ -117,7 +117,7 @@ struct SlowLog {
   mutating func note(
     _ request: Words, microseconds: UInt64, at seconds: UInt64, by client: String, _ name: Bytes, max: Int
   ) {
-    let words = request.prefix(32).map { Bytes($0.prefix(128)) }
+    let words = request.indices.prefix(32).map { Bytes(request.slice($0).prefix(128)) }
     entries.insert(
       Entry(
         id: next, seconds: seconds, microseconds: microseconds, request: words, client: client, name: name),

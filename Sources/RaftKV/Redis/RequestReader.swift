@@ -87,7 +87,9 @@ extension Words {
   var memoryBytes: Int { bytes.count + 4 * count + RESPParser.requestOverheadBytes }
 
   /// The channel on which the request publishes a message; nil if it doesn't.
-  var publishedChannel: Channel? { count == 3 ? Channel(self[1], publishedBy: self[0].lowered) : nil }
+  var publishedChannel: Channel? {
+    count == 3 && (7...8).contains(length(of: 0)) ? Channel(self[1], publishedBy: self[0].lowered) : nil
+  }
 }
 
 extension Bytes {

@@ -11,8 +11,13 @@ struct Transaction: Sendable {
     case answered(Bytes, version: Int)
   }
 
-  /// The commands; nil before MULTI.
-  private(set) var queue: [Words]?
+  /// The commands, with the namespace that the client had at MULTI; nil before that.
+  private(set) var queue: [KeyValueCall]?
+  /// The positions of the commands that don't just access data. Counter-example to looking each command up again: EXEC of
+  /// a million holds up the loop for longer than an election timeout.
+  private(set) var unusual: [Int] = []
+  /// Whether any of the commands, other than a script, may make the data grow.
+  private(set) var mayGrowData = false
   private var queuedBytes = 0
   /// The approximate size of the commands in the log.
   private var encodedBytes = 0
@@ -25,9 +30,6 @@ struct Transaction: Sendable {
 
   /// The memory use in bytes.
   var bytes: Int { queuedBytes + watched.bytes }
-
-  /// Whether any of the commands, other than a script, may make the data grow.
-  var mayGrowData: Bool { (queue ?? []).contains { $0.mayGrowData && !$0.isScript } }
 
   /// Whether a command is answered at once, even in a transaction.
   static func isImmediate(_ name: String) -> Bool {
@@ -45,10 +47,12 @@ struct Transaction: Sendable {
     return "ERR the transaction is too large (the limit is \(RESPParser.requestBytesMax) bytes)"
   }
 
-  mutating func append(_ request: Words) {
+  mutating func append(_ request: Words, _ info: CommandInfo, in namespace: Bytes) {
+    if info.isConnection || request.publishedChannel != nil { unusual.append(queue?.count ?? 0) }
+    mayGrowData = mayGrowData || request.mayGrowData && !request.isScript
     queuedBytes += request.memoryBytes
     encodedBytes += request.bytes.count + 15
-    queue?.append(request)
+    queue?.append(KeyValueCall(namespace: namespace, arguments: request))
   }
 
   /// Makes EXEC fail, if the client has sent MULTI.

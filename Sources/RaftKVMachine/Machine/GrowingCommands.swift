@@ -10,8 +10,8 @@ extension Words {
 }
 
 extension Words {
-  /// Whether the request runs a script that isn't a function. Only running it shows whether it adds data.
-  package var isScript: Bool { ["eval", "evalsha"].contains(CommandTable.command(of: self)?.name) }
+  /// Whether the request runs a script or a function. Only running it shows whether it adds data.
+  package var isScript: Bool { ["eval", "evalsha", "fcall"].contains(CommandTable.command(of: self)?.name) }
 }
 
 extension KeyValueCommand {

@@ -76,7 +76,8 @@ public struct KeyChange: ByteCodable, Hashable {
     return namespace.count + key.count + payload + (condition.value?.count ?? 0) + 48
   }
 
-  public func encode(into writer: inout ByteWriter) {
+  /// Writes the bytes before the value or the number.
+  func encodeHead(into writer: inout ByteWriter) {
     switch action {
     case .put(_, nil): writer.write(1 as UInt8)
     case .put: writer.write(2 as UInt8)
@@ -86,6 +87,10 @@ public struct KeyChange: ByteCodable, Hashable {
     writer.write(namespace)
     writer.write(key)
     condition.encode(into: &writer)
+  }
+
+  public func encode(into writer: inout ByteWriter) {
+    encodeHead(into: &writer)
     switch action {
     case .put(let value, let milliseconds):
       writer.write(value)

@@ -110,7 +110,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       var calls: [KeyValueCall] = []
       let count = try reader.readCount(elementBytes: 8)
-      calls.reserveCapacity(min(count, 1_024))
+      calls.reserveCapacity(min(count, 1 << 20))
       for _ in 0..<count { calls.append(try KeyValueCall(from: &reader)) }
       self = .run(calls, watched: watched)
     case 4: self = .tick
@@ -151,13 +151,18 @@ public struct KeyValueCall: ByteCodable, Hashable {
     self.init(namespace: namespace, arguments: Words(arguments))
   }
 
-  /// The approximate length of its encoding.
+  /// The length of its encoding.
   package var bytes: Int { namespace.count + 8 + arguments.bytes.count }
 
   public func encode(into writer: inout ByteWriter) {
+    encodeHead(into: &writer)
+    writer.writeRaw(arguments.bytes)
+  }
+
+  /// Writes the bytes before the words.
+  func encodeHead(into writer: inout ByteWriter) {
     writer.write(namespace)
     writer.write(UInt32(arguments.count))
-    writer.writeRaw(arguments.bytes)
   }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {

@@ -35,10 +35,10 @@ extension KeyValueMachine {
     guard change.condition.holds(for: found, rules: keyspace.rules) else { return refuse(.condition) }
     switch change.action {
     case .put(let text, let milliseconds):
-      var value = StoredValue(json: text, rules: keyspace.rules)
-      value.expiry = milliseconds.map { keyspace.time.addingReportingOverflow($0) }
+      let (kind, payload) = StoredValue.form(ofJSON: text, rules: keyspace.rules)
+      let expiry = milliseconds.map { keyspace.time.addingReportingOverflow($0) }
         .map { $0.overflow ? .max : $0.partialValue }
-      try keyspace.set(value, namespace: change.namespace, key: change.key)
+      try keyspace.set(kind, payload, expiry: expiry, namespace: change.namespace, key: change.key)
       return .put
     case .delete:
       try keyspace.remove(namespace: change.namespace, key: change.key)

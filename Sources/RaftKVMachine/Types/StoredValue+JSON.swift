@@ -10,21 +10,24 @@ extension StoredValue {
   /// Another node may send invalid JSON. It becomes a string, so that a client never receives it as part of a
   /// JSON answer.
   init(json text: Bytes, rules: Rules = .latest) {
-    if let content = Self.content(ofString: text) {
-      self.init(kind: .string, payload: content)
-    } else {
-      self.init(kind: !rules.checksJSON || JSONParser.accepts(text) ? .json : .string, payload: text)
-    }
+    let (kind, payload) = Self.form(ofJSON: text, rules: rules)
+    self.init(kind: kind, payload: Bytes(payload))
+  }
+
+  /// Returns the kind and the payload of that value. The payload shares the memory of the text if it can.
+  static func form(ofJSON text: Bytes, rules: Rules) -> (kind: Kind, payload: ArraySlice<UInt8>) {
+    if let content = content(ofString: text) { return (.string, content) }
+    return (!rules.checksJSON || JSONParser.accepts(text) ? .json : .string, text[...])
   }
 
   /// Decodes a JSON string. Returns nil if its content isn't valid text, or if `text` is another JSON value.
-  private static func content(ofString text: Bytes) -> Bytes? {
+  private static func content(ofString text: Bytes) -> ArraySlice<UInt8>? {
     let quote = UInt8(ascii: "\"")
     guard text.count >= 2, text.first == quote, text.last == quote else { return nil }
-    let inside = Bytes(text[1..<(text.count - 1)])
+    let inside = text[1..<(text.count - 1)]
     // Most strings have no escapes.
     return inside.isPlainInJSON
-      ? inside : JSONDocument(text: text, members: []).decodedString(at: 0..<text.count)
+      ? inside : JSONDocument(text: text, members: []).decodedString(at: 0..<text.count)?[...]
   }
 
   /// The maximum size of the six-byte escapes in one string, which is the most that a JSON client can put.
@@ -39,7 +42,7 @@ extension StoredValue {
     case .string:
       guard let text = String(validating: payload, as: UTF8.self) else { return nil }
       var writer = JSONWriter(capacity: payload.count + 2)
-      guard payload.isPlainInJSON else {
+      guard payload[...].isPlainInJSON else {
         let escapes = payload.count { $0 < 0x08 || $0 == 0x0B || (0x0E..<0x20).contains($0) }
         guard 6 * escapes <= Self.escapedBytesMax else { return nil }
         writer.write(text)
@@ -53,7 +56,7 @@ extension StoredValue {
   }
 }
 
-extension Bytes {
+extension ArraySlice<UInt8> {
   /// Whether these bytes need no escaping in a JSON string. They must have no quotes, backslashes, or control
   /// characters. Checks eight bytes at a time.
   fileprivate var isPlainInJSON: Bool {

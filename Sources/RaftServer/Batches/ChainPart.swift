@@ -29,13 +29,18 @@ struct ChainPart: Sendable {
     }
   }
 
-  /// Writes the body of an operation.
-  static func write(
-    _ bytes: ArraySlice<UInt8>, of chain: UInt64, total: Int, offset: Int, into writer: inout ByteWriter
-  ) {
+  /// Writes the body of an operation up to the bytes of the part.
+  static func writeHead(of chain: UInt64, total: Int, offset: Int, into writer: inout ByteWriter) {
     writer.write(chain)
     writer.write(UInt32(total))
     writer.write(UInt32(offset))
-    writer.writeRaw(bytes)
   }
+}
+
+/// A chain of this node, and the command that its parts decode to. The node applies that command instead of joining
+/// the parts, so that it needs no more memory than the other nodes, although it still holds the request.
+struct KnownChain: Sendable {
+  let node: NodeID
+  let chain: UInt64
+  let command: any Sendable
 }

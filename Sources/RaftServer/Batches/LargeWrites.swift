@@ -10,7 +10,7 @@ struct LargeWrites: Sendable {
     let ticket: UInt64
     let stamp: SessionStamp
     var deadline: Deadline
-    let command: ArraySlice<UInt8>
+    let pieces: CommandPieces
   }
 
   /// The maximum size of a part in bytes, and the number of parts that may be on their way.
@@ -20,7 +20,7 @@ struct LargeWrites: Sendable {
   private var waiting: [Write] = []
   /// The number of the first write's chain, and how many of its bytes are in parts.
   private var chain: UInt64
-  private var offset = 0
+  private var cursor = CommandPieces.Cursor()
   private let partBytes: Int
   private let bytesMax: Int
 
@@ -34,11 +34,17 @@ struct LargeWrites: Sendable {
   var isEmpty: Bool { waiting.isEmpty }
   /// The number of pending writes whose last part doesn't exist yet.
   var count: Int { waiting.count - (isCutUp ? 1 : 0) }
-  private var isCutUp: Bool { offset > 0 && offset == waiting[0].command.count }
+  private var isCutUp: Bool { cursor.offset > 0 && cursor.offset == waiting[0].pieces.bytes }
+
+  /// Returns the command whose last part is on its way, if it's known.
+  func known(at node: NodeID) -> KnownChain? {
+    guard isCutUp, let command = waiting[0].pieces.command else { return nil }
+    return KnownChain(node: node, chain: chain, command: command)
+  }
 
   /// Adds a write. Returns false if too many bytes are waiting.
   mutating func add(_ write: Write) -> Bool {
-    guard waiting.reduce(write.command.count, { $0 + $1.command.count }) <= bytesMax else { return false }
+    guard waiting.reduce(write.pieces.bytes, { $0 + $1.pieces.bytes }) <= bytesMax else { return false }
     waiting.append(write)
     return true
   }
@@ -47,19 +53,19 @@ struct LargeWrites: Sendable {
   mutating func feed(_ writes: inout ClientWrites) {
     if isCutUp, !writes.hasOpenPart { removeFirst() }
     while let write = waiting.first, !isCutUp, writes.partCount < Self.partsAheadMax {
-      let bytes = write.command.dropFirst(offset).prefix(partBytes)
-      let isLast = offset + bytes.count == write.command.count
-      writes.addPart(of: isLast ? write : nil, bytes: bytes.count) {
-        ChainPart.write(bytes, of: chain, total: write.command.count, offset: offset, into: &$0)
+      let (total, offset) = (write.pieces.bytes, cursor.offset)
+      let count = min(partBytes, total - offset)
+      writes.addPart(of: offset + count == total ? write : nil, bytes: count) {
+        ChainPart.writeHead(of: chain, total: total, offset: offset, into: &$0)
+        cursor.write(count, of: write.pieces, into: &$0)
       }
-      offset += bytes.count
     }
   }
 
   /// Starts the first write over, because its last part has found that others were missing.
   mutating func startOver() {
     chain &+= 1
-    offset = 0
+    cursor = CommandPieces.Cursor()
   }
 
   private mutating func removeFirst() {

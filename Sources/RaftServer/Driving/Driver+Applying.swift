@@ -77,6 +77,7 @@ extension Driver {
       // A snapshot has replaced these entries in the log, and is about to replace the state.
       core.applyingThrough = nil
     }
+    if !core.largeWrites.isEmpty { job.known = core.largeWrites.known(at: core.id) }
     swap(&applier, &job.applier)
     core.machine.busySince = core.now.ticks
   }

@@ -13,35 +13,56 @@ extension DriverCore {
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
     encoded: Bytes?, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
+    if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
+      return submit(
+        CommandPieces([encoded[...]]), session: session, level: level, version: version, deadline: deadline)
+    }
     let ticket = takeTicket()
+    guard admits(ticket, level: level, version: version) else { return ticket }
+    switch writes.add(
+      kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax,
+      isReadable: isReadable, command)
+    {
+    case .added: break
+    case .unreadable: endings.append(.write(ticket: ticket, .notExecuted(.unreadable)))
+    case .large(let bytes):
+      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: CommandPieces([bytes])))
+    }
+    return ticket
+  }
+
+  /// Accepts a write that is known to be larger than an entry, and returns its ticket.
+  mutating func submit(
+    _ pieces: CommandPieces, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline
+  ) -> UInt64 {
+    let ticket = takeTicket()
+    guard admits(ticket, level: level, version: version) else { return ticket }
+    submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces))
+    return ticket
+  }
+
+  /// Returns whether the node accepts a write of any size. If not, it completes the write.
+  private mutating func admits(_ ticket: UInt64, level: UInt8, version: Int) -> Bool {
+    let reason: ReplicaError.Reason
     if isWithdrawn {
-      endings.append(.write(ticket: ticket, .notExecuted(.notReady)))
+      reason = .notReady
     } else if level > FeatureLevel.lowest && level > committedLevel
       || version > 1 && version > committedVersion
     {
-      endings.append(.write(ticket: ticket, .notExecuted(.notSupportedYet)))
+      reason = .notSupportedYet
     } else if requestCount >= options.requestsMax || writes.bytes >= options.requestBytesMax {
-      endings.append(.write(ticket: ticket, .notExecuted(.busy)))
-    } else if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
-      submit(.init(ticket: ticket, stamp: session, deadline: deadline, command: encoded[...]))
+      reason = .busy
     } else {
-      switch writes.add(
-        kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax,
-        isReadable: isReadable, command)
-      {
-      case .added: break
-      case .unreadable: endings.append(.write(ticket: ticket, .notExecuted(.unreadable)))
-      case .large(let bytes):
-        submit(.init(ticket: ticket, stamp: session, deadline: deadline, command: bytes))
-      }
+      return true
     }
-    return ticket
+    endings.append(.write(ticket: ticket, .notExecuted(reason)))
+    return false
   }
 
   /// Accepts a command that is larger than an entry. It isn't decoded here, which could take long. If it can't
   /// be, every replica rejects it.
   private mutating func submit(_ write: LargeWrites.Write) {
-    if write.command.count > options.largeCommandBytesMax || write.command.count > UInt32.max
+    if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
       endings.append(.write(ticket: write.ticket, .notExecuted(.tooLarge)))

@@ -69,7 +69,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var wasWithdrawn = false
 
   /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
-  private var writers = TicketTable<AnyObject>()
+  var writers = TicketTable<AnyObject>()
   /// The callers waiting for a read, by ticket.
   var readers = TicketTable<PendingRead>()
   var longReads = LongReads()

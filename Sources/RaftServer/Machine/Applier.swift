@@ -96,6 +96,13 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// - Throws: `MalformedBytes` if this version can't read the operation. Nothing after it may then be
   ///   applied.
   package mutating func next() throws(MalformedBytes) -> (stamp: SessionStamp, effect: Effect)? {
+    try next(knowing: nil)
+  }
+
+  /// Does the same on a node that may already have the command of a chain.
+  mutating func next(knowing known: KnownChain?) throws(MalformedBytes) -> (
+    stamp: SessionStamp, effect: Effect
+  )? {
     let isOld = batch?.source == nil
     guard let operation = try batch?.next() else {
       last = underway
@@ -103,7 +110,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return nil
     }
     let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time)
-    let effect = try run(operation, as: next, at: underway.index)
+    let effect = try run(operation, as: next, at: underway.index, known)
     if case .part = effect { return (.none, effect) }
     return (operation.stamp, effect)
   }
@@ -122,7 +129,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   ///   index. Counter-example to any other: one node applied the entry before the upgrade and others apply it
   ///   afterwards, so the same value has two versions.
   private mutating func run(
-    _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex
+    _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
   ) throws(MalformedBytes) -> Effect {
     switch operation.kind {
     case .openSession:
@@ -139,7 +146,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return run(command, of: operation, as: next, at: index)
     case .part:
       var isWhole = false
-      guard let command = try add(part: operation.command, isWhole: &isWhole) else {
+      guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
         return isWhole ? .unreadable : .part
       }
       return run(command, of: operation, as: next, at: index)
@@ -148,17 +155,20 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
   /// before it runs.
-  private mutating func add(part body: ByteReader, isWhole: inout Bool) throws(MalformedBytes) -> Machine
+  private mutating func add(part body: ByteReader, _ known: KnownChain?, isWhole: inout Bool)
+    throws(MalformedBytes) -> Machine
     .Command?
   {
     guard level >= FeatureLevel.ofChains, let node = batch?.origin else {
       throw MalformedBytes("a part of a command at feature level \(level)", offset: body.offset)
     }
-    guard let bytes = try chains.add(try ChainPart(body), from: node, at: time, in: state) else {
-      return nil
-    }
+    let part = try ChainPart(body)
+    guard var parts = try chains.add(part, from: node, at: time, in: state) else { return nil }
     isWhole = true
-    return try? Machine.Command(decoding: bytes)
+    if let known, known.node == node, known.chain == part.chain, let own = known.command as? Machine.Command {
+      return own
+    }
+    return try? Machine.Command(decoding: ChainTable.join(&parts))
   }
 
   @inline(__always)

@@ -9,6 +9,8 @@ package struct ApplyJob<Machine: StateMachine>: Sendable {
   var entries: [Entry<Bytes>] = []
   /// The node whose clients wait for effects.
   let node: NodeID
+  /// That node's large command, if the entries may complete it.
+  var known: KnownChain?
 
   /// Whether the first entry was begun by an earlier job.
   var isResumed = false
@@ -48,9 +50,9 @@ package struct ApplyJob<Machine: StateMachine>: Sendable {
   private mutating func applyOperations(until isOverdue: () -> Bool) throws(MalformedBytes) -> Bool {
     guard !applier.isBetweenEntries else { return true }
     let isOwn = applier.origin == node
-    let known = effects.count
-    defer { effectCounts[begunCount - 1] = effects.count - known }
-    while let (_, effect) = try applier.next() {
+    let before = effects.count
+    defer { effectCounts[begunCount - 1] = effects.count - before }
+    while let (_, effect) = try applier.next(knowing: known) {
       if isOwn { effects.append(effect) }
       if isOverdue() { return false }
     }
@@ -61,7 +63,7 @@ package struct ApplyJob<Machine: StateMachine>: Sendable {
     entries.removeAll(keepingCapacity: true)
     effects.removeAll(keepingCapacity: true)
     effectCounts.removeAll(keepingCapacity: true)
-    (begunCount, endedCount, fault) = (0, 0, nil)
+    (begunCount, endedCount, fault, known) = (0, 0, nil, nil)
   }
 }
 

@@ -55,10 +55,10 @@ struct ChainTable: Sendable {
   /// Applies a part. One that doesn't continue its node's buffer changes nothing.
   ///
   /// - Parameter state: The stored state, which gets the same changes.
-  /// - Returns: The command, if the part has completed it.
+  /// - Returns: The parts of the command, if this one has completed it.
   mutating func add(
     _ part: ChainPart, from node: NodeID, at time: UInt64, in state: MachineState?
-  ) throws(MalformedBytes) -> Bytes? {
+  ) throws(MalformedBytes) -> [Bytes]? {
     let place = buffers.firstIndex { $0.head.node >= node.rawValue } ?? buffers.count
     let hasBuffer = place < buffers.count && buffers[place].head.node == node.rawValue
     if part.offset == 0 {
@@ -75,12 +75,15 @@ struct ChainTable: Sendable {
       store(buffers[place], from: buffers[place].parts.count - 1, in: state)
       return nil
     }
-    // Each part is released as soon as it is copied, so that the command isn't in memory twice.
-    var parts = remove(at: place, in: state)
-    parts.append(bytes)
-    parts.reverse()
+    return remove(at: place, in: state) + [bytes]
+  }
+
+  /// Returns the bytes of a command. Each part is released as soon as it is copied, so that the command isn't in
+  /// memory twice.
+  static func join(_ parts: inout [Bytes]) -> Bytes {
     var whole: Bytes = []
-    whole.reserveCapacity(part.total)
+    whole.reserveCapacity(parts.reduce(0) { $0 + $1.count })
+    parts.reverse()
     while let next = parts.popLast() { whole += next }
     return whole
   }

@@ -19,6 +19,7 @@ extension Replica {
   }
 
   /// Queries the state machine, like ``read(_:_:within:)``.
+  @_disfavoredOverload
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, timeout: Duration
   ) async throws(ReplicaError) -> Machine.Answer {

@@ -30,6 +30,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// The event loop on which this replica runs.
   public let loop: EventLoop
   let host: ReplicaHost<Machine>
+  private let splitter = Machine.splitter
 
   /// Starts a replica.
   ///
@@ -175,6 +176,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///   - consistency: The consistency of the read.
   ///   - milliseconds: The timeout; defaults to the one in the options.
   /// - Throws: ``ReplicaError``, always `.notExecuted`, so a read can be retried.
+  @_disfavoredOverload
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
@@ -276,12 +278,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ command: Machine.Command, once stamp: SessionStamp, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
   ) {
-    host.write(
-      .command, session: stamp, level: Machine.level(of: command), version: Machine.version(of: command),
-      within: milliseconds
-    ) {
-      command.encode(into: &$0)
-    } then: { result in
+    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
+    let done: ReplicaHost<Machine>.WriteHandler = { result in
       // Avoids `flatMap`, which is generic and would look up its type metadata for every response.
       switch result {
       case .success(.outcome(let outcome)): handler(.success(outcome))
@@ -289,6 +287,15 @@ public final class Replica<Machine: StateMachine>: Sendable {
       case .failure(let error): handler(.failure(error))
       }
     }
+    let bytesMax = host.options.commandBytesMax
+    if var pieces = splitter?(command, bytesMax), pieces.bytes - BatchLayout.operationBytes > bytesMax {
+      pieces.command = command
+      return host.write(
+        pieces, session: stamp, level: level, version: version, within: milliseconds, then: done)
+    }
+    host.write(
+      .command, session: stamp, level: level, version: version, within: milliseconds,
+      command: { command.encode(into: &$0) }, then: done)
   }
 
   /// Opens a client session and passes its ID to `handler`. Call this on ``loop``, which also runs the

@@ -134,6 +134,20 @@ struct EvictionTests {
     #expect(exactHits - hits < 120, "\(hits) and \(exactHits) of 4,000")
   }
 
+  @Test("a full node runs functions like scripts")
+  func functionsWhileFull() throws {
+    var log = MachineLog()
+    let function = "redis.register_function('f', function(keys, args) return redis.call(unpack(args)) end)"
+    let load = ["FUNCTION", "LOAD", "#!lua name=l\n" + function].map { Bytes($0.utf8) }
+    log.apply(
+      .run([KeyValueCall(namespace: MachineLog.namespace, arguments: load), MachineLog.call("SET a 1")]))
+    func run(_ words: String) throws -> String {
+      "\(log.apply(try #require(KeyValueCommand.run([MachineLog.call("FCALL f 0 \(words)")]).whileFull)))"
+    }
+    #expect(try run("SET b 1").contains("OOM command"))
+    #expect(try run("DEL a b").contains("integer(1)"))
+  }
+
   @Test("a full node runs scripts until their first write would add data")
   func scriptsWhileFull() throws {
     var log = MachineLog()

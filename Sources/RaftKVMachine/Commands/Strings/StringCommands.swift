@@ -109,24 +109,30 @@ enum StringCommands {
   private static func setIfAbsent(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     guard try !store.contains(namespace: call.namespace, key: call.key) else { return .integer(0) }
-    try StoredString.checkLength(call[2].count, store)
-    try StoredString.set(call[2], call.key, in: call.namespace, &store)
+    try put(call, wordAt: 2, &store)
     return .integer(1)
+  }
+
+  /// Stores an argument under the command's key, with a single copy.
+  private static func put(
+    _ call: CommandCall, wordAt index: Int, expiry: UInt64? = nil, _ store: inout Keyspace
+  ) throws(CommandError) {
+    let payload = call.arguments.slice(index)
+    try StoredString.checkLength(payload.count, store)
+    try store.set(.string, payload, expiry: expiry, namespace: call.namespace, key: call.key)
   }
 
   private static func set(
     _ call: CommandCall, expiringAfter unit: TimeUnit, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let expiry = try SetOptions.expiry(call[2], unit, isRelative: true, for: call, at: store.time)
-    try StoredString.checkLength(call[3].count, store)
-    try StoredString.set(call[3], expiry: expiry, call.key, in: call.namespace, &store)
+    try put(call, wordAt: 3, expiry: expiry, &store)
     return .ok
   }
 
   private static func getAndSet(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let answer = try get(call, &store)
-    try StoredString.checkLength(call[2].count, store)
-    try StoredString.set(call[2], call.key, in: call.namespace, &store)
+    try put(call, wordAt: 2, &store)
     return answer
   }
 
@@ -153,10 +159,11 @@ enum StringCommands {
   private static func setMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     guard call.count % 2 == 1 else { throw call.wrongArity }
     for index in stride(from: 2, to: call.count, by: 2) {
-      try StoredString.checkLength(call[index].count, store)
+      try StoredString.checkLength(call.arguments.length(of: index), store)
     }
     for index in stride(from: 1, to: call.count, by: 2) {
-      try StoredString.set(call[index + 1], call[index], in: call.namespace, &store)
+      try store.set(
+        .string, call.arguments.slice(index + 1), expiry: nil, namespace: call.namespace, key: call[index])
     }
     return .ok
   }
@@ -176,16 +183,18 @@ enum StringCommands {
 
   private static func append(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let old = try StoredString.find(call.key, in: call.namespace, &store)
-    try StoredString.checkLength((old?.payload.count ?? 0) + call[2].count, store)
+    try StoredString.checkLength((old?.payload.count ?? 0) + call.arguments.length(of: 2), store)
     try store.meter.charge(old?.payload.count ?? 0)
-    let payload = (old?.payload ?? []) + call[2]
+    let payload = (old?.payload ?? []) + call.arguments.slice(2)
     try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
     return .integer(Int64(payload.count))
   }
 
   private static func rangeFault(_ request: Words, limit: Int) -> CommandError? {
-    guard let offset = NumberText.integer(request[2]), offset >= 0, !request[3].isEmpty else { return nil }
-    return Int(min(offset, 1 << 40)) + request[3].count > limit ? .tooLong : nil
+    guard let offset = NumberText.integer(request[2]), offset >= 0, request.length(of: 3) > 0 else {
+      return nil
+    }
+    return Int(min(offset, 1 << 40)) + request.length(of: 3) > limit ? .tooLong : nil
   }
 
   private static func setRange(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
@@ -193,13 +202,14 @@ enum StringCommands {
     guard offset >= 0 else { throw CommandError("ERR offset is out of range") }
     let old = try StoredString.find(call.key, in: call.namespace, &store)
     var payload = old?.payload ?? []
-    guard !call[3].isEmpty else { return .integer(Int64(payload.count)) }
+    let patch = call.arguments.slice(3)
+    guard !patch.isEmpty else { return .integer(Int64(payload.count)) }
     try StoredString.checkLength(Int(offset), store)
-    let end = Int(offset) + call[3].count
+    let end = Int(offset) + patch.count
     try StoredString.checkLength(end, store)
     try store.meter.charge(max(end, payload.count))
     if payload.count < end { payload += repeatElement(0, count: end - payload.count) }
-    payload.replaceSubrange(Int(offset)..<end, with: call[3])
+    payload.replaceSubrange(Int(offset)..<end, with: patch)
     try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
     return .integer(Int64(payload.count))
   }
