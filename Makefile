@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify bench-import apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify bench-import bench-large apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -117,7 +117,7 @@ fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address 
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/fuzz.sh $(or $(COUNT),10000000) $(or $(SEED),1) $(PARSERS)
 
-fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alongside a well-behaved client; SEED determines them
+fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alongside a well-behaved client; SEED; LIMITS tight or default
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/cluster.sh $(or $(SECONDS),600) $(or $(SEED),1)
 
@@ -169,3 +169,7 @@ bench-verify: release ## Measure the cost of checking 1 GiB for clients and memo
 bench-import: release ## Compare importing 1 GiB with redis-cli --pipe, and measure its memory; ARGUMENTS: --mebibytes SIZE, --rounds COUNT
 	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
 	@Scripts/bench-import.py .build/release/raftnode $(ARGUMENTS)
+
+bench-large: release ## Check the time and memory of large requests, long reads and eviction, in four minutes; ARGUMENTS: --only PART, --store NAME
+	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
+	@Scripts/bench-large.py .build/release/raftnode $(ARGUMENTS)
