@@ -1,12 +1,27 @@
 #!/bin/bash
 # Starts three nodes on this machine, attacks them with raftfuzz for SECONDS, and stops them. Arguments: SECONDS SEED
+#
+# With LIMITS=tight, work and replies have the limits for untrusted clients. The leader must stay, and an honest client must be
+# served in time. With LIMITS=default, that client may have to wait. In both cases, no node may die or exceed MEMORY_MIB.
+# PROGRAMS names a folder with raftnode and raftfuzz, which are then not built.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 seconds=$1 seed=$2
 configuration=${CONFIGURATION:-release}
+limits=${LIMITS:-tight}
+case $limits in
+  tight | default) ;;
+  *) echo "LIMITS is tight or default" >&2 && exit 2 ;;
+esac
+# The sum of a node's limits in MiB: its data, its log, its clients, and a command's records, reads, script and reply.
+data=256 log=128
+memory=${MEMORY_MIB:-$((data + log + 256 + 3 * 512 + 256))}
 
-for product in raftnode raftfuzz; do swift build --configuration "$configuration" --product "$product"; done
-folder=$(swift build --configuration "$configuration" --show-bin-path)
+folder=${PROGRAMS:-}
+if [ -z "$folder" ]; then
+  for product in raftnode raftfuzz; do swift build --configuration "$configuration" --product "$product"; done
+  folder=$(swift build --configuration "$configuration" --show-bin-path)
+fi
 logs=$(mktemp -d)
 pids=()
 
@@ -30,20 +45,34 @@ for ((port = 20000 + RANDOM % 10000; ${#ports[@]} < 3; port++)); do
   if is_free "$port"; then ports+=("$port"); fi
 done
 addresses="127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}"
+options=(--data-bytes-max $((data << 20)) --log-bytes-max $((log << 20)))
+if [ "$limits" = tight ]; then options+=(--value-bytes-max 1048576); fi
 for port in "${ports[@]}"; do
-  "$folder/raftnode" --ip "127.0.0.1:$port" --peers "$addresses" --value-bytes-max 1048576 >"$logs/$port.log" 2>&1 &
+  "$folder/raftnode" --ip "127.0.0.1:$port" --peers "$addresses" "${options[@]}" >"$logs/$port.log" 2>&1 &
   pids+=($!)
 done
 
 for ((try = 0; try < 100; try++)); do
-  if "$folder/raftnode" config set reply-limit 8mb --ip "127.0.0.1:${ports[0]}" >/dev/null 2>&1; then break; fi
+  if "$folder/raftnode" config get --ip "127.0.0.1:${ports[0]}" >/dev/null 2>&1; then break; fi
   sleep 0.2
 done
-"$folder/raftnode" config set work-limit "${WORK_LIMIT:-50ms}" --ip "127.0.0.1:${ports[0]}"
-"$folder/raftfuzz" commands --nodes "$addresses" --seconds "$seconds" --seed "$seed"
+patience=(--patient)
+if [ "$limits" = tight ]; then
+  patience=()
+  "$folder/raftnode" config set reply-limit 8mb --ip "127.0.0.1:${ports[0]}"
+  "$folder/raftnode" config set work-limit "${WORK_LIMIT:-50ms}" --ip "127.0.0.1:${ports[0]}"
+fi
+status=0
+"$folder/raftfuzz" commands --nodes "$addresses" --seconds "$seconds" --seed "$seed" ${patience[@]+"${patience[@]}"} || status=1
 for pid in "${pids[@]}"; do
   if ! kill -0 "$pid" 2>/dev/null; then
     echo "a node has died" >&2
     exit 1
   fi
+  # Only Linux tells the peak.
+  [ -r "/proc/$pid/status" ] || continue
+  peak=$(($(awk '/^VmHWM/ { print $2 }' "/proc/$pid/status") >> 10))
+  echo "a node's peak memory: $peak of $memory MiB"
+  if [ "$peak" -gt "$memory" ]; then status=1; fi
 done
+exit $status

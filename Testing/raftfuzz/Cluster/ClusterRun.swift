@@ -9,14 +9,16 @@ final class ClusterRun: @unchecked Sendable {
   private static let latencyMax = 100.0
 
   private let nodes: [Endpoint]
+  private let isPatient: Bool
   private let honest: HonestClient
   private let hostile: [HostileClient]
   private let queue = DispatchQueue(label: "troubles")
   private var troubles: [String] = []
   private var isOver = false
 
-  init(_ nodes: [Endpoint], seed: UInt64) {
-    self.nodes = nodes
+  /// - Parameter isPatient: Whether only a node that no longer answers counts as a failure.
+  init(_ nodes: [Endpoint], seed: UInt64, isPatient: Bool) {
+    (self.nodes, self.isPatient) = (nodes, isPatient)
     honest = HonestClient(nodes)
     hostile = nodes.enumerated().flatMap { number, node in
       (0..<3).map { HostileClient(node, speaksJSON: $0 == 0, seed: seed &* 1_000 &+ UInt64(3 * number + $0)) }
@@ -84,7 +86,7 @@ final class ClusterRun: @unchecked Sendable {
       "\(hostile.reduce(0) { $0 + $1.sent }) hostile commands; \(honest.latencies.count) honest requests: "
         + "p50 \(rounded(honest.latency(0.5))), p99 \(rounded(slow)), max \(rounded(honest.latency(1)))")
     for (error, count) in honest.errors.sorted(by: { $0.key < $1.key }) { print("\(count) times: \(error)") }
-    if slow > Self.latencyMax {
+    if slow > Self.latencyMax, !isPatient {
       tell("one in a hundred honest requests took longer than \(Int(Self.latencyMax)) ms")
     }
     for trouble in troubles { print("! \(trouble)") }
@@ -93,6 +95,6 @@ final class ClusterRun: @unchecked Sendable {
         for batch in client.last { print("sent before: \(Corpus.escaped(Bytes(batch.prefix(2_000))))") }
       }
     }
-    return troubles.isEmpty
+    return isPatient ? !isOver : troubles.isEmpty
   }
 }

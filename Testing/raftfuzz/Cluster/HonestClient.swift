@@ -7,6 +7,8 @@ import RaftTransport
 /// `@unchecked Sendable` because one thread runs it, and others read it only after that thread has ended.
 final class HonestClient: @unchecked Sendable {
   private static let period = 10.0
+  /// The time after the end of a run at which the client gives up the requests that it's behind with.
+  private static let lateMax = 10_000.0
   private static let patienceSeconds = 5
 
   private let nodes: [Endpoint]
@@ -23,7 +25,7 @@ final class HonestClient: @unchecked Sendable {
   func run(until end: Double) {
     var due = Monotonic.milliseconds
     var number = 0
-    while due < end {
+    while max(due, Monotonic.milliseconds - Self.lateMax) < end {
       Monotonic.sleep(until: due)
       let node = number % nodes.count
       let key = "honest\(number % 20)"

@@ -30,6 +30,8 @@ struct CommandFuzz: ParsableCommand {
   var nodes: String?
   @Option(help: "For how long a cluster is bothered.")
   var seconds = 60
+  @Flag(help: "Lets the honest client wait, as it must under the default limit on work.")
+  var patient = false
 
   func validate() throws {
     guard count > 0, from >= 0, milliseconds > 0, seconds > 0 else {
@@ -40,7 +42,7 @@ struct CommandFuzz: ParsableCommand {
   func run() throws {
     if let nodes {
       let endpoints = try nodes.split(separator: ",").map { try Endpoint(String($0)) }
-      let isWell = ClusterRun(endpoints, seed: seed).run(seconds: seconds)
+      let isWell = ClusterRun(endpoints, seed: seed, isPatient: patient).run(seconds: seconds)
       guard isWell else { throw ExitCode(1) }
       return
     }
