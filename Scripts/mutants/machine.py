@@ -1,4 +1,4 @@
-"""Plants the bugs of machine.txt in a copy of the key-value machine, and lets the tests find them.
+"""Plants the bugs of machine.txt in a copy of the package, and lets the tests find them.
 
 One build holds all bugs behind a switch. Prints a table, and succeeds if each bug fails the suite that its entry names,
 and that suite passes without it. Arguments are the numbers of the bugs to try. By default, it tries all."""
@@ -18,14 +18,15 @@ planting = importlib.import_module("planting")
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPY = ROOT / ".build" / "machine-mutants"
 MODULE = "Sources/RaftKVMachine"
-TEST_SECONDS = 300
+TEST_SECONDS = 120
 SWITCH = """import RaftSystem
 
 let plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0
 """
-# Leaves only the tests of RaftKV and the libraries in the copy's manifest.
+# Leaves only three targets of tests and the libraries in the copy's manifest.
 MANIFEST_END = """
-package.targets.removeAll { $0.type == .executable || $0.isTest && $0.name != "RaftKVTests" }
+let tested = ["RaftKVTests", "RaftServerTests", "RaftTransportTests"]
+package.targets.removeAll { $0.type == .executable || $0.isTest && !tested.contains($0.name) }
 package.products.removeAll { $0 is Product.Executable }
 """
 
@@ -58,12 +59,13 @@ def read_bugs() -> list[Bug]:
 
 
 def plant_all(module: pathlib.Path) -> None:
-    """Puts all bugs behind the switch, in a copy of the module."""
+    """Puts all bugs behind the switch, in a copy of the module and of those beside it."""
     bugs = read_bugs()
     for file in sorted({bug.path for bug in bugs}):
         path = module / file
         path.write_text(planting.plant(path.read_text(), [bug for bug in bugs if bug.path == file]))
-    (module / "PlantedBug.swift").write_text(SWITCH)
+        planted = module / "/".join(file.split("/")[:2]) if file.startswith("../") else module
+        (planted / "PlantedBug.swift").write_text(SWITCH)
 
 
 def build() -> pathlib.Path:

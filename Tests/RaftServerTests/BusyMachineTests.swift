@@ -129,6 +129,21 @@ struct BusyMachineTests {
     #expect(network.drivers[busy].applier.machine.value == 32)
   }
 
+  @Test("a stored state learns of a finished flush only when the job that may be reading it has ended")
+  func flushDuringJob() throws {
+    var (network, leader) = try cluster()
+    // The device never gets the key, so a scan shows whether the state still uses its sealed changes.
+    let state = MachineState(MemoryDevice(), generation: 1)
+    state.put([1], for: [1])
+    _ = state.seal()
+    _ = network.add(1, at: leader)
+    let jobs = try network.lend(at: [leader])
+    network.drivers[leader].didComplete(.flushed(state, through: .zero))
+    #expect(!state.isEmpty)
+    try network.finish(jobs[leader], at: leader)
+    #expect(state.isEmpty)
+  }
+
   @Test("a job that resumes an entry ends with it, so that the state can be stored")
   func boundaries() throws {
     var (network, leader) = try cluster()

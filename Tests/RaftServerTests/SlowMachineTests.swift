@@ -2,6 +2,7 @@ import Dispatch
 import RaftCore
 import RaftServer
 import RaftTransport
+import Synchronization
 import Testing
 
 /// A place where a state machine waits until the test lets it continue.
@@ -109,10 +110,16 @@ struct SlowMachineTests {
     let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_411, options: options)[0]
     let slow = Task { try await replica.propose(0) }
     await gate.awaitArrival()
-    async let stopped: Void = replica.stop()
+    let isOpen = Mutex(false)
+    replica.loop.run {
+      _ = replica.loop.schedule(after: 300) {
+        isOpen.withLock { $0 = true }
+        gate.open()
+      }
+    }
+    await replica.stop()
+    #expect(isOpen.withLock { $0 })
     await #expect(throws: ReplicaError.unknown(.stopping)) { try await slow.value }
-    gate.open()
-    await stopped
   }
 
   @Test("long reads see the state of their beginning, delay nobody, and take turns")

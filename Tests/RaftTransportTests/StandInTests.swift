@@ -18,7 +18,7 @@ struct StandInTests {
       loop.whenStandingIn { [unowned loop] in loop.preconditionOnLoop() }
       loop.async {
         loop.stepAside {
-          mayEnd.wait()
+          _ = mayEnd.wait(timeout: .now() + 20)
           note("work")
         }
         note("back")

@@ -185,6 +185,45 @@ extension EndToEnd {
       }
     }
 
+    @Test("with a tiny limit, no transfer is half applied while leaders are killed")
+    func transfersUnderFaults() async throws {
+      try await withSteadyCluster { cluster in
+        try cluster.nodes[0].configure("work-limit", "1ms")
+        // Every other one reaches the limit between its two halves.
+        let transfers = (0..<60).flatMap { number -> [[String]] in
+          let loop = ["EVAL", "for i = 1, \(number % 2 == 0 ? 10 : 10_000_000) do end", "0"]
+          return [["MULTI"], ["DECRBY", "alice", "7"], loop, ["INCRBY", "bob", "7"], ["EXEC"]]
+        }
+        var (term, done, undone) = (-1, 0, 0)
+        for _ in 0..<3 {
+          let leader = try cluster.awaitLeader(after: term)
+          term = leader.term
+          let clients = try ([leader.node] + cluster.others(than: leader.node)).map {
+            try RedisSocket(to: $0.port.number, patience: 60)
+          }
+          for client in clients {
+            try client.send(transfers.flatMap { RedisSocket.encoded($0.map { Array($0.utf8) }) })
+          }
+          for _ in 0..<50 { _ = try clients[0].text() }
+          try leader.node.end(by: SIGKILL)
+          for client in clients.dropFirst() {
+            let replies = try transfers.map { _ in try client.text() }
+            done += replies.count { $0.hasPrefix("*3") }
+            undone += replies.count { $0.hasPrefix("-EXECABORT") }
+          }
+          try leader.node.startAgain()
+          try leader.node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
+          try leader.node.insist(on: Request.get("caught-up"))
+          for node in cluster.nodes {
+            let lines = try RedisSocket(to: node.port.number).ask("MGET", "alice", "bob").split(
+              separator: "\r\n")
+            #expect(lines[2] == "-" + lines[4] && Int(lines[4]) ?? 0 >= 7 * done)
+          }
+        }
+        #expect(done == 180 && undone == 180)
+      }
+    }
+
     @Test("a client may write 200,000 requests before it reads")
     func deepPipeline() async throws {
       try await withClient { client throws in

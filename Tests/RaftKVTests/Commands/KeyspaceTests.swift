@@ -145,7 +145,7 @@ struct KeyspaceTests {
     try set(value("new"), first, Bytes("1".utf8))
     try set(value("new", expiry: 9000), first, Bytes("3".utf8))
     keyspace.time = 5000
-    while keyspace.reclaimExpired(limit: 1000) > 0 {}
+    for _ in 0..<5 { keyspace.reclaimExpired(limit: 1000) }
     #expect(keyspace.namespaces == [first])
     #expect(keyspace.count(namespace: first) == 2)
     #expect(try found(first, Bytes("1".utf8))?.payload == value("new").payload)

@@ -34,7 +34,9 @@ struct TransactionTests {
     let before = log.snapshot
     let replies = log.run(lines, marks: .transaction)
     #expect(replies.count == 1 && replies[0].isOver(setting), "\(replies)")
-    #expect(log.snapshot == before)
+    // Listing the differences of two long snapshots would take minutes.
+    let isUndone = log.snapshot == before
+    #expect(isUndone)
   }
 
   @Test("errors that Redis reports for one command undo only that command")
@@ -47,14 +49,15 @@ struct TransactionTests {
   }
 
   @Test("clearing a few long values can be undone, and leaves no expiry behind")
-  func clearingLongValues() {
+  func clearingLongValues() throws {
     var log = MachineLog()
     log.run(["SETRANGE a 2000000 x", "EXPIRE a 100", "HSET h f v", "@other SET k 1"])
     log.set(.workLimit, 1)
     var plain = log
     let before = log.snapshot
     #expect(log.run(["FLUSHDB", Self.endless], marks: .transaction).count == 1)
-    #expect(log.snapshot == before)
+    let isUndone = log.snapshot == before
+    try #require(isUndone)
     plain.revision = log.revision
     #expect(log.run(["FLUSHDB", "SET b 1"], marks: .transaction) == plain.run(["FLUSHDB", "SET b 1"]))
     #expect(log.snapshot == plain.snapshot)
