@@ -102,6 +102,15 @@ struct ChargeTests {
   }
 
   @Test(
+    "the second edition charges less for calls of the script's functions and for joining strings",
+    arguments: [
+      ("local function f() end f()", 3_072), ("return 'a' .. 'b' .. 1", 3_328), ("return type(1)", 0),
+    ])
+  func discount(_ script: String, _ units: Int) throws {
+    #expect(try run(script, in: second).run.unitsLeft - run(script).run.unitsLeft == units)
+  }
+
+  @Test(
     "the current line is that of the last operation",
     arguments: [
       ("local a = 1\na = 2", 1), ("local a, b\na, b = 1, 2", 2), ("local a = 1\nlocal b = a\n+ 1", 3),

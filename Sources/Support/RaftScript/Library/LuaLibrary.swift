@@ -8,7 +8,8 @@ package final class LuaLibrary: @unchecked Sendable {
   /// change.
   package enum Edition: Sendable {
     case first
-    /// It is closer to Redis: it rounds correctly, recurses deeper, and has more names and formats.
+    /// It is closer to Redis: it rounds correctly, recurses deeper, and has more names and formats. It also
+    /// charges less for calls and for joining strings.
     case second
   }
 

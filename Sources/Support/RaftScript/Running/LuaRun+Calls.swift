@@ -52,8 +52,8 @@ extension LuaRun {
   }
 
   @inline(never) private func callFunction(at place: Int, count: Int) throws(LuaError) {
-    try charge(Work.call + Work.item * count)
     guard let frame = Frame(stack[place]) else { return try callNative(at: place, count: count) }
+    try charge((isFirstEdition ? Work.call : Work.closureCall) + Work.item * count)
     callers.append(line)
     defer { callers.removeLast() }
     try enter(frame, at: place, count: count)
@@ -76,6 +76,7 @@ extension LuaRun {
   }
 
   @inline(never) private func callNative(at place: Int, count: Int) throws(LuaError) {
+    try charge(Work.call + Work.item * count)
     open = (place, 0)
     guard case .function(let called) = stack.take(place), let native = called as? LuaNative else { return }
     var arguments: [LuaValue] = []

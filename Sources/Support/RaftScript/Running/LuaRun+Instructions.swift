@@ -201,7 +201,8 @@ extension LuaRun {
       if case .number(let number) = stack[place] { stack.put(.string(LuaNumber.text(number)), at: place) }
       count += stack[place].length
     }
-    try charge(Work.object + Work.node * places.count + 2 * count)
+    let (whole, part) = isFirstEdition ? (Work.object, Work.node) : (Work.join, Work.joinedPart)
+    try charge(whole + part * places.count + 2 * count)
     try allocate(count)
     var text: Bytes = []
     text.reserveCapacity(count)

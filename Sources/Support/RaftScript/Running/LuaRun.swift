@@ -10,8 +10,13 @@ enum Work {
   static let entry = 2_048
   /// Passing on a value.
   static let item = 128
-  /// Calling a function.
+  /// Calling a function. It covers the fixed cost of any library function.
   static let call = 4_096
+  /// Calling a function of the script, since the second edition.
+  static let closureCall = 1_024
+  /// Joining strings, and each of them, since the second edition.
+  static let join = 512
+  static let joinedPart = 256
   /// Creating the text of an error.
   static let failure = 32 << 10
   /// Computing a function of ``RoundedMath``.
