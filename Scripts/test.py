@@ -225,7 +225,7 @@ def plan(options):
          Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
          Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]
         + test_jobs(processes, prefix, "database", release=release)
-        + test_jobs([test for test in processes if re.search("/(Soak|FailoverLong)Tests/", test) or is_long_of_its_suite(test)],
+        + test_jobs([test for test in processes if re.search("/(Soak|FailoverLong|RealSizeLong)Tests/", test) or is_long_of_its_suite(test)],
                     prefix, "memory", release=release)
         + test_jobs([test for test in tests if is_long(test) and test not in processes], prefix))
 

@@ -212,6 +212,15 @@ public struct ChangeHistory: Sendable {
     forgottenThrough = index
   }
 
+  /// Returns whether a filter, whose key has this stored form, matches a change. A packed one stays packed.
+  private func matches(_ mark: Mark, _ filter: KeyFilter, stored: Bytes) -> Bool {
+    guard mark.packedBytes > 0 else { return filter.matches(events[mark.place - forgottenEvents]) }
+    guard filter.isPrefix ? mark.keyBytes >= stored.count : mark.keyBytes == stored.count else { return false }
+    let start = mark.place - forgottenBytes
+    // Keys differ mostly at their ends.
+    return stored.indices.reversed().allSatisfy { packed[start + $0] == stored[$0] }
+  }
+
   /// Returns the change at a position among those that are remembered.
   private func event(at position: Int) -> KeyEvent {
     let mark = marks[position]
@@ -292,21 +301,20 @@ extension ChangeHistory {
     guard isComplete(from: query.position.index) else { return nil }
     var page = ChangePage(next: query.position)
     let start = min(firstPosition(from: query.position.index) + query.position.seen, count)
+    let stored = KeyLayout.storedKey(namespace: query.filter.namespace, key: query.filter.key)
     var bytes = 0
     for place in start..<count {
-      let event = event(at: place)
-      let isMatch = query.filter.matches(event)
-      if let last = page.items.last?.event, isMatch, last.index == event.index {
+      let (index, isMatch) = (marks[place].index, matches(marks[place], query.filter, stored: stored))
+      if isMatch, page.items.last?.event.index == index {
         page.items[page.items.count - 1].hasMore = true
       }
       // Even if a change doesn't fit, it still shows that more changes follow the previous ones.
-      if !page.isAll, isMatch || page.next.index != event.index { break }
+      if !page.isAll, isMatch || page.next.index != index { break }
       if !page.isAll { continue }
-      page.next = HistoryPosition(
-        index: event.index, seen: page.next.index == event.index ? page.next.seen + 1 : 1)
+      page.next = HistoryPosition(index: index, seen: page.next.index == index ? page.next.seen + 1 : 1)
       guard isMatch else { continue }
-      page.items.append(.init(event: event))
-      bytes += event.bytes
+      page.items.append(.init(event: event(at: place)))
+      bytes += marks[place].bytes
       if bytes >= query.bytesMax { page.isAll = false }
     }
     if page.isAll {
