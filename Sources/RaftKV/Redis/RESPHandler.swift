@@ -403,10 +403,7 @@ extension RESPHandler: InPlaceHandler {
     guard !isOver else { return }
     client.takeOver(calls, isWrite: step.isWrite, hasResult: result != nil)
     (latest, arrival, laterArrival) = (calls, step.arrival, nil)
-    guard let result else {
-      seat.pause()
-      return pump()
-    }
+    guard let result else { return pump() }
     answered(result, calls.count, reads: step.isWrite ? 0 : calls.count)
   }
 

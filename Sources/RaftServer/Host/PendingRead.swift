@@ -5,6 +5,8 @@ class PendingRead {
   /// The caller's own timeout in milliseconds; nil for the default, which pauses while the node is the cause.
   final var limit: UInt64?
   final var isLinearizable = true
+  /// The number of reads that it counts as.
+  final var clients = 1
 
   /// Whether it is a ``VisitWaiter``, and not a ``ReadWaiter``.
   var isVisit: Bool { false }

@@ -146,12 +146,12 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void = { _ in },
+    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
   ) -> UInt64? {
     loop.preconditionOnLoop()
     guard refusal == nil, let running else {
-      measurements.metrics.refusedWrites &+= 1
+      measurements.metrics.refusedWrites &+= UInt64(clients)
       handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
       return nil
     }
@@ -160,8 +160,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       kind, session: session, level: level, version: version,
       deadline: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil, encoded: encoded,
       command: command)
-    writers.add(WriteWaiter<Machine>(begunAt: loop.nanoseconds, handler), under: ticket)
-    measurements.metrics.pendingWrites += 1
+    writers.add(WriteWaiter<Machine>(begunAt: loop.nanoseconds, clients: clients, handler), under: ticket)
+    measurements.metrics.pendingWrites += clients
     return ticket
   }
 
@@ -314,7 +314,10 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     case .write(let ticket, let result):
       guard let waiter = writers.remove(ticket) else { return }
       let writer = unsafeDowncast(waiter, to: WriteWaiter<Machine>.self)
-      if let begin = writer.begin { measurements.writeEnded(result, begunAt: begin, now: loop.nanoseconds) }
+      if let begin = writer.begin {
+        let error: ReplicaError? = if case .failure(let error) = result { error } else { nil }
+        measurements.writesEnded(writer.clients, error, after: loop.nanoseconds &- begin)
+      }
       writer.handler(result)
     case .read(let ticket, .failure(let error)): failRead(ticket, error)
     case .read(_, .success): preconditionFailure("reads are answered here, and not by the driver")

@@ -32,9 +32,10 @@ final class WriteWaiter<Machine: StateMachine> {
   let handler: ReplicaHost<Machine>.WriteHandler
   /// The time of the proposal, in nanoseconds; nil if this isn't a write to the state machine.
   let begin: UInt64?
+  /// The number of writes that it counts as.
+  let clients: Int
 
-  init(begunAt begin: UInt64? = nil, _ handler: @escaping ReplicaHost<Machine>.WriteHandler) {
-    self.begin = begin
-    self.handler = handler
+  init(begunAt begin: UInt64? = nil, clients: Int = 1, _ handler: @escaping ReplicaHost<Machine>.WriteHandler) {
+    (self.begin, self.clients, self.handler) = (begin, clients, handler)
   }
 }

@@ -13,23 +13,28 @@ extension Replica {
 
   /// Proposes the command that `encode` writes.
   ///
-  /// - Parameter level: The lowest ``FeatureLevel`` that supports it.
+  /// - Parameters:
+  ///   - clients: The number of clients that wait for it, for the metrics.
+  ///   - level: The lowest ``FeatureLevel`` that supports it.
   package func propose(
-    level: UInt8, encoding encode: (inout ByteWriter) -> Void,
+    for clients: Int, level: UInt8, encoding encode: (inout ByteWriter) -> Void,
     then handler: @escaping (Result<WriteResult<Machine.Outcome>, ReplicaError>) -> Void
   ) {
-    host.write(.command, session: .none, level: level, within: nil, command: encode, then: handler)
+    host.write(.command, session: .none, level: level, within: nil, clients: clients, command: encode, then: handler)
   }
 
   /// Lets `visit` read the machine once it reflects every write that was acknowledged before this call.
   ///
   /// - Parameters:
+  ///   - clients: The number of clients that wait for it, for the metrics.
   ///   - visit: Reads briefly, and touches nothing of the loop, because another thread may run that meanwhile.
   ///   - handler: Receives nil after the visit, or an error. After an error, `visit` may still be running.
   package func visitMachine(
-    _ visit: @escaping (borrowing Machine) -> Void, then handler: @escaping (ReplicaError?) -> Void
+    for clients: Int, _ visit: @escaping (borrowing Machine) -> Void, then handler: @escaping (ReplicaError?) -> Void
   ) {
-    host.add(VisitWaiter<Machine>(visit, handler), within: nil)
+    let waiter = VisitWaiter<Machine>(visit, handler)
+    waiter.clients = clients
+    host.add(waiter, within: nil)
   }
 
   /// Does the same before it returns, if neither another node nor a disk is involved. Returns whether it did.

@@ -86,12 +86,12 @@ final class Measurements {
   }
 
   /// Records the end of a write that began at `begin`, in nanoseconds.
-  func writeEnded<Outcome>(_ result: Result<Outcome, ReplicaError>, begunAt begin: UInt64, now: UInt64) {
-    metrics.pendingWrites -= 1
-    switch result {
-    case .success: metrics.writeDurations.record(now &- begin)
-    case .failure(.notExecuted): metrics.refusedWrites &+= 1
-    case .failure(.unknown): metrics.unknownWrites &+= 1
+  func writesEnded(_ count: Int, _ error: ReplicaError?, after nanoseconds: UInt64) {
+    metrics.pendingWrites -= count
+    switch error {
+    case nil: metrics.writeDurations.record(nanoseconds, times: UInt64(count))
+    case .notExecuted: metrics.refusedWrites &+= UInt64(count)
+    case .unknown: metrics.unknownWrites &+= UInt64(count)
     }
   }
 }

@@ -57,4 +57,25 @@ struct FlatBytesTests {
     }
     #expect(acceptedCount > 100)
   }
+
+  @Test("a key that two clients of a step name is always noticed, also among thousands", arguments: [10, 400, 5_000])
+  func claims(count: Int) {
+    var (claims, falseAlarms) = (KeyClaims(), 0)
+    for step in 0..<3 {
+      claims.beginClient(isFirst: true)
+      for number in 0..<count { Bytes("key:\(step):\(number)".utf8).withUnsafeBytes { claims.claim($0) } }
+      #expect(!claims.hasConflict)
+      for number in 0..<count {
+        claims.beginClient(isFirst: false)
+        Bytes("key:\(step):\(number)".utf8).withUnsafeBytes { claims.claim($0) }
+        #expect(claims.hasConflict)
+      }
+      for number in 0..<10 {
+        claims.beginClient(isFirst: false)
+        Bytes("key:\(step - 1):\(number)".utf8).withUnsafeBytes { claims.claim($0) }
+        if claims.hasConflict { falseAlarms += 1 }
+      }
+    }
+    #expect(falseAlarms == 0 || count == 5_000)
+  }
 }

@@ -31,11 +31,13 @@ private final class Stage: @unchecked Sendable {
   {
     var options = ReplicaOptions()
     options.requestMilliseconds = hasMajority ? 60_000 : 100
+    let peers = try ports.prefix(hasMajority ? 1 : 2).map { try #require($0).address }
     replica = try await Replica.start(
-      KeyValueMachine(), at: try #require(ports[0]).address,
-      peers: hasMajority ? [] : [try #require(ports[1]).address],
-      store: isDurable ? .durable(.init(path: folder.path)) : .memory(), options: options)
-    if hasMajority { try await replica.ready() }
+      KeyValueMachine(), at: peers[0], peers: peers, store: isDurable ? .durable(.init(path: folder.path)) : .memory(),
+      options: options)
+    let other = hasMajority ? nil : try await Replica.start(KeyValueMachine(), at: peers[1], peers: peers)
+    try await replica.ready()
+    await other?.stop()
     let port = try ClientPort()
     for client in 0..<clients {
       var (ends, timeout): ([Int32], timeval) = ([0, 0], timeval(tv_sec: 60, tv_usec: 0))
@@ -184,6 +186,7 @@ struct SharedStepTests {
     #expect(stage.ask(0, "ACL SETUSER ada -set -get") == "+OK\r\n")
     let replies = stage.ask([0: ["SET j v"], 1: ["SET k w"], 2: ["GET k"]])
     #expect(replies.mapValues { $0.prefix(4) } == [0: "+OK\r\n", 1: "-NOP", 2: "-NOP"])
+    #expect(stage.ask(0, "ACL LOG").hasPrefix("*2\r\n"))
     #expect(stage.ask(0, "GET k") == "$1\r\nv\r\n")
     await stage.stop()
   }
@@ -197,11 +200,24 @@ struct SharedStepTests {
     await stage.stop()
   }
 
-  @Test("without a cluster, each request of a step gets an error")
+  @Test("without a majority, each request of a step gets an error, and the metrics count each client")
   func failure() async throws {
     let stage = try await Stage(clients: 3, hasMajority: false)
     let replies = stage.ask([0: ["SET a 1", "INCR a"], 1: ["DEL b"], 2: ["GET a", "GET b"]])
-    #expect(replies.mapValues { $0.ranges(of: "-TRYAGAIN ").count } == [0: 2, 1: 1, 2: 2])
+    let marks = replies.mapValues { String($0.split(separator: "\r\n").compactMap(\.first)) }
+    #expect(marks == [0: "--", 1: "-", 2: "--"])
+    let metrics = await stage.replica.metrics()
+    #expect(metrics.refusedWrites + metrics.unknownWrites == 2 && metrics.pendingWrites == 0)
+    await stage.stop()
+  }
+
+  @Test("two clients' writes to one key have different versions")
+  func sameKey() async throws {
+    let stage = try await Stage(clients: 4)
+    let many = (0..<400).map { "SET k\($0) v" }
+    #expect(stage.ask([0: many, 1: ["SET k399 w"], 2: ["SET other v"], 3: ["DEL none other"]])[3] == ":1\r\n")
+    let revisions = try await stage.revisions().suffix(4).map { $0 }
+    #expect(revisions[0] < revisions[1] && revisions[1] == revisions[2] && revisions[2] < revisions[3])
     await stage.stop()
   }
 }

@@ -4,7 +4,7 @@ struct FlatBytes: ~Copyable {
   private(set) var count = 0
 
   /// The maximum size of the memory that an empty buffer keeps, in bytes.
-  private static var keptBytesMax: Int { 256 << 10 }
+  private static var keptBytesMax: Int { 64 << 10 }
 
   init() {}
 

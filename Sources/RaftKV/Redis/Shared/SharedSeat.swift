@@ -15,29 +15,20 @@ final class SharedSeat {
   @exclusivity(unchecked) var lastArrival: UInt64 = 0
   /// The number of times that its requests still go to its connection, because a step was of no use to them.
   @exclusivity(unchecked) private var pauses = 0
-  /// Whether its user has all rights, and the time until which that is assumed, in milliseconds.
-  @exclusivity(unchecked) private var isUnrestricted = false
-  @exclusivity(unchecked) private var rightsUntil: UInt64 = 0
 
   /// Frees the seat.
   func free(with session: RESPSession) {
-    if session.login != login { (login, rightsUntil) = (session.login, 0) }
-    (isFree, namespace, version) = (true, session.namespace, session.version)
+    (isFree, namespace, login, version) = (true, session.namespace, session.login, session.version)
   }
 
   /// Keeps the next requests out of the steps. Counter-example: a client reads values that are too long for a step, and
   /// each is loaded twice.
-  func pause() { (pauses, rightsUntil) = (16, 0) }
+  func pause() { pauses = 16 }
 
-  /// Returns whether the client may join a step. The state machine checks its rights again, so they may be out of date.
-  func mayJoin(at now: UInt64, _ access: AccessControl) -> Bool {
-    guard pauses == 0 else {
-      pauses -= 1
-      return false
-    }
-    guard now >= rightsUntil else { return isUnrestricted }
-    isUnrestricted = access.users(for: login, at: now)?.isUnrestricted(login) ?? true
-    rightsUntil = now + 100
-    return isUnrestricted
+  /// Returns whether the current requests must stay out of the steps.
+  func sitsOut() -> Bool {
+    guard pauses > 0 else { return false }
+    pauses -= 1
+    return true
   }
 }

@@ -26,6 +26,8 @@ final class SharedStep {
     case replies(Range<Int>)
     /// None of its requests has had an effect, so its connection runs them on its own.
     case again
+    /// The same, because of the values that it reads.
+    case unsuitable
   }
 
   /// The results of all members.
@@ -38,6 +40,8 @@ final class SharedStep {
 
   /// The size of replies from which a step reads no more values, in bytes.
   private static var outputBytesMax: Int { 1 << 20 }
+  /// The same for the number of unsuitable members. Each of them may have loaded a long value.
+  private static var unsuitableMax: Int { 2 }
 
   @exclusivity(unchecked) var isWrite = false
   @exclusivity(unchecked) var login = Login.anonymous
@@ -77,7 +81,6 @@ final class SharedStep {
 
   /// Writes the step as one ``KeyValueCommand/run(_:watched:)``.
   func encode(into writer: inout ByteWriter) {
-    writer.bytes.reserveCapacity(writer.count + calls.count + login.user.count + 32)
     login.marking(KeyValueCommand.run([])).encode(into: &writer)
     writer.overwrite(UInt32(commands.count), at: writer.count - 4)
     calls[0..<calls.count].withMemoryRebound(to: UInt8.self) { writer.bytes.append(contentsOf: $0) }
@@ -104,12 +107,11 @@ final class SharedStep {
       return
     }
     var others: [KeyValueCall] = []
-    var hasRoom = true
+    var unsuitableCount = 0
     for member in members {
       if member.hasOnlyGets {
-        let answer = hasRoom ? getAll(of: member, from: machine) : .again
-        // The value that didn't fit may have been long, and more of them would take long.
-        if case .again = answer { hasRoom = false }
+        let answer = unsuitableCount < Self.unsuitableMax ? getAll(of: member, from: machine) : .again
+        if case .unsuitable = answer { unsuitableCount += 1 }
         answers.each.append(answer)
       } else {
         answers.each.append(.replies(others.count..<others.count + member.numbers.count))
@@ -140,7 +142,7 @@ final class SharedStep {
       case .absent: appendNull(version: member.version)
       case .other:
         answers.output.keepFirst(start)
-        return .again
+        return .unsuitable
       }
     }
     answers.hits += hits

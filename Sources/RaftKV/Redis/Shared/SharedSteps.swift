@@ -15,7 +15,9 @@ final class SharedSteps: @unchecked Sendable {
   private static var stepCallsMax: Int { 512 }
   /// The maximum size of all steps in progress, in bytes. Further requests count towards the limits of their clients.
   private static var underwayBytesMax: Int { 4 << 20 }
-  private static var spareMax: Int { 8 }
+  private static var spareMax: Int { 64 }
+  /// The maximum size of reads other than `GET` that may be answered at once, in bytes.
+  private static var quickBytesMax: Int { 256 }
 
   private unowned let replica: KeyValueReplica
   private let loop: EventLoop
@@ -24,6 +26,7 @@ final class SharedSteps: @unchecked Sendable {
   private let channels: Channels
   private let options: RESPOptions
   @exclusivity(unchecked) private var finder = SharedCommand.Finder()
+  @exclusivity(unchecked) private var claims = KeyClaims()
   /// The steps that take clients in this turn. An empty one isn't submitted.
   @exclusivity(unchecked) private var reads = SharedStep()
   @exclusivity(unchecked) private var writes = SharedStep()
@@ -44,25 +47,19 @@ final class SharedSteps: @unchecked Sendable {
   /// Takes all requests in `bytes`, or none of them. Returns whether it did.
   func take(_ bytes: UnsafeRawBufferPointer, from handler: RESPHandler) -> Bool {
     var scanner = WordScanner(bytes)
-    guard scanner.number(after: "*") != nil, let name = scanner.bulk(),
-      let isWrite = finder.find(name)?.isWrite,
-      underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty
+    let seat = handler.seat
+    guard scanner.number(after: "*") != nil, let name = scanner.bulk(), let isWrite = finder.find(name)?.isWrite,
+      mayJoin(seat), let step = join(bytes, of: seat, isWrite: isWrite)
     else { return false }
-    let (seat, now) = (handler.seat, loop.nanoseconds)
-    guard seat.mayJoin(at: now / 1_000_000, context.access) else { return false }
-    if !hasRoom(isWrite ? writes : reads, for: seat.login) { submit(isWrite: isWrite) }
-    let step = isWrite ? writes : reads
-    let isFirst = step.members.isEmpty
-    guard !isFirst || !isWrite || context.limiter.admitsAllWrites,
-      add(bytes, of: seat, to: step, isWrite: isWrite)
-    else { return false }
+    let now = loop.nanoseconds
     step.handlers.append(handler)
     (seat.isTaken, seat.lastCommand, seat.lastArrival) = (true, step.commands.last, now / 1_000_000)
     context.statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
-    guard isFirst else { return true }
-    (step.isWrite, step.arrival) = (isWrite, now)
-    if !(step.login.isAnonymous && seat.login.isAnonymous) { step.login = seat.login }
-    guard !isWrite, replica.visitMachineAtOnce({ step.read($0) }) else {
+    guard step.members.count == 1 else { return true }
+    (step.isWrite, step.arrival, step.login) = (isWrite, now, seat.login)
+    // Counter-example to answering any read at once: 500 clients send long MGETs, and the turn takes a second.
+    let isQuick = !isWrite && (step.members[0].hasOnlyGets || step.calls.count <= Self.quickBytesMax)
+    guard isQuick, replica.visitMachineAtOnce({ step.read($0) }) else {
       replica.didGather()
       return true
     }
@@ -72,10 +69,24 @@ final class SharedSteps: @unchecked Sendable {
     return true
   }
 
-  private func hasRoom(_ step: SharedStep, for login: Login) -> Bool {
-    step.members.isEmpty
-      || step.calls.count < Self.stepBytesMax && step.commands.count < Self.stepCallsMax
-        && (step.login.isAnonymous && login.isAnonymous || step.login == login)
+  private func mayJoin(_ seat: SharedSeat) -> Bool {
+    guard underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty, !seat.sitsOut() else { return false }
+    var isUnrestricted = false
+    return replica.glanceAtMachine { isUnrestricted = $0.isUnrestricted(seat.login) } && isUnrestricted
+  }
+
+  /// Adds a member to the open step, or to a new one. Returns nil if its requests can't share a step.
+  private func join(_ bytes: UnsafeRawBufferPointer, of seat: SharedSeat, isWrite: Bool) -> SharedStep? {
+    let open = isWrite ? writes : reads
+    if !open.members.isEmpty {
+      if open.calls.count < Self.stepBytesMax, open.commands.count < Self.stepCallsMax, open.login == seat.login {
+        if add(bytes, of: seat, to: open, isWrite: isWrite) { return open }
+        guard isWrite, claims.hasConflict else { return nil }
+      }
+      submit(isWrite: isWrite)
+    }
+    let step = isWrite ? writes : reads
+    return (!isWrite || context.limiter.admitsAllWrites) && add(bytes, of: seat, to: step, isWrite: isWrite) ? step : nil
   }
 
   /// Adds a member with all requests in `bytes`. Returns false, and adds nothing, if any of them can't share the step.
@@ -84,10 +95,11 @@ final class SharedSteps: @unchecked Sendable {
   {
     let (start, first) = (step.calls.count, step.commands.count)
     var (scanner, hasOnlyGets, level) = (WordScanner(bytes), true, step.level)
+    if isWrite { claims.beginClient(isFirst: first == 0) }
     while !scanner.isAtEnd {
       guard step.commands.count - first < options.groupCountMax,
-        let command = addCall(from: &scanner, in: seat.namespace, to: step), command.isWrite == isWrite,
-        step.calls.count - start <= options.groupBytesMax
+        let command = addCall(from: &scanner, in: seat.namespace, to: step, isWrite: isWrite),
+        step.calls.count - start <= options.groupBytesMax, !isWrite || !claims.hasConflict
       else {
         step.calls.keepFirst(start)
         step.commands.removeLast(step.commands.count - first)
@@ -106,11 +118,11 @@ final class SharedSteps: @unchecked Sendable {
 
   /// Copies a request as a ``KeyValueCall``. Returns nil if it is incomplete, or not a valid ``SharedCommand``.
   @inline(__always)
-  private func addCall(from scanner: inout WordScanner, in namespace: Bytes, to step: SharedStep)
+  private func addCall(from scanner: inout WordScanner, in namespace: Bytes, to step: SharedStep, isWrite: Bool)
     -> SharedCommand?
   {
     guard let count = scanner.number(after: "*"), let name = scanner.bulk(), let command = finder.find(name),
-      command.accepts(wordCount: count), name.count <= options.valueBytesMax
+      command.isWrite == isWrite, command.accepts(wordCount: count), name.count <= options.valueBytesMax
     else { return nil }
     step.calls.append(littleEndian: UInt32(namespace.count))
     namespace.withUnsafeBytes { step.calls.append($0) }
@@ -118,9 +130,11 @@ final class SharedSteps: @unchecked Sendable {
     step.calls.append(littleEndian: UInt32(name.count))
     step.calls.append(name)
     for position in 1..<count {
-      guard let word = scanner.bulk(), word.count <= options.valueBytesMax,
-        word.count <= options.keyBytesMax || position > 1 && command.hasOneKey
-      else { return nil }
+      guard let word = scanner.bulk(), word.count <= options.valueBytesMax else { return nil }
+      if position == 1 || !command.hasOneKey {
+        guard word.count <= options.keyBytesMax else { return nil }
+        if isWrite { claims.claim(word) }
+      }
       step.calls.append(littleEndian: UInt32(word.count))
       step.calls.append(word)
     }
@@ -137,9 +151,10 @@ final class SharedSteps: @unchecked Sendable {
     underwayBytes += step.calls.count
     guard isWrite else {
       noteUse(by: step)
-      return replica.visitMachine({ step.read($0) }, then: { [self] in end(step, failure: $0) })
+      return replica.visitMachine(for: step.members.count, { step.read($0) }, then: { [self] in end(step, failure: $0) })
     }
-    replica.propose(level: step.level, encoding: step.encode) { [self] result in
+    let level = max(step.level, KeyValueMachine.level(of: step.login.marking(.run([]))))
+    replica.propose(for: step.members.count, level: level, encoding: step.encode) { [self] result in
       switch result {
       case .success(.outcome(.replies(let replies))) where replies.count == step.commands.count:
         step.divide(replies)
@@ -191,6 +206,9 @@ final class SharedSteps: @unchecked Sendable {
         let replies = Array(step.answers.replies[range])
         handler.resume(step.decoded(member.bytes), of: step, with: .success(.replies(replies)))
       case .again: handler.resume(step.decoded(member.bytes), of: step, with: nil)
+      case .unsuitable:
+        handler.seat.pause()
+        handler.resume(step.decoded(member.bytes), of: step, with: nil)
       }
     }
   }
