@@ -215,7 +215,9 @@ public struct ChangeHistory: Sendable {
   /// Returns whether a filter, whose key has this stored form, matches a change. A packed one stays packed.
   private func matches(_ mark: Mark, _ filter: KeyFilter, stored: Bytes) -> Bool {
     guard mark.packedBytes > 0 else { return filter.matches(events[mark.place - forgottenEvents]) }
-    guard filter.isPrefix ? mark.keyBytes >= stored.count : mark.keyBytes == stored.count else { return false }
+    guard filter.isPrefix ? mark.keyBytes >= stored.count : mark.keyBytes == stored.count else {
+      return false
+    }
     let start = mark.place - forgottenBytes
     // Keys differ mostly at their ends.
     return stored.indices.reversed().allSatisfy { packed[start + $0] == stored[$0] }

@@ -98,7 +98,9 @@ extension ReplicaHost {
   ) -> Bool {
     guard let waiter = readers[ticket] else { return true }
     let waited = now &- min(now, waiter.begin)
-    if waiter.isLinearizable { measurements.metrics.readDurations.record(waited, times: UInt64(waiter.clients)) }
+    if waiter.isLinearizable {
+      measurements.metrics.readDurations.record(waited, times: UInt64(waiter.clients))
+    }
     // The driver no longer watches the deadline of a read that only waits for other reads.
     guard waited / 1_000_000 <= waiter.limit ?? .max, !running.driver.isWithdrawn else {
       failRead(ticket, .notExecuted(running.driver.isWithdrawn ? .notReady : .deadline))

@@ -146,7 +146,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void = { _ in },
+    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil,
+    command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
   ) -> UInt64? {
     loop.preconditionOnLoop()

@@ -35,7 +35,8 @@ final class WriteWaiter<Machine: StateMachine> {
   /// The number of writes that it counts as.
   let clients: Int
 
-  init(begunAt begin: UInt64? = nil, clients: Int = 1, _ handler: @escaping ReplicaHost<Machine>.WriteHandler) {
+  init(begunAt begin: UInt64? = nil, clients: Int = 1, _ handler: @escaping ReplicaHost<Machine>.WriteHandler)
+  {
     (self.begin, self.clients, self.handler) = (begin, clients, handler)
   }
 }

@@ -20,7 +20,8 @@ extension Replica {
     for clients: Int, level: UInt8, encoding encode: (inout ByteWriter) -> Void,
     then handler: @escaping (Result<WriteResult<Machine.Outcome>, ReplicaError>) -> Void
   ) {
-    host.write(.command, session: .none, level: level, within: nil, clients: clients, command: encode, then: handler)
+    host.write(
+      .command, session: .none, level: level, within: nil, clients: clients, command: encode, then: handler)
   }
 
   /// Lets `visit` read the machine once it reflects every write that was acknowledged before this call.
@@ -30,7 +31,8 @@ extension Replica {
   ///   - visit: Reads briefly, and touches nothing of the loop, because another thread may run that meanwhile.
   ///   - handler: Receives nil after the visit, or an error. After an error, `visit` may still be running.
   package func visitMachine(
-    for clients: Int, _ visit: @escaping (borrowing Machine) -> Void, then handler: @escaping (ReplicaError?) -> Void
+    for clients: Int, _ visit: @escaping (borrowing Machine) -> Void,
+    then handler: @escaping (ReplicaError?) -> Void
   ) {
     let waiter = VisitWaiter<Machine>(visit, handler)
     waiter.clients = clients

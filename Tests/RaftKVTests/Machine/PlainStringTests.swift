@@ -68,7 +68,9 @@ struct PlainStringTests {
       let query = ChangeQuery(
         filter: KeyFilter(namespace: namespace, key: key, isPrefix: Bool.random(using: &random)),
         position: HistoryPosition(index: plain.history.forgottenThrough + 1), bytesMax: 1_500)
-      #expect(plain.history.page(query, applied: plain.revision) == general.history.page(query, applied: plain.revision))
+      #expect(
+        plain.history.page(query, applied: plain.revision)
+          == general.history.page(query, applied: plain.revision))
       guard let found = Self.read(key, in: namespace, from: plain) else { continue }
       var view = general
       view.meter = WorkMeter()

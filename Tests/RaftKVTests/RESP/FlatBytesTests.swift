@@ -58,7 +58,9 @@ struct FlatBytesTests {
     #expect(acceptedCount > 100)
   }
 
-  @Test("a key that two clients of a step name is always noticed, also among thousands", arguments: [10, 400, 5_000])
+  @Test(
+    "a key that two clients of a step name is always noticed, also among thousands",
+    arguments: [10, 400, 5_000])
   func claims(count: Int) {
     var (claims, falseAlarms) = (KeyClaims(), 0)
     for step in 0..<3 {

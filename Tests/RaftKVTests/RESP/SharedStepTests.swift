@@ -33,7 +33,8 @@ private final class Stage: @unchecked Sendable {
     options.requestMilliseconds = hasMajority ? 60_000 : 100
     let peers = try ports.prefix(hasMajority ? 1 : 2).map { try #require($0).address }
     replica = try await Replica.start(
-      KeyValueMachine(), at: peers[0], peers: peers, store: isDurable ? .durable(.init(path: folder.path)) : .memory(),
+      KeyValueMachine(), at: peers[0], peers: peers,
+      store: isDurable ? .durable(.init(path: folder.path)) : .memory(),
       options: options)
     let other = hasMajority ? nil : try await Replica.start(KeyValueMachine(), at: peers[1], peers: peers)
     try await replica.ready()
@@ -215,7 +216,8 @@ struct SharedStepTests {
   func sameKey() async throws {
     let stage = try await Stage(clients: 4)
     let many = (0..<400).map { "SET k\($0) v" }
-    #expect(stage.ask([0: many, 1: ["SET k399 w"], 2: ["SET other v"], 3: ["DEL none other"]])[3] == ":1\r\n")
+    #expect(
+      stage.ask([0: many, 1: ["SET k399 w"], 2: ["SET other v"], 3: ["DEL none other"]])[3] == ":1\r\n")
     let revisions = try await stage.revisions().suffix(4).map { $0 }
     #expect(revisions[0] < revisions[1] && revisions[1] == revisions[2] && revisions[2] < revisions[3])
     await stage.stop()

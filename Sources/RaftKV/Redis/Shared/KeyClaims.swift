@@ -28,7 +28,10 @@ struct KeyClaims {
     let hash = Self.hash(key)
     for probe in 0..<Self.probesMax {
       let place = (Int(hash >> UInt64(64 - Self.slotBits)) + probe) & (slots.count - 1)
-      if slots[place].client < first { return slots[place] = Slot(client: client, hash: hash) }
+      if slots[place].client < first {
+        slots[place] = Slot(client: client, hash: hash)
+        return
+      }
       guard slots[place].hash == hash else { continue }
       if slots[place].client != client { hasConflict = true }
       return

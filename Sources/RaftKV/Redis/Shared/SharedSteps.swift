@@ -48,7 +48,8 @@ final class SharedSteps: @unchecked Sendable {
   func take(_ bytes: UnsafeRawBufferPointer, from handler: RESPHandler) -> Bool {
     var scanner = WordScanner(bytes)
     let seat = handler.seat
-    guard scanner.number(after: "*") != nil, let name = scanner.bulk(), let isWrite = finder.find(name)?.isWrite,
+    guard scanner.number(after: "*") != nil, let name = scanner.bulk(),
+      let isWrite = finder.find(name)?.isWrite,
       mayJoin(seat), let step = join(bytes, of: seat, isWrite: isWrite)
     else { return false }
     let now = loop.nanoseconds
@@ -70,7 +71,9 @@ final class SharedSteps: @unchecked Sendable {
   }
 
   private func mayJoin(_ seat: SharedSeat) -> Bool {
-    guard underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty, !seat.sitsOut() else { return false }
+    guard underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty, !seat.sitsOut() else {
+      return false
+    }
     var isUnrestricted = false
     return replica.glanceAtMachine { isUnrestricted = $0.isUnrestricted(seat.login) } && isUnrestricted
   }
@@ -79,14 +82,17 @@ final class SharedSteps: @unchecked Sendable {
   private func join(_ bytes: UnsafeRawBufferPointer, of seat: SharedSeat, isWrite: Bool) -> SharedStep? {
     let open = isWrite ? writes : reads
     if !open.members.isEmpty {
-      if open.calls.count < Self.stepBytesMax, open.commands.count < Self.stepCallsMax, open.login == seat.login {
+      if open.calls.count < Self.stepBytesMax, open.commands.count < Self.stepCallsMax,
+        open.login == seat.login
+      {
         if add(bytes, of: seat, to: open, isWrite: isWrite) { return open }
         guard isWrite, claims.hasConflict else { return nil }
       }
       submit(isWrite: isWrite)
     }
     let step = isWrite ? writes : reads
-    return (!isWrite || context.limiter.admitsAllWrites) && add(bytes, of: seat, to: step, isWrite: isWrite) ? step : nil
+    return (!isWrite || context.limiter.admitsAllWrites) && add(bytes, of: seat, to: step, isWrite: isWrite)
+      ? step : nil
   }
 
   /// Adds a member with all requests in `bytes`. Returns false, and adds nothing, if any of them can't share the step.
@@ -118,7 +124,9 @@ final class SharedSteps: @unchecked Sendable {
 
   /// Copies a request as a ``KeyValueCall``. Returns nil if it is incomplete, or not a valid ``SharedCommand``.
   @inline(__always)
-  private func addCall(from scanner: inout WordScanner, in namespace: Bytes, to step: SharedStep, isWrite: Bool)
+  private func addCall(
+    from scanner: inout WordScanner, in namespace: Bytes, to step: SharedStep, isWrite: Bool
+  )
     -> SharedCommand?
   {
     guard let count = scanner.number(after: "*"), let name = scanner.bulk(), let command = finder.find(name),
@@ -151,7 +159,8 @@ final class SharedSteps: @unchecked Sendable {
     underwayBytes += step.calls.count
     guard isWrite else {
       noteUse(by: step)
-      return replica.visitMachine(for: step.members.count, { step.read($0) }, then: { [self] in end(step, failure: $0) })
+      return replica.visitMachine(
+        for: step.members.count, { step.read($0) }, then: { [self] in end(step, failure: $0) })
     }
     let level = max(step.level, KeyValueMachine.level(of: step.login.marking(.run([]))))
     replica.propose(for: step.members.count, level: level, encoding: step.encode) { [self] result in
