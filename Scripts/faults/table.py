@@ -134,7 +134,9 @@ def damages(bench):
     for database in ["consensus", "data-1"]:
         for kind in (["*.log"] if database == "consensus" else []) + ["*.sst", "MANIFEST-*", "CURRENT"]:
             for words, hurt in hurts:
-                yield damaged(bench, f"{database}/{kind}: {words}", hurt, f"{database}/{kind}")
+                # RocksDB records the name of its log nowhere, so the node can only say what kind of file is missing.
+                names = [f"{database}/{kind}"] if (kind, words) == ("*.log", "removed") else None
+                yield damaged(bench, f"{database}/{kind}: {words}", hurt, f"{database}/{kind}", names=names)
         for kind in ["OPTIONS-*", "IDENTITY"]:
             for words, hurt in hurts[1:2] + hurts[5:]:
                 yield damaged(bench, f"{database}/{kind}: {words}", hurt, f"{database}/{kind}")

@@ -188,17 +188,34 @@ struct VolumeTests {
     }
   }
 
-  @Test("a log that was truncated after a sync is rejected")
+  @Test("a table file that lacks its last bytes is named", arguments: [1, 5, 300])
+  func cutTable(_ missing: Int) throws {
+    let folder = try TestFolder()
+    defer { withExtendedLifetime(folder) {} }
+    let path = try writtenTwice(in: folder.path).path
+    // Opening moves the log into a table.
+    _ = try Volume.open(VolumeOptions(path: path))
+    let names = try FileManager.default.contentsOfDirectory(atPath: path + "/consensus")
+    let table = URL(filePath: path + "/consensus/" + (try #require(names.first { $0.hasSuffix(".sst") })))
+    try Data(contentsOf: table).dropLast(missing).write(to: table)
+    #expect(reason(path).contains(table.path))
+  }
+
+  @Test("a log that was truncated after a sync is rejected by name, and opens once it is complete again")
   func cutLog() throws {
     let folder = try TestFolder()
     defer { withExtendedLifetime(folder) {} }
-    let (path, log, before, _) = try writtenTwice(in: folder.path)
-    try before.write(to: URL(filePath: log))
-    var store = try Volume.open(VolumeOptions(path: path))
-    #expect {
-      _ = try store.recover()
-    } throws: { error in
-      "\(error)".contains("the last 1 of 3 writes to the log are gone, though they were synced")
+    let (path, log, before, after) = try writtenTwice(in: folder.path)
+    for cut in [before, after.dropLast(5), after.dropLast(40) + Data(count: 40)] {
+      try cut.write(to: URL(filePath: log))
+      let reason = reason(path)
+      #expect(reason.hasPrefix(log), "\(reason)")
+      #expect(reason.contains("the last 1 of 3 writes to the log are gone, though they were synced"))
     }
+    try FileManager.default.removeItem(atPath: log)
+    #expect(reason(path).contains("consensus/*.log is missing"))
+    try after.write(to: URL(filePath: log))
+    var store = try Volume.open(VolumeOptions(path: path))
+    #expect(try store.recover()?.entries.count == 9)
   }
 }

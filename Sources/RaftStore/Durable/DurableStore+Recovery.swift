@@ -13,14 +13,10 @@ extension DurableStore {
     base = try StoredRecord.read(StoredKey.base, stored, "the record of the log's beginning") {
       reader throws(MalformedBytes) in try BaseRecord(from: &reader)
     }
-    guard let stored = try consensus.get(StoredKey.state) else {
+    guard let state = try StateRecord.read(in: consensus) else {
       throw .corrupt("the record of term and vote is missing")
     }
-    let state = try StoredRecord.read(StoredKey.state, stored, "the record of term and vote") {
-      reader throws(MalformedBytes) in try StateRecord(from: &reader)
-    }
     writes = state.writes
-    try checkSynced()
     let entries = try readEntries(from: base.base.index.next, to: nil)
     for (offset, entry) in entries.enumerated()
     where entry.id.index != base.base.index.advanced(by: offset + 1) {
@@ -47,18 +43,8 @@ extension DurableStore {
     return recovered
   }
 
-  /// Throws if synced writes are missing.
-  private func checkSynced() throws(StoreError) {
-    guard let synced = synced?.value, synced > writes else { return }
-    throw .corrupt(
-      "the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced: it has been cut, or put "
-        + "back from a copy. Remove this member from its cluster and start it anew with an empty folder; what it held "
-        + "may have been acknowledged")
-  }
-
   /// Handles a store without a log. In that case, nothing else may be in it either.
   private mutating func recoverNothing() throws(StoreError) -> RecoveredState<Bytes>? {
-    try checkSynced()
     var isEmpty = try consensus.get(StoredKey.state) == nil
     try consensus.scan(from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) { _, _ in
       isEmpty = false

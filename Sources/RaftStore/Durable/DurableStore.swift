@@ -170,6 +170,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   public mutating func sync() throws(StoreError) {
     guard !isSynced else { return }
     try change { stores throws(StoreError) in try stores.consensus.sync() }
+    synced?.note(writes)
   }
 
   /// Syncs for the last time, before the store is closed.
@@ -295,6 +296,14 @@ struct StateRecord: ByteCodable {
     lastIndex = LogIndex(try reader.readUInt64())
     commitIndex = LogIndex(try reader.readUInt64())
     writes = try reader.readUInt64()
+  }
+
+  /// Returns the record in a consensus store, or nil if it has none.
+  static func read(in consensus: some OrderedView) throws(StoreError) -> StateRecord? {
+    guard let stored = try consensus.get(StoredKey.state) else { return nil }
+    return try StoredRecord.read(StoredKey.state, stored, "the record of term and vote") {
+      reader throws(MalformedBytes) in try StateRecord(from: &reader)
+    }
   }
 }
 

@@ -73,7 +73,7 @@ package struct VolumeCheck {
       options.isReadOnly = true
       // The report has its own advice.
       options.remedy = ""
-      let database = try RocksDatabase(at: path, options, holding: folder)
+      let database = try LogFiles.openDatabase(at: path, options, holding: folder)
       // Scans skip removed data, but a compaction will read it.
       tell("the files in \(name)")
       do throws(StoreError) { try database.readAllBlocks() } catch { report.note(error) }

@@ -14,6 +14,8 @@ import RaftSystem
 struct LogFiles {
   private static let blockBytes = 32 << 10
   private static let headerBytes = 7
+  /// The last eight bytes of every table file.
+  private static let tableEnding: UInt64 = 0x88e2_41b7_85f4_cff7
 
   private let folder: String
   private let names: [String]
@@ -26,9 +28,22 @@ struct LogFiles {
   /// A description of a required file that is missing, or nil if none is known to be missing.
   var missing: String? {
     // If the node ended while it was creating the database, there is no data yet.
-    let hasData = names.contains { $0.hasSuffix(".sst") || $0.hasSuffix(".log") }
-    let isMade = hasData && names.contains { $0.hasPrefix("MANIFEST-") }
+    let isMade = !isEmpty && names.contains { $0.hasPrefix("MANIFEST-") }
     return isMade && !names.contains("CURRENT") ? "\(folder)/CURRENT" : nil
+  }
+
+  /// Whether none of the files holds data.
+  var isEmpty: Bool { !names.contains { $0.hasSuffix(".sst") || $0.hasSuffix(".log") } }
+
+  /// A description of the files that decide where the data ends, for a database that ends too early.
+  var ending: String {
+    func newest(_ isMeant: (String) -> Bool) -> String? {
+      names.filter(isMeant).max { ($0.count, $0) < ($1.count, $1) }
+    }
+    // RocksDB records nowhere which logs it has, so a missing one has no known name.
+    guard let log = newest({ $0.hasSuffix(".log") }) else { return "the file \(folder)/*.log is missing" }
+    let manifest = newest { $0.hasPrefix("MANIFEST-") } ?? "the manifest"
+    return "\(folder)/\(log) or \(manifest) has been cut or put back from a copy, or a later log is missing"
   }
 
   /// Returns the first log with a damaged record, and the offset of that record.
@@ -41,6 +56,32 @@ struct LogFiles {
       return ("\(folder)/\(name)", damage.offset, damage.endsInZeros && name == logs.last)
     }
     return nil
+  }
+
+  /// Opens a database. If that fails because of damage, adds the name of a table file that has lost its end.
+  /// RocksDB names only the manifest if just a few bytes are missing.
+  static func openDatabase(
+    at folder: String, _ options: RocksDatabase.Options, holding volume: VolumeFolder? = nil,
+    _ copies: CopyFolders? = nil
+  ) throws(StoreError) -> RocksDatabase {
+    do throws(StoreError) {
+      return try RocksDatabase(at: folder, options, holding: volume, copies)
+    } catch {
+      guard case .corrupt(let reason) = error, reason.contains("MANIFEST-"), !reason.contains(".sst"),
+        let table = try? VolumeFolder.names(in: folder).first(where: { isCutTable("\(folder)/\($0)") })
+      else { throw error }
+      throw .corrupt("\(folder)/\(table) has been cut, or was never finished; \(reason)")
+    }
+  }
+
+  private static func isCutTable(_ file: String) -> Bool {
+    guard file.hasSuffix(".sst") else { return false }
+    let descriptor = open(file, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { return false }
+    defer { close(descriptor) }
+    var ending: UInt64 = 0
+    let count = pread(descriptor, &ending, 8, max(0, lseek(descriptor, 0, SEEK_END) - 8))
+    return count >= 0 && UInt64(littleEndian: ending) != tableEnding
   }
 
   /// Truncates a log before an incompletely written record.

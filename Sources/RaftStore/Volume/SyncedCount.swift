@@ -44,6 +44,21 @@ final class SyncedCount: Sendable {
     return value
   }
 
+  /// Checks that a consensus store holds all synced writes.
+  ///
+  /// - Parameters:
+  ///   - consensus: The store.
+  ///   - cause: The files that are to blame if it doesn't.
+  /// - Throws: ``StoreError/corrupt(_:)``.
+  func expectAll(in consensus: some OrderedView, _ cause: @autoclosure () -> String) throws(StoreError) {
+    let (synced, writes) = (value, try StateRecord.read(in: consensus)?.writes ?? 0)
+    guard synced > writes else { return }
+    throw .corrupt(
+      "\(cause()): the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced, and may "
+        + "have been acknowledged. Put the current file back, or remove this member from its cluster and start it anew "
+        + "with an empty folder")
+  }
+
   /// Records the number of synced writes. If that fails, no harm is done.
   func note(_ value: UInt64) {
     var writer = ByteWriter(capacity: 12)

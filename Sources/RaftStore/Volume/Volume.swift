@@ -43,18 +43,17 @@ public enum Volume {
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     guard isSupported else { throw unsupported }
     let folder = try VolumeFolder(at: options.path)
-    let consensus = try RocksDatabase(
-      at: options.path + "/consensus",
-      .init(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: options.writeBufferBytes))
-    let snapshots = try RocksDatabase(
+    let synced = try SyncedCount(in: options.path)
+    let consensus = try ConsensusDatabase.open(
+      at: options.path + "/consensus", writeBufferBytes: options.writeBufferBytes, synced)
+    let snapshots = try LogFiles.openDatabase(
       at: options.path + "/snapshots",
       .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20))
     try VolumeFolder.syncFolder(options.path)
     return DurableStore(
       consensus: RocksBackend(consensus, in: folder), data: RocksBackend(snapshots, in: folder),
       states: keepsState ? try StateFolders(in: folder, options) : nil, isSynced: options.isSynced,
-      synced: options.isSynced ? try SyncedCount(in: options.path) : nil,
-      unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
+      synced: synced, unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
   }
 }
 
@@ -79,7 +78,7 @@ private final class StateFolders: FileStateHome {
   private func path(of generation: UInt64) -> String { "\(folder.path)/data-\(generation)" }
 
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
-    let database = try RocksDatabase(
+    let database = try LogFiles.openDatabase(
       at: path(of: generation),
       .init(hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes),
       holding: folder, copies)
