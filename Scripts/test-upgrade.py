@@ -24,7 +24,7 @@ ROOT = Path(__file__).resolve().parent.parent
 # The last release, and its highest feature level.
 COMMIT, LEVEL = "cb5f903", 5
 HOLD = ["--hold-level", str(LEVEL)]
-TOO_OLD = 76
+STORE_FAILED, REFUSAL = 74, "is of format 2, and this version reads format 1"
 ROLES = ("leader", "follower 1", "follower 2")
 
 
@@ -110,9 +110,10 @@ class Trial:
             self.replace(node, self.new)
         self.await_new_level()
         node = self.cluster.nodes[0]
+        eventually("the log moves into segments", lambda: "format 2" in (node.volume / "VOLUME").read_text())
         node.stop()
         node.start(self.old)
-        if (status := node.await_end()) != TOO_OLD:
+        if (status := node.await_end()) != STORE_FAILED or REFUSAL not in node.log:
             raise Violation(f"the old version has ended with status {status} after the level has risen")
         node.start(self.new)
 

@@ -116,13 +116,16 @@ def guarded(bench, body):
 # Faults while the node runs
 
 
-def injected(bench, name, fault, *, is_prepared=True, may_survive=False, names=()):
+def injected(bench, name, fault, *, is_prepared=True, may_survive=False, names=(), large=0, is_moving=False):
     """Starts a node and writes to it until a call fails. Then restarts it, and once more after a power failure. If the
-    node has data, calls are counted from when it accepts writes, and for a new node from its start."""
+    node has data, calls are counted from when it accepts writes, and for a new node from its start. The first
+    `large` writes have almost 1 MiB each. If the node `is_moving` its log, calls are counted from its start."""
 
     def body(outcome, start):
         volume, history = bench.fresh(is_prepared)
         shadow, note, when = f"{volume}.shadow", f"{volume}.note", f"{volume}.when"
+        if is_moving:
+            open(when, "wb").close()
         node = start(
             volume, shims=[bench.powerless, bench.failing],
             variables={
@@ -134,7 +137,11 @@ def injected(bench, name, fault, *, is_prepared=True, may_survive=False, names=(
         if connection is not None:
             before = history.acknowledged
             open(when, "wb").close()
-            done, refusal = history.extend(connection, WRITES)
+            if is_moving:
+                node.await_level(connection, 6)
+            done, refusal = history.extend(connection, large, history.next_large, 4)
+            if done == large:
+                done, refusal = history.extend(connection, WRITES)
             at = f" after {history.acknowledged - before} writes"
             if done == WRITES:
                 found = history.read(connection)
@@ -201,7 +208,7 @@ def injected_at_start(bench, name, fault, *, names=()):
 # Faults before the node starts
 
 
-def damaged(bench, name, damage, pattern, *, names=None, is_young=False):
+def damaged(bench, name, damage, pattern, *, names=None, is_young=False, pick=volumes.pick):
     """Damages a file of a stopped node. The node must either have all its data, or refuse to start and name the file. A
     refusal must change nothing, so that the node starts once the damage is undone."""
 
@@ -211,7 +218,7 @@ def damaged(bench, name, damage, pattern, *, names=None, is_young=False):
             node = start(volume)
             history.extend(node.connect(), WRITES)
             node.kill()
-        path = volumes.pick(volume, pattern)
+        path = pick(volume, pattern)
         original = f"{volume}-original"
         shutil.copyfile(path, original)
         damage(path)
@@ -292,7 +299,7 @@ def lied(bench, name, databases, *, is_prepared=True):
     return Case(name, guarded(bench, body))
 
 
-def torn(bench, name, tear):
+def torn(bench, name, tear, log="consensus/*.log"):
     """Kills the node between a write to the log and its sync, and then changes the written data."""
 
     def body(outcome, start):
@@ -302,7 +309,7 @@ def torn(bench, name, tear):
             volume, shims=[bench.powerless, bench.failing],
             variables={
                 "POWERLESS_ROOT": volume, "POWERLESS_SHADOW": shadow, "FAILING_ROOT": volume,
-                "FAILING_FAULT": "sync:consensus/*.log:9:kill:0", "FAILING_NOTE": note, "FAILING_WHEN": when,
+                "FAILING_FAULT": f"sync:{log}:9:kill:0", "FAILING_NOTE": note, "FAILING_WHEN": when,
             })
         connection = node.connect()
         open(when, "wb").close()
@@ -310,9 +317,9 @@ def torn(bench, name, tear):
         node.status()
         durable = f"{volume}-durable"
         volumes.restore(shadow, volume, durable)
-        path = max(volumes.all_of(volume, "consensus/*.log"))
-        synced = os.path.getsize(os.path.join(durable, os.path.relpath(path, volume)))
-        written = os.path.getsize(path) - synced
+        path = max(volumes.all_of(volume, log))
+        synced = volumes.written(os.path.join(durable, os.path.relpath(path, volume)))
+        written = volumes.written(path) - synced
         if written < 1000:
             outcome.faults.append(f"only {written} bytes were not synced")
         tear(path, synced)

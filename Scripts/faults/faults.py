@@ -7,6 +7,8 @@ damage, and the sentence must name the file. Each fault gets a fresh copy of a v
 """
 
 import argparse
+import copy
+import itertools
 import os
 import shutil
 import signal
@@ -49,7 +51,14 @@ class Bench:
         self.port = self.spare_port()
         self.prepared = os.path.join(folder, "prepared")
         self.history = History()
-        self.used = self.started = 0
+        self.numbers = itertools.count(1)
+        self.flags = []
+        # Nodes that hold the level of version 0.3 keep their log in RocksDB.
+        self.held = copy.copy(self)
+        self.held.flags, self.held.prepared, self.held.history = ["--hold-level", "5"], self.path("held"), History()
+        # Nodes that no longer hold it move the log into segments.
+        self.moving = copy.copy(self)
+        self.moving.fresh = self.held.fresh
 
     def build(self, source):
         library = os.path.join(self.folder, os.path.basename(source)[:-2] + ".so")
@@ -83,17 +92,17 @@ class Bench:
 
     def fresh(self, is_prepared=True):
         """Creates a separate volume for a case, with its contents."""
-        self.used += 1
-        volume = self.path(f"volume-{self.used}")
+        volume = self.path(f"volume-{next(self.numbers)}")
         if not is_prepared:
             return volume, History()
+        if not os.path.exists(self.prepared):
+            self.prepare()
         shutil.copytree(self.prepared, volume)
         return volume, self.history.copy()
 
     def start(self, volume, **options):
-        self.started += 1
-        errors = self.path(f"volume-stderr-{self.started}")
-        return Node(self.executable, options.pop("port", self.port), volume, errors, **options)
+        errors = self.path(f"volume-stderr-{next(self.numbers)}")
+        return Node(self.executable, options.pop("port", self.port), volume, errors, flags=self.flags, **options)
 
     def sweep(self):
         for name in os.listdir(self.folder):
@@ -128,7 +137,6 @@ def begin(executable, folder):
     global bench, cases
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     bench = Bench(executable, os.path.join(folder, str(os.getpid())))
-    bench.prepare()
     cases = make_cases(bench)
 
 

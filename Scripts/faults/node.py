@@ -27,7 +27,8 @@ class Node:
     environment = {"SWIFT_BACKTRACE": "enable=no"}
 
     def __init__(
-        self, executable, port, volume, errors_path, *, shims=(), variables=None, file_bytes_max=None, user=None
+        self, executable, port, volume, errors_path, *, shims=(), variables=None, file_bytes_max=None, user=None,
+        flags=(),
     ):
         self.port, self.volume, self.errors_path = port, volume, errors_path
         variables = dict(os.environ, **self.environment, **(variables or {}))
@@ -46,6 +47,7 @@ class Node:
                 [
                     executable, "--ip", f"127.0.0.1:{port}", "--store", "database", "--volume", volume,
                     "--write-buffer-bytes", "1048576", "--cache-bytes", "1048576", "--election-timeout", "0.1",
+                    *flags,
                 ],
                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=errors, env=variables, user=user,
                 preexec_fn=prepare)
@@ -68,6 +70,14 @@ class Node:
                 connection = None
             time.sleep(0.01)
         raise Hang(f"does not lead after {READY_SECONDS} s")
+
+    def await_level(self, connection, level):
+        """Waits until the cluster has a feature level, or the node exits."""
+        deadline = time.monotonic() + READY_SECONDS
+        while (answers := connection.ask_all([{"type": "status"}])) and answers[0].get("level", level) < level:
+            if time.monotonic() > deadline:
+                raise Hang(f"is not at level {level} after {READY_SECONDS} s")
+            time.sleep(0.01)
 
     def status(self, seconds=END_SECONDS):
         """Waits for the exit status, which is negative for a signal. Raises an exception if the node doesn't exit."""
@@ -101,8 +111,10 @@ class Node:
         return [line for line in text.splitlines() if line.strip()]
 
     def complaints(self):
-        """The lines above the level of information."""
-        return [line for line in self.lines() if not re.match(r"(trace|debug|info|notice) ", line)]
+        """The lines above the level of information. The short election timeout makes a node warn of a slow disk on a
+        busy machine, which is true but has nothing to do with the fault."""
+        unrelated = r"(trace|debug|info|notice) |warning the store does not finish a write"
+        return [line for line in self.lines() if not re.match(unrelated, line)]
 
 
 def describe(status):

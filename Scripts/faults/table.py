@@ -8,13 +8,87 @@ import volumes
 from cases import changed, damaged, injected, injected_at_start, killed_at, lied, torn
 
 PLACES = ["beginning", "middle", "end"]
+HURTS = [
+    *((f"flipped bit, {place}", lambda path, place=place: volumes.flip(path, place)) for place in PLACES),
+    ("cut to half", volumes.cut_half), ("cut by 5 bytes", volumes.cut_few), ("emptied", volumes.empty),
+    ("removed", os.remove),
+]
+SEGMENTS, DRAFTS = "consensus/*.segment", "consensus/*.segment.new"
 
 
 def make_cases(bench):
+    held, moving = (bench.held, bench.moving) if bench else (None, None)
     return [
-        *while_running(bench), *at_first_start(bench), *at_later_start(bench), *lies(bench), *tails(bench),
-        *damages(bench), *young(bench), *folders(bench), *places.make_cases(bench),
+        *segments_while_running(bench), *segments_at_start(bench), *segment_tails(bench), *segment_damages(bench),
+        *moves(moving), *while_running(held), *at_first_start(bench), *at_later_start(held), *lies(bench),
+        *tails(held), *damages(held), *young(held), *folders(bench), *places.make_cases(bench),
     ]
+
+
+def segments_while_running(bench):
+    for call, error, times in [
+        ("write", "EIO", 0), ("write", "EIO", 1), ("write", "ENOSPC", 0), ("write", "short", 0), ("write", "kill", 0),
+        ("sync", "EIO", 0), ("sync", "EIO", 1), ("sync", "ENOSPC", 0), ("sync", "kill", 0),
+    ]:
+        yield injected(
+            bench, f"segments: {'one' if times else 'each'} {call} fails, {error}",
+            f"{call}:{SEGMENTS}:9:{error}:{times}", names=[".segment"])
+    for call, pattern, error in [
+        ("open", DRAFTS, "EMFILE"), ("write", DRAFTS, "short"), ("sync", DRAFTS, "EIO"), ("sync", DRAFTS, "kill"),
+        ("rename", SEGMENTS, "EIO"), ("sync", "consensus", "EIO"), ("sync", "consensus", "kill"),
+    ]:
+        yield injected(
+            bench, f"segments: the next one is begun, and {call} of {pattern} fails, {error}",
+            f"{call}:{pattern}:1:{error}:0", names=["consensus"], large=12)
+    for error in ["EIO", "kill"]:
+        yield injected(
+            bench, f"segments: an old one cannot be removed, {error}", f"unlink:{SEGMENTS}:2:{error}:0",
+            names=[".segment"], large=100)
+
+
+def segments_at_start(bench):
+    for call, error in [("open", "EACCES"), ("read", "EIO"), ("write", "EIO"), ("sync", "EIO")]:
+        yield injected_at_start(
+            bench, f"segments: {call} fails at the start, {error}", f"{call}:{SEGMENTS}:1:{error}:0", names=[".segment"])
+
+
+def segment_tails(bench):
+    """A power failure while a segment is being written. Any of the unsynced sectors may survive."""
+    for words, lost in [
+        ("all sectors", slice(None)), ("the first sector", slice(1)), ("the second sector", slice(1, 2)),
+        ("the last sector", slice(-1, None)), ("every other sector", slice(1, None, 2)),
+    ]:
+        yield torn(
+            bench, f"segments: a power failure during a write loses {words}",
+            lambda path, synced, lost=lost: volumes.lose_sectors(path, synced, lost), SEGMENTS)
+
+
+def segment_damages(bench):
+    hurts = [
+        *HURTS, ("zeros in the middle", lambda path: volumes.blank_sector(path, 0.5)),
+        ("zeros in the last sector", lambda path: volumes.blank_sector(path, 1)),
+        ("noise at its end", volumes.append_noise),
+    ]
+    for pick in [volumes.oldest, volumes.newest]:
+        for words, hurt in hurts:
+            yield damaged(bench, f"segments: the {pick.__name__}: {words}", hurt, SEGMENTS, pick=pick)
+    yield changed(
+        bench, "segments: VOLUME says format 1",
+        lambda volume: volumes.write(volume, "VOLUME", "raftnode volume, format 1\n"), names=["VOLUME/VOLUME"])
+
+
+def moves(bench):
+    """A node that moves its log from RocksDB into segments."""
+    for call, pattern, count, errors in [
+        ("sync", DRAFTS, 1, ["kill"]), ("write", SEGMENTS, 2, ["kill", "short"]), ("sync", SEGMENTS, 1, ["kill", "EIO"]),
+        ("rename", SEGMENTS, 2, ["kill"]), ("write", "VOLUME.new", 1, ["kill", "ENOSPC"]),
+        ("rename", "VOLUME", 1, ["kill", "EIO"]), ("unlink", "consensus/CURRENT", 1, ["kill", "EIO"]),
+        ("unlink", "consensus/IDENTITY", 1, ["kill"]),
+    ]:
+        for error in errors:
+            yield injected(
+                bench, f"move: the {ordinal(count)} {call} of {pattern} fails, {error}",
+                f"{call}:{pattern}:{count}:{error}:0", names=[pattern.split("*")[0].removesuffix(".new")], is_moving=True)
 
 
 def while_running(bench):
@@ -126,11 +200,7 @@ def lies(bench):
 
 def damages(bench):
     """Files of a killed node."""
-    hurts = [
-        *((f"flipped bit, {place}", lambda path, place=place: volumes.flip(path, place)) for place in PLACES),
-        ("cut to half", volumes.cut_half), ("cut by 5 bytes", volumes.cut_few), ("emptied", volumes.empty),
-        ("removed", os.remove),
-    ]
+    hurts = HURTS
     for database in ["consensus", "data-1"]:
         for kind in (["*.log"] if database == "consensus" else []) + ["*.sst", "MANIFEST-*", "CURRENT"]:
             for words, hurt in hurts:
@@ -179,8 +249,8 @@ def folders(bench):
             bench, f"{database}: the whole folder emptied",
             lambda volume, database=database: volumes.empty_folder(f"{volume}/{database}"))
     yield changed(
-        bench, "consensus: all tables removed", lambda volume: volumes.remove_all(volume, "consensus/*.sst"),
-        names=["consensus"])
+        bench and bench.held, "consensus: all tables removed",
+        lambda volume: volumes.remove_all(volume, "consensus/*.sst"), names=["consensus"])
     yield changed(
         bench, "data-1: all tables removed", lambda volume: volumes.remove_all(volume, "data-1/*.sst"),
         names=["data-1"])

@@ -14,13 +14,28 @@ def pick(volume, pattern):
     return min(found, key=lambda path: (-os.path.getsize(path), path))
 
 
+def oldest(volume, pattern):
+    return min(all_of(volume, pattern))
+
+
+def newest(volume, pattern):
+    return max(all_of(volume, pattern))
+
+
+def written(path):
+    """The length of a file, without the zeros that a segment has in advance."""
+    with open(path, "rb") as file:
+        content = file.read()
+    return len(content.rstrip(b"\0") if path.endswith(".segment") else content)
+
+
 def all_of(volume, pattern):
     return [path for path in glob.glob(os.path.join(volume, pattern)) if os.path.isfile(path)]
 
 
 def flip(path, place):
     """Flips one bit. The place is 'beginning', 'middle' or 'end'."""
-    size = os.path.getsize(path)
+    size = written(path)
     offset = {"beginning": 0, "middle": size // 2, "end": size - 1}[place]
     with open(path, "r+b") as file:
         file.seek(offset)
@@ -30,11 +45,11 @@ def flip(path, place):
 
 
 def cut_half(path):
-    os.truncate(path, os.path.getsize(path) // 2)
+    os.truncate(path, written(path) // 2)
 
 
 def cut_few(path):
-    os.truncate(path, os.path.getsize(path) - 5)
+    os.truncate(path, written(path) - 5)
 
 
 def empty(path):
@@ -63,6 +78,24 @@ def blank_record(path, synced, part):
     size = os.path.getsize(path)
     cut_record(path, synced, part)
     os.truncate(path, size)
+
+
+def blank(path, start, end):
+    with open(path, "r+b") as file:
+        file.seek(start)
+        file.write(bytes(end - start))
+
+
+def blank_sector(path, part):
+    """Replaces a sector of the written bytes with zeros."""
+    start = int((written(path) - 1) * part) // 512 * 512
+    blank(path, start, start + 512)
+
+
+def lose_sectors(path, synced, lost):
+    """Replaces a slice of the unsynced sectors with the zeros that they held before."""
+    for start in range(synced // 512 * 512, written(path), 512)[lost]:
+        blank(path, max(start, synced), start + 512)
 
 
 def append_zeros(path):

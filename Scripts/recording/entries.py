@@ -1,5 +1,6 @@
-"""Reads a running node's log entries from the write-ahead log of RocksDB, because no request returns them."""
+"""Reads a running node's log entries from the files of its log, because no request returns them."""
 
+import io
 import struct
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,6 +9,7 @@ from typing import BinaryIO
 BLOCK_BYTES = 32 << 10
 FULL, LAST = 1, 4
 DELETE, PUT, DELETE_RANGE = 0, 1, 15
+SEGMENT_HEAD_BYTES, FRAME_HEADER_BYTES, MARK = 36, 38, 0xA5
 ENTRY_TABLE = b"\0\0\0\0\x12"
 
 
@@ -37,6 +39,10 @@ class WriteAheadFile:
                 batch, self.batch = self.batch, b""
                 yield batch
 
+    def new_puts(self) -> Iterator[tuple[bytes, bytes]]:
+        for batch in self.new_batches():
+            yield from puts(batch)
+
 
 def puts(batch: bytes) -> Iterator[tuple[bytes, bytes]]:
     offset = 12
@@ -59,21 +65,49 @@ def puts(batch: bytes) -> Iterator[tuple[bytes, bytes]]:
             yield texts[0], texts[1]
 
 
+class SegmentFile:
+    """A segment that still grows, as in Docs/internals/segments.md."""
+
+    def __init__(self, path: Path) -> None:
+        self.file: BinaryIO = path.open("rb", buffering=0)
+        self.offset = SEGMENT_HEAD_BYTES
+
+    def new_puts(self) -> Iterator[tuple[bytes, bytes]]:
+        while True:
+            self.file.seek(self.offset)
+            header = self.file.read(FRAME_HEADER_BYTES)
+            if len(header) < FRAME_HEADER_BYTES or header[-1] != MARK:
+                return
+            length = int.from_bytes(header[1:9], "little")
+            body = self.file.read(length)
+            if len(body) < length or body[-1] != MARK:
+                return
+            self.offset += FRAME_HEADER_BYTES + length
+            changes = io.BytesIO(body)
+            while (kind := changes.read(1)[0]) != MARK:
+                texts = [changes.read(int.from_bytes(changes.read(4), "little")) for _ in range(1 if kind == 2 else 2)]
+                if kind == 1:
+                    yield texts[0], texts[1]
+
+
 class LogFollower:
     """The entries of a volume, as in the disk format, without version and checksum."""
 
     def __init__(self, volume: Path) -> None:
         self.folder = volume / "consensus"
-        self.files: dict[Path, WriteAheadFile] = {}
+        self.files: dict[Path, WriteAheadFile | SegmentFile] = {}
+        self.last = 0
 
     def new_entries(self) -> Iterator[tuple[int, bytes]]:
-        for path in sorted(set(self.folder.glob("*.log")) - set(self.files)):
-            self.files[path] = WriteAheadFile(path)
+        for pattern, kind in (("*.log", WriteAheadFile), ("*.segment", SegmentFile)):
+            for path in sorted(set(self.folder.glob(pattern)) - set(self.files)):
+                self.files[path] = kind(path)
         for file in self.files.values():
-            for batch in file.new_batches():
-                for key, value in puts(batch):
-                    if key.startswith(ENTRY_TABLE):
-                        yield int.from_bytes(key[5:]), value[5:]
+            for key, value in file.new_puts():
+                # The move into segments writes all entries again.
+                if key.startswith(ENTRY_TABLE) and (index := int.from_bytes(key[5:])) > self.last:
+                    self.last = index
+                    yield index, value[5:]
 
 
 def operations(entry: bytes) -> list[int]:

@@ -114,7 +114,7 @@ extension EndToEnd {
       try node.awaitLeader()
       try node.insist(on: Request.put("k", "1"))
       let names = try FileManager.default.subpathsOfDirectory(atPath: folder.path)
-      #expect(names.contains("consensus/CURRENT"))
+      #expect(names.contains("consensus/00000001.segment"))
       for name in names {
         // The database may remove files during the loop.
         guard let attributes = try? FileManager.default.attributesOfItem(atPath: "\(folder.path)/\(name)"),

@@ -102,11 +102,12 @@ extension EndToEnd {
         let volume = try #require(damaged.volume)
         let folder = "\(volume)/consensus"
         let names = try FileManager.default.contentsOfDirectory(atPath: folder).filter {
-          $0.hasSuffix(".log")
+          $0.hasSuffix(".segment")
         }
         let file = URL(filePath: "\(folder)/\(try #require(names.max()))")
         var bytes = try Data(contentsOf: file)
-        bytes[bytes.count / 2] ^= 1
+        // The file ends in zeros that are not used yet.
+        bytes[try #require(bytes.lastIndex { $0 != 0 }) / 2] ^= 1
         try bytes.write(to: file)
 
         try damaged.startAgain()

@@ -83,8 +83,8 @@ struct VolumeTests {
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     _ = try Volume.open(VolumeOptions(path: path))
-    try "raftnode volume, format 2\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
-    #expect(reason(path).contains("is of format 2, and this version reads format 1"))
+    try "raftnode volume, format 3\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
+    #expect(reason(path).contains("is of format 3, and this version reads formats 1 and 2"))
     try "something\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
     #expect(reason(path).contains("VOLUME does not say"))
   }

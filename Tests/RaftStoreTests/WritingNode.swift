@@ -33,6 +33,8 @@ enum Step: Sendable {
   case append(Int, after: EntryID, term: UInt64, commit: UInt64 = 1)
   /// Receives a configuration entry from a leader, to follow `after`.
   case configure(after: EntryID, term: UInt64)
+  /// Receives a configuration entry that raises the feature level.
+  case raise(to: UInt8, after: EntryID, term: UInt64)
   /// Receives a candidate's request, and grants the vote.
   case vote(term: UInt64, for: UInt64)
   /// Saves a snapshot of the state machine.
@@ -48,7 +50,7 @@ enum Step: Sendable {
   /// Whether the step's effect is durable when the step returns.
   var isPromise: Bool {
     switch self {
-    case .found, .append, .configure, .vote, .save: true
+    case .found, .append, .configure, .raise, .vote, .save: true
     case .receive(_, let count, let pieces, _, let isSound): isSound && pieces.reduce(0, +) == count
     case .compact, .retain: false
     }
@@ -101,6 +103,10 @@ struct WritingNode {
         commit: commit)
     case .configure(let previous, let term):
       try append([.configuration(Self.laterConfiguration)], after: previous, term: term, commit: 1)
+    case .raise(let level, let previous, let term):
+      let raised = try Configuration(
+        members: Self.configuration.members, voters: Self.configuration.voters, level: level)
+      try append([.configuration(raised)], after: previous, term: term, commit: 1)
     case .vote(let term, let candidate):
       let request = RequestVote(
         campaignTerm: Term(term), lastEntry: entryID(term - 1, 1000), isPreVote: false, isTransfer: true)

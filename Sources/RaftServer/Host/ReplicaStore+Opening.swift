@@ -13,7 +13,7 @@ extension ReplicaStore {
 
   /// Opens the store on a separate thread, so that nothing else has to wait.
   func open<Machine>(
-    blank: Applier<Machine>, address: String, newNode: NodeID
+    blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
   ) async throws -> OpenedStore<Machine> {
     try await withCheckedThrowingContinuation {
       (done: CheckedContinuation<OpenedStore<Machine>, any Error>) in
@@ -23,7 +23,8 @@ extension ReplicaStore {
             switch self {
             case .memory: MemoryLogStore()
             case .durable(let options):
-              try Volume.open(options, keepsState: Machine.self is any StoredStateMachine.Type)
+              try Volume.open(
+                options.adapted(to: replica), keepsState: Machine.self is any StoredStateMachine.Type)
             case .custom(_, let open): try open()
             }
           done.resume(
@@ -33,5 +34,20 @@ extension ReplicaStore {
         }
       }
     }
+  }
+}
+
+extension FeatureLevel {
+  /// The level from which a volume keeps its log in segment files.
+  static let ofSegments: UInt8 = 6
+}
+
+extension VolumeOptions {
+  /// Returns options that let the volume change its format, unless the operator wants to keep a way back.
+  fileprivate func adapted(to replica: ReplicaOptions) -> VolumeOptions {
+    var options = self
+    let mayMove = replica.heldLevel == nil && replica.featureLevel >= FeatureLevel.ofSegments
+    options.segmentsLevel = mayMove ? FeatureLevel.ofSegments : nil
+    return options
   }
 }

@@ -83,7 +83,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     var memberFile: MemberFile?
     if case .memory(let path?) = store { memberFile = try MemberFile(at: path, for: endpoint.description) }
     let opened = try await store.open(
-      blank: blank, address: endpoint.description, newNode: NodeID(max(random.next(), 1)))
+      blank: blank, address: endpoint.description, newNode: NodeID(max(random.next(), 1)), options: options)
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: memberFile, options: options,
       random: random, loop: loop)

@@ -43,6 +43,8 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   let synced: SyncedCount?
   /// The mark that detects the loss of unsynced writes, or nil if there is none.
   let unsynced: UnsyncedMark?
+  /// The log of a volume, and the feature level at which it moves into segments; nil if no move is due.
+  var move: (log: VolumeLog, level: UInt8)?
   /// The number of writes of term, vote and entries so far.
   var writes: UInt64 = 0
   /// The newest generation of a state.
@@ -97,6 +99,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     for entry in state.entries { put(entry) }
     try commitBatch()
     isFounded = true
+    try moveIfDue()
   }
 
   /// Makes a write durable with one batch and one sync.
@@ -124,6 +127,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
       try commitBatch(isEssential: isEssential)
       if isEssential { synced?.note(writes) }
       if snapshot != nil { try states?.removeAll(but: base.state) }
+      try moveIfDue()
     } catch {
       write.abandon()
       throw error
@@ -188,6 +192,17 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     guard after >= base.base.index, through <= lastIndex, after <= through else { return nil }
     let entries = try readEntries(from: after.next, to: through.next)
     return entries.count == after.distance(to: through) ? entries[...] : nil
+  }
+
+  /// Moves the log into segments once the level is committed, because no older version can run from then on.
+  /// Counter-example to moving when the entry arrives: the next leader drops it, and the operator goes back.
+  private mutating func moveIfDue() throws(StoreError) {
+    guard let (log, level) = move,
+      let committed = configurations.last(where: { $0.index <= commitIndex }) ?? base.baseConfiguration,
+      committed.configuration.level >= level
+    else { return }
+    try change { _ throws(StoreError) in try log.moveToSegments() }
+    move = nil
   }
 
   // MARK: - Records

@@ -45,6 +45,10 @@ enum StoredKey {
     return (number(in: key, at: 5), number(in: key, at: 13))
   }
 
+  static func isEntry(_ key: Bytes) -> Bool {
+    key.count == 13 && key[4] == Table.entry.rawValue && key[0] | key[1] | key[2] | key[3] == 0
+  }
+
   static func isPiece(_ key: Bytes) -> Bool { key.starts(with: self.key(.piece, [])) }
 
   private static func key(_ table: Table, _ numbers: [UInt64]) -> Bytes {

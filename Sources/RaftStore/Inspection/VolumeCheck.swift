@@ -13,6 +13,8 @@ package struct VolumeCheck {
   private var state: StateRecord?
   /// The log entry at the index of the last applied entry.
   private var atApplied: EntryID?
+  /// The explanation if synced writes are missing.
+  private var shortLogCause = "it has been cut, or put back from a copy"
 
   /// The number of records between two progress messages.
   private static let recordsPerWord = 10_000
@@ -42,7 +44,8 @@ package struct VolumeCheck {
 
   private mutating func run() {
     countFiles()
-    guard let consensus = open("consensus") else { return }
+    let opened: (any OrderedView)? = folder.format == .segments ? openSegments() : open("consensus")
+    guard let consensus = opened else { return }
     readRecords(in: consensus)
     checkState()
     if base != nil { checkLog(in: consensus) }
@@ -60,6 +63,26 @@ package struct VolumeCheck {
         report.files.append(.init(name: name, try VolumeFolder.sizes(in: "\(folder.path)/\(name)")))
       }
     } catch { report.note(error) }
+  }
+
+  private mutating func openSegments() -> SegmentLog? {
+    tell("the files in consensus")
+    var ending: SegmentLog.Ending?
+    do throws(StoreError) {
+      let log = try SegmentLog(in: SystemFolder(path: "\(folder.path)/consensus")) { _, found in
+        ending = found
+        return false
+      }
+      if let ending { shortLogCause = ending.cause }
+      if let ending, ending.isTorn {
+        report.notes.append(
+          "\(ending.file) ends in an unfinished write at byte \(ending.offset), which is ignored")
+      }
+      return log
+    } catch {
+      report.note(error)
+      return nil
+    }
   }
 
   private mutating func open(_ name: String) -> RocksDatabase? {
@@ -97,7 +120,7 @@ package struct VolumeCheck {
 
   // MARK: - Consensus
 
-  private mutating func readRecords(in consensus: RocksDatabase) {
+  private mutating func readRecords(in consensus: any OrderedView) {
     tell("records of the node")
     report.identity = read(StoredKey.identity, "the record of the node's identity", in: consensus) {
       reader throws(MalformedBytes) in try NodeIdentity(from: &reader)
@@ -126,7 +149,7 @@ package struct VolumeCheck {
   }
 
   private mutating func read<Content>(
-    _ key: Bytes, _ name: String, in database: RocksDatabase,
+    _ key: Bytes, _ name: String, in database: any OrderedView,
     _ content: (inout ByteReader) throws(MalformedBytes) -> Content
   ) -> Content? {
     do throws(StoreError) {
@@ -138,7 +161,7 @@ package struct VolumeCheck {
     }
   }
 
-  private mutating func checkLog(in consensus: RocksDatabase) {
+  private mutating func checkLog(in consensus: any OrderedView) {
     guard let base else { return }
     var log = LogWalk(from: base.base)
     scan(consensus, "entries of the log", from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) {
@@ -161,7 +184,7 @@ package struct VolumeCheck {
     report.last = log.last
   }
 
-  private mutating func checkOtherRecords(in consensus: RocksDatabase) {
+  private mutating func checkOtherRecords(in consensus: any OrderedView) {
     if base == nil, state == nil, report.isSound {
       scan(consensus, "entries of the log", from: StoredKey.entry(.zero), to: StoredKey.entriesEnd) {
         check, _, _ throws(StoreError) in
@@ -193,8 +216,8 @@ package struct VolumeCheck {
     }
     if let synced = VolumeFolder.syncedCount(in: folder.path), synced > state.writes {
       report.note(
-        "the last \(synced - state.writes) of \(synced) writes to the log are gone, though they were synced: it has been cut, "
-          + "or put back from a copy")
+        "the last \(synced - state.writes) of \(synced) writes to the log are gone, though they were synced: "
+          + shortLogCause)
     }
     guard let configuration = report.configuration else {
       return report.note("no configuration is known: neither at the log's beginning nor in it")
@@ -280,7 +303,7 @@ package struct VolumeCheck {
 
   /// Visits records and reports any defects.
   private mutating func scan(
-    _ database: RocksDatabase, _ what: String, from lower: Bytes, to upper: Bytes?,
+    _ database: any OrderedView, _ what: String, from lower: Bytes, to upper: Bytes?,
     _ visit: (inout VolumeCheck, Bytes, Bytes) throws(StoreError) -> Void
   ) {
     var count = 0

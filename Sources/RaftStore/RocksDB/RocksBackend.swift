@@ -1,47 +1,74 @@
 import RaftCore
 
-/// A RocksDB database as an ordered store.
+/// A store of a ``Volume``. It is a RocksDB database, except for a log that has moved into segment files.
 public struct RocksBackend: OrderedStore {
-  let database: RocksDatabase
-  /// The locked folder. It is kept as long as the database is open.
-  private let folder: VolumeFolder
+  private enum Storage {
+    case database(RocksDatabase)
+    case log(VolumeLog)
+  }
+
+  private let storage: Storage
   private var copies = 0
 
-  init(_ database: RocksDatabase, in folder: VolumeFolder) {
-    self.database = database
-    self.folder = folder
-  }
+  init(_ database: RocksDatabase) { storage = .database(database) }
+
+  init(_ log: VolumeLog) { storage = .log(log) }
 
   /// Returns the value of `key`, or nil if there is none.
-  public func get(_ key: Bytes) throws(StoreError) -> Bytes? { try database.get(key) }
+  public func get(_ key: Bytes) throws(StoreError) -> Bytes? {
+    switch storage {
+    case .database(let database): try database.get(key)
+    case .log(let log): try log.read { pairs throws(StoreError) in try pairs.get(key) }
+    }
+  }
 
   /// Applies all changes in the batch.
-  public mutating func apply(_ batch: WriteBatch) throws(StoreError) {
-    try database.write(batch, isSynced: false)
-  }
+  public mutating func apply(_ batch: WriteBatch) throws(StoreError) { try write(batch, isSynced: false) }
 
   /// Visits the pairs with `lower <= key < upper` in ascending order.
   public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) throws(StoreError) {
-    try database.scan(from: lower, to: upper, visit)
+    switch storage {
+    case .database(let database): try database.scan(from: lower, to: upper, visit)
+    case .log(let log):
+      try log.read { pairs throws(StoreError) in try pairs.scan(from: lower, to: upper, visit) }
+    }
   }
 
   /// Applies all changes in the batch. Returns once they are on the device, after one write to the log and
   /// one sync.
-  public mutating func commit(_ batch: WriteBatch) throws(StoreError) {
-    try database.write(batch, isSynced: true)
-  }
+  public mutating func commit(_ batch: WriteBatch) throws(StoreError) { try write(batch, isSynced: true) }
 
   /// Returns once the write-ahead log is on the device.
-  public mutating func sync() throws(StoreError) { try database.syncLog() }
+  public mutating func sync() throws(StoreError) {
+    switch storage {
+    case .database(let database): try database.syncLog()
+    case .log(let log): try log.sync()
+    }
+  }
 
-  /// Returns once everything is in files outside the log.
-  public mutating func flush() throws(StoreError) { try database.flush() }
+  /// Returns once everything is on the device, even without a write-ahead log.
+  public mutating func flush() throws(StoreError) {
+    switch storage {
+    case .database(let database): try database.flush()
+    case .log(let log): try log.sync()
+    }
+  }
 
   /// Creates a folder next to the database with everything applied so far.
+  ///
+  /// - Throws: ``StoreError``, also for the log, because a node must never start from a copy of it.
   public mutating func checkpoint() throws(StoreError) -> String {
+    guard case .database(let database) = storage else { throw .failed("a node's log is never copied") }
     copies += 1
     let folder = "\(database.path)-copy-\(copies)"
     try database.checkpoint(to: folder)
     return folder
+  }
+
+  private func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
+    switch storage {
+    case .database(let database): try database.write(batch, isSynced: isSynced)
+    case .log(let log): try log.write(batch, isSynced: isSynced)
+    }
   }
 }

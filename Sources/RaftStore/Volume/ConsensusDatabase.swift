@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Opens the consensus store of a volume that keeps it in RocksDB.
+/// The consensus store of a volume of format 1, which keeps it in RocksDB.
 enum ConsensusDatabase {
   /// Opens the database, unless synced writes are missing from it.
   ///
@@ -8,7 +8,7 @@ enum ConsensusDatabase {
   /// read first. Counter-example: a copy of the folder was interrupted. The node refuses to start, and still
   /// does after the file has been copied again.
   static func open(
-    at path: String, writeBufferBytes: Int, _ synced: SyncedCount
+    at path: String, writeBufferBytes: Int, holding volume: VolumeFolder, _ synced: SyncedCount
   ) throws(StoreError) -> RocksDatabase {
     let options = RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
     if synced.value > 0 {
@@ -20,7 +20,18 @@ enum ConsensusDatabase {
         try synced.expectAll(in: MemoryBackend(), ending)
       }
     }
-    return try LogFiles.openDatabase(at: path, options)
+    return try LogFiles.openDatabase(at: path, options, holding: volume)
+  }
+
+  /// Removes the files of a closed database, and nothing else in their folder.
+  static func remove(from folder: SystemFolder) throws(StoreError) {
+    for name in try folder.names()
+    where ["CURRENT", "IDENTITY", "LOCK", "LOG"].contains(name)
+      || ["LOG.old.", "MANIFEST-", "OPTIONS-"].contains(where: name.hasPrefix)
+      || [".log", ".sst", ".dbtmp"].contains(where: name.hasSuffix)
+    {
+      try folder.remove(name)
+    }
   }
 
   private static func read(
@@ -32,7 +43,9 @@ enum ConsensusDatabase {
       return try LogFiles.openDatabase(at: path, options)
     } catch {
       guard case .corrupt(let reason) = error, let damage = try files.firstDamage() else { throw error }
-      guard damage.isTorn else { throw .corrupt("\(damage.file) is damaged at byte \(damage.offset): \(reason)") }
+      guard damage.isTorn else {
+        throw .corrupt("\(damage.file) is damaged at byte \(damage.offset): \(reason)")
+      }
       try LogFiles.cut(damage.file, at: damage.offset)
       return try LogFiles.openDatabase(at: path, options)
     }

@@ -11,6 +11,9 @@ public struct VolumeOptions: Hashable, Sendable {
   /// Whether writes are on the device before they are proved durable. Default true. Use false only for
   /// disposable data. Terms and votes are synced in either case.
   public var isSynced = true
+  /// The feature level from which the log is kept in segment files, which older versions can't read. If it is
+  /// nil, the volume keeps its format.
+  package var segmentsLevel: UInt8?
 
   /// Creates the default options for a folder.
   public init(path: String) { self.path = path }
@@ -44,16 +47,17 @@ public enum Volume {
     guard isSupported else { throw unsupported }
     let folder = try VolumeFolder(at: options.path)
     let synced = try SyncedCount(in: options.path)
-    let consensus = try ConsensusDatabase.open(
-      at: options.path + "/consensus", writeBufferBytes: options.writeBufferBytes, synced)
+    let log = try VolumeLog(in: folder, writeBufferBytes: options.writeBufferBytes, synced)
     let snapshots = try LogFiles.openDatabase(
-      at: options.path + "/snapshots",
-      .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20))
+      at: options.path + "/snapshots", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20),
+      holding: folder)
     try VolumeFolder.syncFolder(options.path)
-    return DurableStore(
-      consensus: RocksBackend(consensus, in: folder), data: RocksBackend(snapshots, in: folder),
+    var store = DurableStore(
+      consensus: RocksBackend(log), data: RocksBackend(snapshots),
       states: keepsState ? try StateFolders(in: folder, options) : nil, isSynced: options.isSynced,
       synced: synced, unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
+    store.move = options.segmentsLevel.map { (log, $0) }
+    return store
   }
 }
 

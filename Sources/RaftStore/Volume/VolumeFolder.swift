@@ -2,10 +2,15 @@ import RaftSystem
 
 /// A node's folder. This object creates it, marks it, and locks it against other processes.
 ///
-/// `@unchecked Sendable` because nothing in it changes, and the lock belongs to the open file.
+/// `@unchecked Sendable` because nothing in it changes once it is open, and the lock belongs to the open file.
 package final class VolumeFolder: @unchecked Sendable {
-  /// The only format so far.
-  static let format = 1
+  /// The formats, which differ in the files of the consensus store.
+  enum Format: Int {
+    /// The format of new volumes, and the only one that versions 0.2 and 0.3 read.
+    case database = 1
+    case segments = 2
+  }
+
   /// The name of a backup that is downloaded into the folder in which it will be restored.
   package static let download = "backup.fetched"
   private static let mark = "raftnode volume, format "
@@ -13,6 +18,8 @@ package final class VolumeFolder: @unchecked Sendable {
   let path: String
   /// The open lock file, which holds the lock.
   private let lock: Int32
+  /// The format at the time of opening.
+  private(set) var format = Format.database
 
   /// Creates or opens a folder.
   ///
@@ -22,7 +29,7 @@ package final class VolumeFolder: @unchecked Sendable {
     try Self.makeFolder(path)
     lock = try Self.takeLock(path)
     // If this throws, the lock is released along with this object.
-    try Self.checkMark(path)
+    format = try Self.checkMark(path)
   }
 
   /// Locks a folder without changing anything in it.
@@ -30,10 +37,13 @@ package final class VolumeFolder: @unchecked Sendable {
   /// - Throws: ``VolumeRefusal`` if it is not a volume or is in use.
   init(reading path: String) throws(VolumeRefusal) {
     self.path = path
+    _ = try Self.format(reading: path)
     lock = try Self.takeLock(reading: path)
+    // A node may have changed the format until the lock was taken.
+    format = try Self.format(reading: path)
   }
 
-  private static func takeLock(reading path: String) throws(VolumeRefusal) -> Int32 {
+  private static func format(reading path: String) throws(VolumeRefusal) -> Format {
     var status = stat()
     guard stat(path, &status) == 0 else { throw .noVolume("the folder \(path) cannot be read: \(reason)") }
     guard status.st_mode & S_IFMT == S_IFDIR else { throw .noVolume("\(path) is no folder") }
@@ -46,9 +56,15 @@ package final class VolumeFolder: @unchecked Sendable {
     guard line.hasPrefix(mark), let number = Int(line.dropFirst(mark.count)) else {
       throw .noVolume("\(path)/VOLUME does not say what \(path) is")
     }
-    guard number == format else {
-      throw .noVolume("\(path) is of format \(number), and this version reads format \(format)")
-    }
+    guard let format = Format(rawValue: number) else { throw .noVolume(unknown(number, path)) }
+    return format
+  }
+
+  private static func unknown(_ format: Int, _ path: String) -> String {
+    "\(path) is of format \(format), and this version reads formats 1 and 2"
+  }
+
+  private static func takeLock(reading path: String) throws(VolumeRefusal) -> Int32 {
     // A volume that was never opened, or was copied without the lock file, is not in use.
     let descriptor = open("\(path)/LOCK", O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
@@ -116,26 +132,29 @@ package final class VolumeFolder: @unchecked Sendable {
   }
 
   /// Checks the mark, or writes it into an empty folder.
-  private static func checkMark(_ path: String) throws(StoreError) {
+  private static func checkMark(_ path: String) throws(StoreError) -> Format {
     let file = "\(path)/VOLUME"
     guard let text = try contents(of: file) else {
       if let name = try firstForeignName(in: path) {
         throw .failed(
           "\(path) holds '\(name)' and no file VOLUME: it is not a folder of raftnode; name an empty one")
       }
-      return try writeMark(path)
+      try writeMark(path, .database)
+      return .database
     }
     let line = text.prefix { $0 != "\n" }
     guard line.hasPrefix(mark), let number = Int(line.dropFirst(mark.count)) else {
       throw .corrupt("\(file) does not say what \(path) is")
     }
-    guard number == format else {
-      throw .failed("\(path) is of format \(number), and this version reads format \(format)")
-    }
+    guard let format = Format(rawValue: number) else { throw .failed(unknown(number, path)) }
+    return format
   }
 
-  private static func writeMark(_ path: String) throws(StoreError) {
-    try PrivateFile.replace("\(path)/VOLUME", with: "\(mark)\(format)\n")
+  /// Changes the format atomically and durably.
+  func mark(as format: Format) throws(StoreError) { try Self.writeMark(path, format) }
+
+  private static func writeMark(_ path: String, _ format: Format) throws(StoreError) {
+    try PrivateFile.replace("\(path)/VOLUME", with: "\(mark)\(format.rawValue)\n")
   }
 
   private static func contents(of file: String) throws(StoreError) -> String? {

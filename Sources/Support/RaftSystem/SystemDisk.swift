@@ -13,6 +13,15 @@ package enum SystemDisk {
     #endif
   }
 
+  /// Waits as ``sync(_:)`` does, but not for the time of the file's last modification.
+  package static func syncData(_ descriptor: Int32) -> Int32 {
+    #if canImport(Darwin)
+    sync(descriptor)
+    #else
+    fdatasync(descriptor)
+    #endif
+  }
+
   /// Starts writing part of a file to the device, without waiting for it. This guarantees nothing, and may
   /// fail.
   package static func beginSync(_ descriptor: Int32, from offset: UInt64, bytes: UInt64) {

@@ -1,0 +1,113 @@
+import RaftCore
+import RaftSystem
+
+/// The folder of a ``SegmentLog``. Tests replace it with one that can lose power.
+package protocol SegmentFolder: Sendable {
+  /// The path, for messages.
+  var path: String { get }
+
+  /// Returns the names of all files.
+  func names() throws(StoreError) -> [String]
+
+  /// Returns the part of `range` that a file has.
+  func read(_ name: String, _ range: Range<Int>) throws(StoreError) -> Bytes
+
+  /// Opens a file for writing. If it `isNew`, it is created, and its name must be unused.
+  func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile
+
+  func rename(_ name: String, to new: String) throws(StoreError)
+
+  func remove(_ name: String) throws(StoreError)
+
+  /// Makes the names durable.
+  func sync() throws(StoreError)
+}
+
+/// A file that is open for writing.
+package protocol SegmentFile: AnyObject, Sendable {
+  func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError)
+
+  /// Makes the contents and the length durable.
+  func sync() throws(StoreError)
+}
+
+/// A folder of the file system.
+package struct SystemFolder: SegmentFolder {
+  package let path: String
+
+  package init(path: String) { self.path = path }
+
+  package func names() throws(StoreError) -> [String] { try VolumeFolder.names(in: path) }
+
+  package func read(_ name: String, _ range: Range<Int>) throws(StoreError) -> Bytes {
+    let file = "\(path)/\(name)"
+    let descriptor = RaftSystem.open(file, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { throw failure(file, "read") }
+    defer { close(descriptor) }
+    var status = stat()
+    guard fstat(descriptor, &status) == 0 else { throw failure(file, "read") }
+    let wanted = range.clamped(to: 0..<Int(status.st_size))
+    var (bytes, done) = (Bytes(repeating: 0, count: wanted.count), 0)
+    while done < wanted.count {
+      let step = bytes.withUnsafeMutableBytes {
+        pread(
+          descriptor, $0.baseAddress?.advanced(by: done), $0.count - done, off_t(wanted.lowerBound + done))
+      }
+      if step < 0, errno == EINTR { continue }
+      guard step >= 0 else { throw failure(file, "read") }
+      guard step > 0 else { return Bytes(bytes[..<done]) }
+      done += step
+    }
+    return bytes
+  }
+
+  package func open(_ name: String, isNew: Bool) throws(StoreError) -> any SegmentFile {
+    let file = "\(path)/\(name)"
+    let flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (isNew ? O_CREAT | O_EXCL : 0)
+    let descriptor = RaftSystem.open(file, flags, 0o600)
+    guard descriptor >= 0 else { throw failure(file, isNew ? "made" : "opened") }
+    return SystemFile(descriptor, path: file)
+  }
+
+  package func rename(_ name: String, to new: String) throws(StoreError) {
+    let (from, to) = ("\(path)/\(name)", "\(path)/\(new)")
+    guard RaftSystem.rename(from, to) == 0 else { throw failure(from, "renamed") }
+  }
+
+  package func remove(_ name: String) throws(StoreError) {
+    let file = "\(path)/\(name)"
+    guard unlink(file) == 0 || errno == ENOENT else { throw failure(file, "removed") }
+  }
+
+  package func sync() throws(StoreError) { try VolumeFolder.syncFolder(path) }
+}
+
+private final class SystemFile: SegmentFile {
+  private let descriptor: Int32
+  private let path: String
+
+  init(_ descriptor: Int32, path: String) { (self.descriptor, self.path) = (descriptor, path) }
+
+  deinit { close(descriptor) }
+
+  func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError) {
+    var done = 0
+    while done < bytes.count {
+      let step = bytes.withUnsafeBytes {
+        pwrite(descriptor, $0.baseAddress?.advanced(by: done), $0.count - done, off_t(offset + done))
+      }
+      if step < 0, errno == EINTR { continue }
+      guard step > 0 else { throw failure(path, "written") }
+      done += step
+    }
+  }
+
+  func sync() throws(StoreError) {
+    guard SystemDisk.syncData(descriptor) == 0 else { throw failure(path, "synced") }
+  }
+}
+
+private func failure(_ path: String, _ verb: String) -> StoreError {
+  let reason = String(cString: strerror(errno))
+  return .failed("the file \(path) cannot be \(verb): \(reason)")
+}

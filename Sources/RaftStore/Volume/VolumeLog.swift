@@ -1,0 +1,109 @@
+import RaftCore
+import Synchronization
+
+/// The consensus store of a volume, in the folder `consensus`. It is a RocksDB database in format 1, and
+/// a ``SegmentLog`` in format 2.
+final class VolumeLog: Sendable {
+  private enum Storage {
+    case database(RocksDatabase)
+    case segments(SegmentLog)
+  }
+
+  private let path: String
+  private let volume: VolumeFolder
+  private let storage: Mutex<Storage>
+
+  /// Opens the store, unless it is damaged or lacks synced writes.
+  init(in volume: VolumeFolder, writeBufferBytes: Int, _ synced: SyncedCount) throws(StoreError) {
+    let path = "\(volume.path)/consensus"
+    let folder = SystemFolder(path: path)
+    let opened: Storage
+    switch volume.format {
+    case .database:
+      if VolumeFolder.isFolder(path) { try Self.expectDatabase(in: folder, volume) }
+      opened = .database(
+        try ConsensusDatabase.open(at: path, writeBufferBytes: writeBufferBytes, holding: volume, synced))
+      // Any segments are left from a move that was interrupted.
+      try SegmentLog.removeSegments(in: folder)
+    case .segments: opened = .segments(try Self.openSegments(in: folder, volume, synced))
+    }
+    self.path = path
+    self.volume = volume
+    storage = Mutex(opened)
+  }
+
+  private static func openSegments(
+    in folder: SystemFolder, _ volume: VolumeFolder, _ synced: SyncedCount
+  ) throws(StoreError) -> SegmentLog {
+    let log = try SegmentLog(in: folder) { log, ending throws(StoreError) in
+      try synced.expectAll(in: log, ending.cause)
+      return true
+    }
+    // The former process may have ended before the new format was durable.
+    try VolumeFolder.syncFolder(volume.path)
+    try ConsensusDatabase.remove(from: folder)
+    return log
+  }
+
+  private static func expectDatabase(in folder: SystemFolder, _ volume: VolumeFolder) throws(StoreError) {
+    let names = try folder.names()
+    // Without the database, the segments are the only log.
+    guard names.contains("CURRENT") || names.allSatisfy({ SegmentName.number(in: $0) == nil }) else {
+      throw .corrupt(
+        "\(volume.path)/VOLUME says format 1, and \(folder.path) holds the files of format 2: VOLUME has been put "
+          + "back from a copy, or \(folder.path)/CURRENT is missing")
+    }
+  }
+
+  /// Moves the store from the database into segments, unless it is there already.
+  ///
+  /// The file `VOLUME` switches. Until it does, the segments mean nothing, and afterwards the database doesn't.
+  /// The next start removes whichever is left over.
+  func moveToSegments() throws(StoreError) {
+    let folder = SystemFolder(path: path)
+    let hasMoved = try storage.withLock { storage throws(StoreError) in
+      guard case .database(let database) = storage else { return false }
+      let log: SegmentLog
+      do throws(StoreError) {
+        log = try SegmentLog(copying: database, to: folder)
+      } catch {
+        // They may be what has filled the disk.
+        try? SegmentLog.removeSegments(in: folder)
+        throw error
+      }
+      try volume.mark(as: .segments)
+      storage = .segments(log)
+      return true
+    }
+    if hasMoved { try ConsensusDatabase.remove(from: folder) }
+  }
+
+  func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
+    try storage.withLock { storage throws(StoreError) in
+      switch storage {
+      case .database(let database): try database.write(batch, isSynced: isSynced)
+      case .segments(let log): try log.write(batch, isSynced: isSynced)
+      }
+    }
+  }
+
+  func sync() throws(StoreError) {
+    try storage.withLock { storage throws(StoreError) in
+      switch storage {
+      case .database(let database): try database.syncLog()
+      case .segments(let log): try log.sync()
+      }
+    }
+  }
+
+  /// Calls `body` with the pairs. It must not use this store in any other way.
+  func read<Value>(_ body: (any OrderedView) throws(StoreError) -> Value) throws(StoreError) -> Value
+  where Value: Sendable {
+    try storage.withLock { storage throws(StoreError) in
+      switch storage {
+      case .database(let database): try body(database)
+      case .segments(let log): try body(log)
+      }
+    }
+  }
+}
