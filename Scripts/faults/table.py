@@ -88,7 +88,8 @@ def moves(bench):
         for error in errors:
             yield injected(
                 bench, f"move: the {ordinal(count)} {call} of {pattern} fails, {error}",
-                f"{call}:{pattern}:{count}:{error}:0", names=[pattern.split("*")[0].removesuffix(".new")], is_moving=True)
+                f"{call}:{pattern}:{count}:{error}:0", names=[pattern.split("*")[0].removesuffix(".new")], is_moving=True,
+                may_survive=pattern == SEGMENTS)
 
 
 def while_running(bench):

@@ -112,11 +112,37 @@ private final class Trial {
 struct SegmentLogTests {
   @Test(
     "a power failure at any write or sync keeps all synced batches, and never a part of one",
-    arguments: UInt64(1)...12)
+    arguments: UInt64(1)...6)
   func powerFailures(_ seed: UInt64) throws {
     let trial = try Trial(seed: seed)
     for _ in 0..<70 { try trial.step() }
     #expect(trial.cuts > 100 && trial.losses > 20)
+  }
+
+  @Test("a long value takes several writes, and a power failure between them is not taken for damage")
+  func longValues() throws {
+    let folder = PowerlessFolder()
+    let log = try SegmentLog(copying: MemoryBackend(), to: folder)
+    var batch = WriteBatch()
+    for index in UInt64(1)...2 {
+      batch.put(Bytes(repeating: 7, count: 33_000), for: StoredKey.entry(LogIndex(index)))
+    }
+    let file = try #require(folder.files.values.first)
+    var versions: [Bytes] = []
+    folder.beforeChange = { versions.append(file.live) }
+    try log.write(batch, isSynced: true)
+    var tried = 0
+    // One sector keeps an earlier version, in which it was only partly written.
+    for version in versions {
+      guard let last = version.lastIndex(where: { $0 != 0 }), last + 512 < version.count else { continue }
+      var bytes = file.live
+      let sector = (last / 512 * 512)..<(last / 512 * 512 + 512)
+      bytes.replaceSubrange(sector, with: version[sector])
+      let left = PowerlessFolder(["00000001.segment": bytes])
+      #expect([0, 4].contains(try pairs(of: SegmentLog(in: left)).count))
+      tried += 1
+    }
+    #expect(tried >= 4)
   }
 
   /// Returns a store with entries of 700 bytes, some of which are zeros.

@@ -94,6 +94,32 @@ struct VolumeMoveTests {
     #expect(try names() == ["00000001.segment"])
   }
 
+  @Test("waits for the next start if the copy fails, and the node continues")
+  func postponed() throws {
+    try prepare()
+    let obstacle = path + "/consensus/00000001.segment.new"
+    do {
+      var node = try WritingNode(open(path, movingAt: 6))
+      try files.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
+      try node.perform(.append(1, after: entryID(2, 6), term: 2), .append(1, after: entryID(2, 7), term: 2))
+      #expect(try mark() == "raftnode volume, format 1\n")
+    }
+    try files.removeItem(atPath: obstacle)
+    try move()
+    #expect(try names() == ["00000001.segment"])
+    #expect(try state()?.entries.count == 8)
+  }
+
+  @Test("a copy that is cut later is refused by the node and by the check")
+  func cutCopy() throws {
+    try prepare()
+    try move()
+    let segment = URL(filePath: path + "/consensus/00000001.segment")
+    try Data(contentsOf: segment).prefix(200).write(to: segment)
+    #expect(refusal().contains(segment.path))
+    #expect(try VolumeCheck.report(on: path) { _ in nil }.defects.contains { $0.what.contains(segment.path) })
+  }
+
   @Test("an older copy of a file is refused by name, and nothing is changed")
   func olderCopies() throws {
     try prepare()

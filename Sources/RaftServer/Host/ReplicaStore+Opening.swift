@@ -11,6 +11,16 @@ extension ReplicaStore {
     }
   }
 
+  private static func openVolume<Machine: StateMachine>(
+    _ options: VolumeOptions, for machine: Machine.Type
+  ) throws(StoreError) -> DurableStore<RocksBackend> {
+    let store = try Volume.open(options, keepsState: machine is any StoredStateMachine.Type)
+    try store.expectState(in: options.path) { state throws(StoreError) in
+      try Applier<Machine>.progress(of: state)
+    }
+    return store
+  }
+
   /// Opens the store on a separate thread, so that nothing else has to wait.
   func open<Machine>(
     blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
@@ -22,9 +32,7 @@ extension ReplicaStore {
           let store: any LogStore & SnapshotStore =
             switch self {
             case .memory: MemoryLogStore()
-            case .durable(let options):
-              try Volume.open(
-                options.adapted(to: replica), keepsState: Machine.self is any StoredStateMachine.Type)
+            case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: Machine.self)
             case .custom(_, let open): try open()
             }
           done.resume(

@@ -9,10 +9,8 @@ extension DurableStore {
   ///   record says it should, this method throws instead of accepting a shorter log. The missing entries may
   ///   have been acknowledged (scenario 63).
   public mutating func recover() throws(StoreError) -> RecoveredState<Bytes>? {
-    guard let stored = try consensus.get(StoredKey.base) else { return try recoverNothing() }
-    base = try StoredRecord.read(StoredKey.base, stored, "the record of the log's beginning") {
-      reader throws(MalformedBytes) in try BaseRecord(from: &reader)
-    }
+    guard let stored = try BaseRecord.read(in: consensus) else { return try recoverNothing() }
+    base = stored
     guard let state = try StateRecord.read(in: consensus) else {
       throw .corrupt("the record of term and vote is missing")
     }
@@ -36,6 +34,8 @@ extension DurableStore {
     // stray one.
     if let snapshot = base.snapshot { try verify(snapshot) }
     try removeStrayPieces()
+    // Opening a volume syncs its log, and the node may now acknowledge a write whose sync was never counted.
+    synced?.note(writes)
     var recovered = RecoveredState(
       hardState: state.hardState, base: base.base, baseConfiguration: base.baseConfiguration,
       entries: entries, commitIndex: commitIndex, appliedIndex: applied, snapshot: base.snapshot)

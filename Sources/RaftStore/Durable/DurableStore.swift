@@ -98,6 +98,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     putState(state.hardState)
     for entry in state.entries { put(entry) }
     try commitBatch()
+    synced?.note(writes)
     isFounded = true
     try moveIfDue()
   }
@@ -174,7 +175,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   public mutating func sync() throws(StoreError) {
     guard !isSynced else { return }
     try change { stores throws(StoreError) in try stores.consensus.sync() }
-    synced?.note(writes)
+    if isFounded { synced?.note(writes) }
   }
 
   /// Syncs for the last time, before the store is closed.
@@ -360,5 +361,13 @@ struct BaseRecord: ByteCodable {
     generation = try reader.readUInt64()
     snapshot = try Snapshot?(from: &reader)
     state = try reader.readUInt64()
+  }
+
+  /// Returns the record in a consensus store, or nil if it has none.
+  static func read(in consensus: some OrderedView) throws(StoreError) -> BaseRecord? {
+    guard let stored = try consensus.get(StoredKey.base) else { return nil }
+    return try StoredRecord.read(StoredKey.base, stored, "the record of the log's beginning") {
+      reader throws(MalformedBytes) in try BaseRecord(from: &reader)
+    }
   }
 }

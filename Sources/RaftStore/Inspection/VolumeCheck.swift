@@ -51,6 +51,7 @@ package struct VolumeCheck {
     if base != nil { checkLog(in: consensus) }
     checkOtherRecords(in: consensus)
     checkEnds()
+    checkSynced()
     if let snapshots = open("snapshots") { checkPieces(in: snapshots) }
   }
 
@@ -200,6 +201,14 @@ package struct VolumeCheck {
     }
   }
 
+  private mutating func checkSynced() {
+    let writes = state?.writes ?? 0
+    guard let synced = VolumeFolder.syncedCount(in: folder.path), synced > writes else { return }
+    report.note(
+      "the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced: \(shortLogCause)"
+    )
+  }
+
   /// Checks that the records, the log and the state agree with each other.
   private mutating func checkEnds() {
     guard let base, let state, let last = report.last else { return }
@@ -213,11 +222,6 @@ package struct VolumeCheck {
     }
     if state.commitIndex > state.lastIndex {
       report.note("entries are committed through \(state.commitIndex), and the log ends at \(last.index)")
-    }
-    if let synced = VolumeFolder.syncedCount(in: folder.path), synced > state.writes {
-      report.note(
-        "the last \(synced - state.writes) of \(synced) writes to the log are gone, though they were synced: "
-          + shortLogCause)
     }
     guard let configuration = report.configuration else {
       return report.note("no configuration is known: neither at the log's beginning nor in it")

@@ -35,14 +35,17 @@ struct LogFiles {
   /// Whether none of the files holds data.
   var isEmpty: Bool { !names.contains { $0.hasSuffix(".sst") || $0.hasSuffix(".log") } }
 
+  /// The name of the file that lists the tables.
+  var manifest: String { newest { $0.hasPrefix("MANIFEST-") } ?? "MANIFEST-*" }
+
+  private func newest(_ isMeant: (String) -> Bool) -> String? {
+    names.filter(isMeant).max { ($0.count, $0) < ($1.count, $1) }
+  }
+
   /// A description of the files that decide where the data ends, for a database that ends too early.
   var ending: String {
-    func newest(_ isMeant: (String) -> Bool) -> String? {
-      names.filter(isMeant).max { ($0.count, $0) < ($1.count, $1) }
-    }
     // RocksDB records nowhere which logs it has, so a missing one has no known name.
     guard let log = newest({ $0.hasSuffix(".log") }) else { return "the file \(folder)/*.log is missing" }
-    let manifest = newest { $0.hasPrefix("MANIFEST-") } ?? "the manifest"
     return "\(folder)/\(log) or \(manifest) has been cut or put back from a copy, or a later log is missing"
   }
 

@@ -65,7 +65,7 @@ struct BodyDigest {
   typealias Value = (checksum: UInt32, sectors: UInt32)
 
   /// The smallest unit that a device writes as a whole.
-  private static let sectorBytes = 512
+  static let sectorBytes = 512
 
   private(set) var value: Value = (0, 0)
   /// The offset of the next byte in the segment.
@@ -132,8 +132,9 @@ struct OutgoingFrame {
   /// The length from which a value gets a system call of its own instead of being copied.
   private static let longBytes = 32 << 10
 
-  /// The bytes of the frame, in order.
-  private(set) var parts: [Bytes] = []
+  /// The bytes of the frame, in order. They meet at the borders of sectors. Counter-example to meeting anywhere:
+  /// a sector reaches the device between two writes, and its missing half looks like damage.
+  private(set) var parts: [(bytes: Bytes, range: Range<Int>)] = []
   /// The offset of the value of each `put`, in order.
   private(set) var valueOffsets: [Int] = []
   /// The offset after the frame.
@@ -152,11 +153,11 @@ struct OutgoingFrame {
     endPart(&writer)
     var digest = BodyDigest(at: offset + FrameHeader.bytes)
     for (number, part) in parts.enumerated() {
-      digest.add(part, in: (number == 0 ? FrameHeader.bytes : 0)..<part.count)
+      digest.add(part.bytes, in: part.range.dropFirst(number == 0 ? FrameHeader.bytes : 0))
     }
     let header = FrameHeader(
       bodyBytes: end - offset - FrameHeader.bytes, durable: durable, oldest: oldest, digest: digest.value)
-    header.write(into: &parts[0], at: offset, salt: salt)
+    header.write(into: &parts[0].bytes, at: offset, salt: salt)
   }
 
   private mutating func add(_ operation: WriteBatch.Operation, to writer: inout ByteWriter) {
@@ -167,9 +168,13 @@ struct OutgoingFrame {
       writer.write(UInt32(value.count))
       valueOffsets.append(end + writer.count)
       guard value.count >= Self.longBytes else { return writer.writeRaw(value) }
+      let (start, sector) = (end + writer.count, BodyDigest.sectorBytes)
+      let whole = (sector - start % sector)..<(value.count - (start + value.count) % sector)
+      writer.writeRaw(value[..<whole.lowerBound])
       endPart(&writer)
-      parts.append(value)
-      end += value.count
+      parts.append((value, whole))
+      end += whole.count
+      writer.writeRaw(value[whole.upperBound...])
     case .delete(let key):
       writer.write(FrameChange.deleteKind)
       writer.write(key)
@@ -182,6 +187,7 @@ struct OutgoingFrame {
 
   private mutating func endPart(_ writer: inout ByteWriter) {
     end += writer.count
-    parts.append(exchange(&writer.bytes, with: []))
+    let bytes = exchange(&writer.bytes, with: [])
+    parts.append((bytes, bytes.indices))
   }
 }

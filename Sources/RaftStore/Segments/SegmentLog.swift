@@ -31,7 +31,13 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     writer = try SegmentWriter(
       SegmentHead(after: nil, endingAt: 0), first: WriteBatch(), oldest: 1, in: folder)
     var (batch, bytes, fault) = (WriteBatch(), 0, StoreError?.none)
+    // These come last, so that a copy that is cut later also lacks the count of writes, which reveals it.
+    var records: [(key: Bytes, value: Bytes)] = []
     try source.scan(from: [], to: nil) { key, value in
+      guard StoredKey.isEntry(key) else {
+        records.append((key, value))
+        return true
+      }
       batch.put(value, for: key)
       bytes += value.count
       guard bytes >= segmentBytes / 8 else { return true }
@@ -40,6 +46,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       return fault == nil
     }
     if let fault { throw fault }
+    for (key, value) in records { batch.put(value, for: key) }
     try append(batch, isSynced: true)
   }
 

@@ -28,7 +28,7 @@ struct SegmentWriter {
     let (draft, name) = (SegmentName.draft(of: head.number), SegmentName.of(head.number))
     let frame = OutgoingFrame(first, at: SegmentHead.bytes, salt: head.salt, durable: 0, oldest: oldest)
     let new = try folder.open(draft, isNew: true)
-    try new.write(frame.parts.reduce(head.encoded(), +)[...], at: 0)
+    try new.write(frame.parts.reduce(into: head.encoded()) { $0 += $1.bytes[$1.range] }[...], at: 0)
     try new.sync()
     try folder.rename(draft, to: name)
     try folder.sync()
@@ -62,8 +62,8 @@ struct SegmentWriter {
       if isSynced, frame.end - end < Self.unpreparedBytes { try addZeros(to: file) }
     }
     for part in frame.parts {
-      try file.write(part[...], at: end)
-      end += part.count
+      try file.write(part.bytes[part.range], at: end)
+      end += part.range.count
     }
     if isSynced { try sync() }
     return frame.valueOffsets

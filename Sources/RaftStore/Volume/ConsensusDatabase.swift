@@ -15,12 +15,32 @@ enum ConsensusDatabase {
       let files = VolumeFolder.isFolder(path) ? try LogFiles(in: path) : nil
       let ending = files?.ending ?? "the folder \(path) is missing"
       if let files, !files.isEmpty {
-        try synced.expectAll(in: try read(path, options, files), ending)
+        let database = try read(path, options, files)
+        try synced.expectAll(in: database, ending)
+        guard try isWhole(database) else {
+          throw .corrupt(
+            "\(ending): the log lacks records. Put the current file back, or replace this member")
+        }
       } else {
         try synced.expectAll(in: MemoryBackend(), ending)
       }
     }
+    // Any segments are left from an interrupted move, and may have filled the disk.
+    if VolumeFolder.isFolder(path) { try SegmentLog.removeSegments(in: SystemFolder(path: path)) }
     return try LogFiles.openDatabase(at: path, options, holding: volume)
+  }
+
+  /// Whether all entries are there. A shortened manifest loses tables, whereas the latest writes are in the log.
+  private static func isWhole(_ database: RocksDatabase) throws(StoreError) -> Bool {
+    guard let state = try StateRecord.read(in: database) else { return true }
+    guard let base = try BaseRecord.read(in: database) else { return false }
+    var last = base.base.index
+    try database.scan(from: StoredKey.entry(last.next), to: StoredKey.entriesEnd, upTo: 0) { key, _ in
+      guard StoredKey.index(of: key) == last.next else { return false }
+      last = last.next
+      return true
+    }
+    return last == state.lastIndex
   }
 
   /// Removes the files of a closed database, and nothing else in their folder.

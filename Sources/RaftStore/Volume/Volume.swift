@@ -1,3 +1,4 @@
+import RaftCore
 import Synchronization
 
 /// The location and settings of a durable node's storage.
@@ -58,6 +59,40 @@ public enum Volume {
       synced: synced, unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
     store.move = options.segmentsLevel.map { (log, $0) }
     return store
+  }
+}
+
+extension DurableStore<RocksBackend> {
+  /// Checks that the state in a volume reaches the log's beginning. Call this before the state is opened.
+  ///
+  /// Opening a database for writing removes the tables that its manifest doesn't list. Counter-example to checking
+  /// afterwards: the manifest was cut, and putting it back no longer helps.
+  ///
+  /// - Parameters:
+  ///   - path: The folder of the volume.
+  ///   - progress: Returns the last entry applied to a state.
+  /// - Throws: ``StoreError/corrupt(_:)`` with the name of the manifest.
+  package func expectState(in path: String, progress: VolumeCheck.Progress) throws(StoreError) {
+    guard states != nil, let base = try BaseRecord.read(in: consensus), base.base.index > .zero else {
+      return
+    }
+    let generation = max(base.state, 1)
+    let folder = "\(path)/data-\(generation)"
+    var options = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20)
+    options.isReadOnly = true
+    let applied: EntryID
+    do throws(StoreError) {
+      applied =
+        try progress(MachineState(try RocksDatabase(at: folder, options), generation: generation)) ?? .zero
+    } catch {
+      // Opening the state reports all other faults.
+      return
+    }
+    guard applied.index < base.base.index else { return }
+    throw .corrupt(
+      "\(folder)/\(try LogFiles(in: folder).manifest) has been cut or put back from a copy: the state ends at entry "
+        + "\(applied), and the log holds what is behind entry \(base.base). Put the current files back, or replace "
+        + "this member")
   }
 }
 

@@ -23,8 +23,6 @@ final class VolumeLog: Sendable {
       if VolumeFolder.isFolder(path) { try Self.expectDatabase(in: folder, volume) }
       opened = .database(
         try ConsensusDatabase.open(at: path, writeBufferBytes: writeBufferBytes, holding: volume, synced))
-      // Any segments are left from a move that was interrupted.
-      try SegmentLog.removeSegments(in: folder)
     case .segments: opened = .segments(try Self.openSegments(in: folder, volume, synced))
     }
     self.path = path
@@ -55,7 +53,7 @@ final class VolumeLog: Sendable {
     }
   }
 
-  /// Moves the store from the database into segments, unless it is there already.
+  /// Moves the store from the database into segments, unless it is there already or the copy fails.
   ///
   /// The file `VOLUME` switches. Until it does, the segments mean nothing, and afterwards the database doesn't.
   /// The next start removes whichever is left over.
@@ -67,9 +65,11 @@ final class VolumeLog: Sendable {
       do throws(StoreError) {
         log = try SegmentLog(copying: database, to: folder)
       } catch {
-        // They may be what has filled the disk.
         try? SegmentLog.removeSegments(in: folder)
-        throw error
+        // The database is intact. Counter-example to stopping: no member has room for the copy, so all stop at
+        // the same entry, after every start.
+        guard case .failed = error else { throw error }
+        return false
       }
       try volume.mark(as: .segments)
       storage = .segments(log)

@@ -13,7 +13,7 @@ package enum SystemDisk {
     #endif
   }
 
-  /// Waits as ``sync(_:)`` does, but not for the time of the file's last modification.
+  /// Waits as ``sync(_:)`` does, but not for the file's time of modification.
   package static func syncData(_ descriptor: Int32) -> Int32 {
     #if canImport(Darwin)
     sync(descriptor)
