@@ -112,6 +112,9 @@ struct ClusterSettingTests {
       "local t = {} for i = 1, 100 do t[i] = s:upper() end",
       "local t = {} for i = 1, 100 do t[i] = s end cmsgpack.pack(t)",
       "redis.call('set', 'k', s) local t = {} for i = 1, 100 do t[i] = redis.call('mget', 'k') end",
+      "local t = {} for i = 1, 100 do t[i] = s end redis.pcall('exists', unpack(t))",
+      "loadstring('local function f() return {f(), ' .. ('a=1,'):rep(500) .. '} end f()')()",
+      "loadstring('return {' .. ('1,'):rep(2e4) .. '}')",
     ])
   func scriptMemory(_ body: String) {
     var log = MachineLog()
@@ -119,6 +122,14 @@ struct ClusterSettingTests {
     let script = "redis.call('set', 'a', 1) local s = ('x'):rep(5e4) pcall(function() \(body) end)"
     #expect(log.run("EVAL \(script.replacing(" ", with: "_")) 0").isOver(.workMemoryLimit))
     #expect(log.run("DBSIZE") == .integer(0))
+  }
+
+  @Test("compiling a script counts towards the limit on memory")
+  func compilerMemory() {
+    var log = MachineLog()
+    let script = "EVAL return_#{\(String(repeating: "1,", count: 150_000))} 0"
+    log.set(.workMemoryLimit, 16 << 20)
+    #expect(log.run(script).isOver(.workMemoryLimit))
   }
 
   @Test("after a reply that is too long, no command of the pipeline runs, so that the rest can be sent again")

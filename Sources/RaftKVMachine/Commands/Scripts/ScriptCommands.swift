@@ -72,6 +72,7 @@ enum ScriptCommands {
     _ text: Bytes, isKnown: Bool = false, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> CompiledScripts.Script {
     if let script = try compileFree(text, isKnown: isKnown, call, &store) { return script }
+    try store.meter.memoryLimit.check(LuaScript.bytes(of: text))
     let isPaid = text.count <= CompiledScripts.textBytesMax && store.meter.compiledScripts.contains(text)
     try store.meter.charge(isPaid ? WorkMeter.lookupUnits + 16 * text.count : LuaScript.units(of: text))
     do throws(LuaSyntaxError) {

@@ -91,6 +91,8 @@ enum ScriptLibrary {
     }
     try run.charge(stringBytes)
     let knownBytes = 4 * arguments.count + stringBytes
+    // The words are freed after the call, so they only have to fit. A call can name one long string thousands of times.
+    if knownBytes > run.bytesLeft { try run.allocate(knownBytes) }
     let bytes = Bytes(upTo: knownBytes + numberBytesMax * numberCount) { filler in
       for argument in arguments {
         let word =

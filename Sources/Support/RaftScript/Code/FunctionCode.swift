@@ -72,6 +72,9 @@ package final class LuaScript: @unchecked Sendable {
   /// Returns the cost of compiling a text, whether or not it was compiled before.
   package static func units(of text: Bytes) -> Int { 4_096 + 400 * text.count }
 
+  /// Returns the memory that compiling a text may take, in bytes.
+  package static func bytes(of text: Bytes) -> Int { 100 * text.count }
+
   /// Compiles a text.
   package init(_ text: Bytes) throws(LuaSyntaxError) {
     var parser = try Parser(text)

@@ -225,6 +225,7 @@ enum LuaBase {
   private static func loadString(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     let text = try run.string(arguments, 0)
     try run.charge(LuaScript.units(of: text))
+    try run.allocate(LuaScript.bytes(of: text))
     do throws(LuaSyntaxError) {
       return [.function(run.makeClosure(try LuaScript(text).code, []))]
     } catch {

@@ -68,11 +68,20 @@ extension LuaRun {
       (frame.base, frame.restCount) = (place + 1 + count, count - layout.parameterCount)
       stack.copy(place + 1..<place + 1 + layout.parameterCount, to: frame.base)
     }
-    stack.reserve(upTo: frame.base + layout.registerCount)
+    let end = frame.base + layout.registerCount
+    if end > countedPlaces { try countPlaces(upTo: end) }
+    stack.reserve(upTo: end)
     for missing in min(count, layout.parameterCount)..<layout.parameterCount {
       stack.put(.nil, missing, frame)
     }
     try nested(layout.depth + 2) { [frame] () throws(LuaError) in try interpret(frame) }
+  }
+
+  /// Accounts for a deeper stack, which doubles when it grows. Counter-example: a function calls itself inside a table
+  /// of 30,000 fields, and the stack takes gigabytes.
+  @inline(never) private func countPlaces(upTo end: Int) throws(LuaError) {
+    try allocate(48 * (end - countedPlaces))
+    countedPlaces = end
   }
 
   @inline(never) private func callNative(at place: Int, count: Int) throws(LuaError) {

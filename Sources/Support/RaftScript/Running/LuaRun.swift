@@ -45,6 +45,8 @@ package final class LuaRun {
   /// The memory that the run may still allocate, in bytes; negative once it has asked for more. Freed memory isn't
   /// returned, because that would depend on reference counts.
   @exclusivity(unchecked) package var bytesLeft = Int.max
+  /// The places of the stack whose memory is accounted for. The first ones are free.
+  @exclusivity(unchecked) var countedPlaces = 1_024
   /// The object that the host's own functions need.
   package let host: AnyObject?
   /// The current line, for messages.
