@@ -47,12 +47,11 @@ final class SharedSteps: @unchecked Sendable {
   /// Takes all requests in `bytes`, or none of them. Returns whether it did.
   func take(_ bytes: UnsafeRawBufferPointer, from handler: RESPHandler) -> Bool {
     var scanner = WordScanner(bytes)
-    let seat = handler.seat
+    let (seat, now) = (handler.seat, loop.nanoseconds)
     guard scanner.number(after: "*") != nil, let name = scanner.bulk(),
       let isWrite = finder.find(name)?.isWrite,
-      mayJoin(seat), let step = join(bytes, of: seat, isWrite: isWrite)
+      mayJoin(seat, at: now / 1_000_000), let step = join(bytes, of: seat, isWrite: isWrite)
     else { return false }
-    let now = loop.nanoseconds
     step.handlers.append(handler)
     (seat.isTaken, seat.lastCommand, seat.lastArrival) = (true, step.commands.last, now / 1_000_000)
     context.statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
@@ -70,10 +69,11 @@ final class SharedSteps: @unchecked Sendable {
     return true
   }
 
-  private func mayJoin(_ seat: SharedSeat) -> Bool {
+  private func mayJoin(_ seat: SharedSeat, at now: UInt64) -> Bool {
     guard underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty, !seat.sitsOut() else {
       return false
     }
+    guard !seat.login.isAnonymous else { return context.access.users(for: seat.login, at: now) == nil }
     var isUnrestricted = false
     return replica.glanceAtMachine { isUnrestricted = $0.isUnrestricted(seat.login) } && isUnrestricted
   }
