@@ -62,7 +62,7 @@ extension Consensus {
       answer(read, with: read.readIndex, into: &outputs)
     }
     reads.clearConfirmed()
-    if reads.wantsRound { broadcastHeartbeat(into: &outputs) }
+    if reads.wantsRound { broadcastHeartbeat(after: confirmed, into: &outputs) }
   }
 
   /// Rejects all reads when leadership is lost, so that their callers can ask the next leader.

@@ -113,13 +113,19 @@ extension Consensus {
   }
 
   /// Starts a heartbeat round. The replies confirm the reads that arrived before it.
-  mutating func broadcastHeartbeat(into outputs: inout Outputs) {
+  ///
+  /// - Parameter answered: A round that a majority has just replied to. The new one then goes only to that majority and
+  ///   to the nodes that read, and everybody gets another within a tick. Counter-example to waiting for the next regular
+  ///   one: a follower of that majority stalls, and so do all reads.
+  mutating func broadcastHeartbeat(after answered: UInt64? = nil, into outputs: inout Outputs) {
     heartbeatRound += 1
-    heartbeatDeadline = now + options.heartbeatTicks
+    let isForAll = answered.map { round in progress.peers.allSatisfy { $0.ackedRound >= round } } ?? true
+    heartbeatDeadline = isForAll ? now + options.heartbeatTicks : min(heartbeatDeadline, now + 1)
     if configuration.usesLeaseReads { lease.roundSent(heartbeatRound, at: now) }
     if reads.wantsRound, hasCommittedInTerm { reads.open(round: heartbeatRound) }
     updateHeldByAll()
-    for peer in progress.peers {
+    for peer in progress.peers
+    where peer.ackedRound >= answered ?? 0 || reads.confirming.contains(where: { $0.asker == peer.id }) {
       let heartbeat = Heartbeat(
         commitIndex: peer.told(commitIndex), heldByAll: heldByAll, round: heartbeatRound,
         match: peer.match)
