@@ -122,7 +122,7 @@ public struct ChangeHistory: Sendable {
   /// All changes, in order.
   private var marks: Deque<Mark> = []
   private var events: Deque<KeyEvent> = []
-  /// The stored keys and records of plain strings. They become events only if somebody follows them.
+  /// The stored keys and records of plain strings. They become events only if a client follows them.
   private var packed: Deque<UInt8> = []
   /// The numbers of events and of packed bytes that are forgotten.
   private var (forgottenEvents, forgottenBytes) = (0, 0)
