@@ -153,7 +153,7 @@ struct MachineStateTests {
     for _ in 0..<1_000 { state.put(Bytes(repeating: 7, count: 100), for: [1]) }
     #expect((100...400).contains(state.recentBytes))
     for index in 0..<100 { state.put(Bytes(repeating: 7, count: 100), for: [2, UInt8(index)]) }
-    #expect((20_000...40_000).contains(state.recentBytes))
+    #expect((15_000...20_000).contains(state.recentBytes))
     try state.flush(state.seal())
     #expect(state.recentBytes == 0)
   }

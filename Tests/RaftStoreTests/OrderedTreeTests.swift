@@ -3,144 +3,119 @@ import Testing
 
 @testable import RaftStore
 
+extension OrderedTree {
+  fileprivate subscript(key: Bytes) -> Bytes? {
+    get { key.withUnsafeBytes { withValue(of: $0) { $0.bytes } } }
+    set { key.withUnsafeBytes { if let newValue { put(LentBytes(newValue), for: $0) } else { remove($0) } } }
+  }
+
+  fileprivate func pairs(from lower: Bytes = [], to upper: Bytes? = nil) -> SortedPairs {
+    SortedPairs { visit in scan(from: lower, to: upper) { visit($0, $1.bytes) } }
+  }
+
+  /// The pages, level by level.
+  fileprivate var levels: [[PageContent]] {
+    Array(
+      sequence(first: [root.content]) { level in
+        level[0].isLeaf ? nil : level.flatMap { page in (0...page.count).map(page.child) }
+      })
+  }
+}
+
 @Suite("The ordered copy-on-write tree")
 struct OrderedTreeTests {
-  /// A sorted array with the same operations, which is obviously correct.
-  private struct Model {
-    var pairs: [(key: Bytes, value: Bytes)] = []
-
-    mutating func insert(_ value: Bytes, for key: Bytes) {
-      remove(key)
-      let place = pairs.firstIndex { key.lexicographicallyPrecedes($0.key) } ?? pairs.count
-      pairs.insert((key, value), at: place)
-    }
-
-    mutating func remove(_ key: Bytes) { pairs.removeAll { $0.key == key } }
-
-    func scan(_ lower: Bytes, _ upper: Bytes?) -> [Bytes] {
-      pairs.map(\.key).filter { key in
-        !key.lexicographicallyPrecedes(lower) && upper.map { key.lexicographicallyPrecedes($0) } ?? true
-      }
-    }
-  }
-
-  private func keys(of tree: OrderedTree<Bytes>, from lower: Bytes = [], to upper: Bytes? = nil) -> [Bytes] {
-    var keys: [Bytes] = []
-    tree.scan(from: lower, to: upper) { key, _ in
-      keys.append(key)
-      return true
-    }
-    return keys
-  }
-
-  private func randomKey(_ random: inout RandomSource) -> Bytes {
-    (0..<Int.random(in: 0...3, using: &random)).map { _ in UInt8.random(in: 0...12, using: &random) &* 21 }
-  }
-
   @Test("it tells apart keys that differ only in length, or only after a long prefix")
   func similarKeys() {
     var random = RandomSource(seed: 1)
     let all = (0..<80).flatMap { length in
       ([[], [1], [1, 0], [255]] as [Bytes]).map { Bytes(repeating: 0, count: length) + $0 }
     }
-    var tree = OrderedTree<Bytes>()
-    for key in all.shuffled(using: &random) { #expect(tree.insert(key, for: key) == nil) }
-    #expect(keys(of: tree) == all.sorted { $0.lexicographicallyPrecedes($1) })
+    var tree = OrderedTree()
+    for key in all.shuffled(using: &random) { tree[key] = key }
+    #expect(tree.pairs().keys == all.sorted { $0.lexicographicallyPrecedes($1) })
     for key in all.shuffled(using: &random) {
-      #expect(tree.remove(key) == key)
+      #expect(tree[key] == key)
+      tree[key] = nil
       #expect(tree[key] == nil)
     }
   }
 
-  @Test("it matches a sorted array over thousands of random changes", arguments: 1...6)
-  func agreesWithModel(seed: UInt64) {
-    var random = RandomSource(seed: seed)
-    var tree = OrderedTree<Bytes>()
-    var model = Model()
-    for step in 0..<4_000 {
-      let key = randomKey(&random)
+  @Test("it matches a sorted array over thousands of random changes, and so do its copies", arguments: 1...15)
+  func agreesWithModel(seed: UInt64) throws {
+    var (source, tree, model) = (PairSource(seed: seed), OrderedTree(), SortedPairs())
+    var copies: [(tree: OrderedTree, model: SortedPairs)] = []
+    for step in 0..<2_400 {
+      let isKnown = !model.keys.isEmpty && source.draw(2_400) < step
+      let key = isKnown ? model.keys[source.draw(model.keys.count)] : source.key()
+      try #require(areSame(tree[key], model[key]))
       // The tree first grows and then shrinks, so that all kinds of splits and merges happen.
-      if Int.random(in: 0..<4_000, using: &random) > step {
-        let value: Bytes = [UInt8.random(in: 0...255, using: &random)]
-        tree.insert(value, for: key)
-        model.insert(value, for: key)
-      } else {
-        let former = model.pairs.first { $0.key == key }?.value
-        #expect(tree.remove(key) == former)
-        model.remove(key)
-      }
-      #expect(tree.count == model.pairs.count)
-      if step % 97 == 0 {
-        let (lower, upper) = (randomKey(&random), randomKey(&random))
-        #expect(keys(of: tree, from: lower, to: upper) == model.scan(lower, upper))
-        #expect(keys(of: tree) == model.pairs.map(\.key))
-      }
+      let value = source.draw(3_000) > step ? source.value() : nil
+      (tree[key], model[key]) = (value, value)
+      guard source.draw(200) == 0 else { continue }
+      copies.append((tree, model))
+      let (lower, upper) = (source.key(), source.key())
+      try #require(tree.pairs(from: lower, to: upper) == model.pairs(from: lower, to: upper))
+      guard source.draw(2) == 0 else { continue }
+      tree.remove(from: lower, to: upper)
+      model.remove(from: lower, to: upper)
     }
-    for (key, value) in model.pairs { #expect(tree[key] == value) }
+    for (tree, model) in copies + [(tree, model)] {
+      #expect(tree.pairs() == model && tree.count == model.keys.count)
+      #expect(tree.levels.joined().allSatisfy { !$0.isOverfull && $0.room <= $0.size / 4 + 2_600 })
+    }
+    for key in model.keys { tree[key] = nil }
+    #expect(tree.count == 0 && tree.bytes == 0 && tree.levels.count == 1)
   }
 
-  @Test("a range is removed as from a sorted array, and the tree still works", arguments: 1...6)
+  @Test("removed ranges leave no empty leaves in a deep tree", arguments: 1...4)
   func removedRanges(seed: UInt64) {
-    var random = RandomSource(seed: seed)
-    var tree = OrderedTree<Bytes>()
-    var expected: Set<Bytes> = []
-    for _ in 0..<8 {
-      for _ in 0..<Int.random(in: 0...3_000, using: &random) {
-        let key = Bytes("\(Int.random(in: 0..<20_000, using: &random))".utf8)
-        if Int.random(in: 0..<4, using: &random) == 0 {
-          #expect((tree.remove(key) != nil) == (expected.remove(key) != nil))
-        } else {
-          tree.insert([1], for: key)
-          expected.insert(key)
-        }
-      }
-      let copy = (tree: tree, keys: keys(of: tree))
-      let bounds = (0..<2).map { _ in Bytes("\(Int.random(in: 0..<20_000, using: &random))".utf8) }
-        .sorted { $0.lexicographicallyPrecedes($1) }
-      let lower = Bool.random(using: &random) ? bounds[0] : []
-      tree.remove(from: lower, to: bounds[1])
-      expected = expected.filter {
-        $0.lexicographicallyPrecedes(lower) || !$0.lexicographicallyPrecedes(bounds[1])
-      }
-      #expect(keys(of: tree) == expected.sorted { $0.lexicographicallyPrecedes($1) })
-      #expect(keys(of: copy.tree) == copy.keys)
+    var (source, tree, model) = (PairSource(seed: seed), OrderedTree(), SortedPairs())
+    // Neighbors agree in their first 900 bytes, so the keys of branches are long and few.
+    func key(_ number: Int) -> Bytes {
+      Bytes(repeating: 7, count: 900) + [UInt8(number >> 8), UInt8(number & 255)]
     }
-    // The remaining keys can be removed one by one.
-    for key in expected { #expect(tree.remove(key) != nil) }
-    #expect(tree.count == 0)
-  }
-
-  @Test("a copy keeps its contents, whatever happens to the original")
-  func copiesAreIsolated() {
-    var tree = OrderedTree<Bytes>()
-    for number in 0..<2_000 { tree.insert([1], for: Array("\(number)".utf8)) }
-    let copy = tree
-    let before = keys(of: copy)
-    for number in stride(from: 0, to: 2_000, by: 2) { tree.remove(Array("\(number)".utf8)) }
-    for number in 5_000..<6_000 { tree.insert([2], for: Array("\(number)".utf8)) }
-    #expect(keys(of: copy) == before)
-    #expect(copy.count == 2_000)
-    #expect(tree.count == 2_000)
+    for number in 0..<1_500 { (tree[key(number)], model[key(number)]) = ([1], [1]) }
+    #expect(tree.levels.count >= 4)
+    let bytesPerPair = tree.bytes / 1_500
+    for _ in 0..<12 {
+      let start = source.draw(1_500)
+      let (lower, upper) = (key(start), key(start + source.draw(400)))
+      tree.remove(from: lower, to: upper)
+      model.remove(from: lower, to: upper)
+      #expect(tree.pairs() == model && tree.bytes == bytesPerPair * model.keys.count)
+      #expect(tree.levels.dropFirst().joined().allSatisfy { $0.count > 0 })
+    }
   }
 
   @Test("a change after a copy only copies one path, not the whole tree")
   func changeCopiesOnePath() {
-    var tree = OrderedTree<Bytes>()
-    for number in 0..<50_000 { tree.insert([], for: Array("key\(number)".utf8)) }
+    var tree = OrderedTree()
+    for number in 0..<10_000 { tree[Array("key\(number)".utf8)] = [0] }
     let copy = tree
-    tree.insert([1], for: Array("key777".utf8))
-    let shared = Set(nodes(below: copy.root)).intersection(nodes(below: tree.root)).count
-    #expect(nodes(below: copy.root).count - shared <= 5)
+    tree[Array("key777".utf8)] = [1]
+    let (before, after) = (copy.levels.joined().map(\.header), tree.levels.joined().map(\.header))
+    #expect(Set(before).subtracting(after).count == tree.levels.count && before.count > 50)
+    #expect(copy[Array("key777".utf8)] == [0] && tree[Array("key777".utf8)] == [1])
   }
 
-  private func nodes(below node: OrderedTree<Bytes>.Node) -> [ObjectIdentifier] {
-    [ObjectIdentifier(node)] + node.children.flatMap { nodes(below: $0) }
+  @Test("the memory that it reports is close to that of its pages", arguments: [8, 200, 900])
+  func memory(valueBytes: Int) {
+    var (source, tree) = (PairSource(seed: 1), OrderedTree())
+    func key(_ number: Int) -> Bytes { Array("\(number)".utf8) }
+    func check() {
+      let taken = tree.levels.joined().reduce(0) { $0 + $1.size + $1.room + 100 }
+      #expect((tree.bytes * 8 / 10...tree.bytes * 15 / 10).contains(taken))
+    }
+    for _ in 0..<3_000 { tree[key(source.draw(4_000))] = Bytes(repeating: 1, count: valueBytes) }
+    check()
+    for number in 0..<4_000 where number % 5 != 0 { tree[key(number)] = nil }
+    check()
   }
 
   @Test("a scan stops when its visitor has seen enough")
   func scanStops() {
-    var tree = OrderedTree<Bytes>()
-    for number in UInt8.min...UInt8.max { tree.insert([number], for: [number]) }
+    var tree = OrderedTree()
+    for number in UInt8.min...UInt8.max { tree[[number]] = [number] }
     var seen: [Bytes] = []
     tree.scan(from: [10], to: nil) { key, _ in
       seen.append(key)
@@ -169,6 +144,43 @@ struct MemoryBackendTests {
     #expect(backend.get([0]) == nil)
     #expect(checkpoint.count == 7)
     #expect(backend.count == 8)
+  }
+
+  @Test("a value is lent whole, and replaced only if the caller accepts the former one")
+  func lending() {
+    var (source, backend, model) = (PairSource(seed: 15), MemoryBackend(), SortedPairs())
+    for _ in 0..<1_000 {
+      let (key, value, isAccepted) = (Bytes(source.key().prefix(3)), source.value(), source.draw(3) > 0)
+      var seen: [Bytes?] = []
+      key.withUnsafeBytes { key in
+        if !backend.withValue(of: key, { seen.append(Bytes($0)) }) { seen.append(nil) }
+        let isSet = value.withUnsafeBytes {
+          backend.put($0, for: key) { former in
+            seen.append(former.map { Bytes($0) })
+            return isAccepted
+          }
+        }
+        #expect(isSet == isAccepted)
+      }
+      #expect(seen.count == 2 && seen.allSatisfy { areSame($0, model[key]) })
+      if isAccepted { model[key] = value }
+    }
+    #expect(SortedPairs { backend.scan(from: [], to: nil, $0) } == model)
+  }
+
+  @Test("a long value is never copied")
+  func longValues() {
+    let long = Bytes(repeating: 1, count: 100_000)
+    var backend = MemoryBackend()
+    backend.put(long, for: [1, 1])
+    for number in UInt8.min...UInt8.max { backend.put(Bytes(repeating: 2, count: 100), for: [number]) }
+    let found = [
+      backend.get([1, 1]), SortedPairs { backend.scan(from: [1, 1], to: [2], $0) }.values.first,
+      backend.exchange([], for: [1, 1], returning: 0..<Int.max)?.bytes,
+    ]
+    for value in found {
+      #expect(value?.withUnsafeBytes(\.baseAddress) == long.withUnsafeBytes(\.baseAddress))
+    }
   }
 
   @Test("its memory size follows every change, and matches its contents", arguments: 1...4)

@@ -12,9 +12,9 @@ package struct Eviction: ByteCodable, Hashable {
   /// The keys, in the order in which to remove them, each with the version that was chosen.
   var victims: [WatchedKey]
 
-  /// The size that a record is taken to have beyond its key and value. That is about right in memory, and too much
-  /// for a database, where the next eviction then removes the rest.
-  static var overheadBytes: Int { 150 }
+  /// The size that a record is taken to have beyond its key and value. That is about right for a key with an expiry.
+  /// For others it's too much, and the next eviction then removes the rest.
+  static var overheadBytes: Int { 48 }
 
   /// The name of the command in the events of evicted keys.
   package static var eventName: String { "evicted" }

@@ -264,15 +264,21 @@ extension DriverCore {
 
   /// Whether changes have waited so long that no more seem to come. Counter-example to waiting for more: all data is
   /// deleted, the node falls idle, and its disk stays full.
+  ///
+  /// This getter and the next are `mutating` because each turn calls them, and would otherwise copy the driver.
   private var hasOldChanges: Bool {
-    guard disk.flushed != nil, !disk.isFlushing, let since = disk.unflushedSince else { return false }
-    return now.ticks >= since + Self.flushMilliseconds / options.tickMilliseconds
+    mutating get {
+      guard disk.flushed != nil, !disk.isFlushing, let since = disk.unflushedSince else { return false }
+      return now.ticks >= since + Self.flushMilliseconds / options.tickMilliseconds
+    }
   }
 
   /// Whether an idle node flushes once more. Each flush lets the database compact removed ranges by one level.
   private var isFollowUpDue: Bool {
-    disk.followUpsLeft > 0 && disk.unflushedSince == nil && !disk.isFlushing
-      && now.ticks >= disk.flushingSince + Self.flushMilliseconds / 2 / options.tickMilliseconds
+    mutating get {
+      guard disk.followUpsLeft > 0, disk.unflushedSince == nil, !disk.isFlushing else { return false }
+      return now.ticks >= disk.flushingSince + Self.flushMilliseconds / 2 / options.tickMilliseconds
+    }
   }
 
   /// Whether a restart would need a second to apply the changes again. Counter-example to counting only entries and

@@ -2,9 +2,10 @@ import RaftCore
 
 /// An ordered in-memory store with value semantics. A copy costs nothing and serves as a checkpoint.
 public struct MemoryBackend: OrderedStore {
-  private var tree = OrderedTree<Bytes>()
-  /// The memory used by the pairs: their arrays, as rounded by the allocator, and their slots in the tree.
-  public private(set) var bytes = 0
+  private var tree = OrderedTree()
+
+  /// The approximate memory used by the pairs, including their share of the tree.
+  public var bytes: Int { tree.bytes }
 
   /// Creates an empty store.
   public init() {}
@@ -17,32 +18,39 @@ public struct MemoryBackend: OrderedStore {
   /// Returns the value of `key`, or nil if there is none.
   ///
   /// - Complexity: O(log n).
-  public func get(_ key: Bytes) -> Bytes? { tree[key] }
+  public func get(_ key: Bytes) -> Bytes? { key.withUnsafeBytes { tree.withValue(of: $0) { $0.bytes } } }
 
   /// Returns the bytes in `range` of the value of `key`, or nil if there is none.
   ///
   /// - Complexity: O(log n + bytes in the range).
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
-    tree[key].map { ValuePart(range, of: $0) }
+    key.withUnsafeBytes { tree.withValue(of: $0) { $0.part(range) } }
   }
 
   /// Sets the value of `key`.
   ///
   /// - Complexity: O(log n).
-  public mutating func put(_ value: Bytes, for key: Bytes) { _ = exchange(value, for: key, returning: 0..<0) }
+  public mutating func put(_ value: Bytes, for key: Bytes) {
+    key.withUnsafeBytes { _ = tree.put(LentBytes(value), for: $0) }
+  }
 
   /// Sets the value of `key`. Returns the bytes in `range` of the previous value, or nil if there was none.
   ///
   /// - Complexity: O(log n + bytes in the range).
   public mutating func exchange(_ value: Bytes, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
-    let former = tree.insert(value, for: key)
-    bytes += former.map { Self.memory(of: value) - Self.memory(of: $0) } ?? Self.memory(of: key, value)
-    return former.map { ValuePart(range, of: $0) }
+    var former: ValuePart?
+    key.withUnsafeBytes { key in
+      _ = tree.put(LentBytes(value), for: key) {
+        former = $0?.part(range)
+        return true
+      }
+    }
+    return former
   }
 
   /// Lends the whole value of `key` to `body`. Returns false if there is none.
   package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    get(Bytes(key))?.withUnsafeBytes(body) != nil
+    tree.withValue(of: key) { $0.withMemory(body) } != nil
   }
 
   /// Sets the value of `key` if `accepts` returns true for its whole former value, which is nil if there is none.
@@ -51,54 +59,18 @@ public struct MemoryBackend: OrderedStore {
     _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
-    let key = Bytes(key)
-    guard get(key)?.withUnsafeBytes({ accepts($0) }) ?? accepts(nil) else { return false }
-    put(Bytes(value), for: key)
-    return true
+    tree.put(LentBytes(value), for: key) { $0?.withMemory { accepts($0) } ?? accepts(nil) }
   }
 
   /// Removes `key` if it exists.
   ///
   /// - Complexity: O(log n).
-  public mutating func delete(_ key: Bytes) {
-    guard let former = tree.remove(key) else { return }
-    bytes -= Self.memory(of: key, former)
-  }
-
-  /// A pair's share of its tree node: two references and a number in arrays that are two-thirds full, and
-  /// the array headers.
-  private static let placeBytes = 56
-
-  /// Returns the memory used by an array. That is its bytes, a header of 32 bytes and 8 for the allocator, in
-  /// steps of 16.
-  private static func memory(of array: Bytes) -> Int { array.isEmpty ? 0 : (array.count + 55) & ~15 }
-
-  private static func memory(of key: Bytes, _ value: Bytes) -> Int {
-    memory(of: key) + memory(of: value) + placeBytes
-  }
+  public mutating func delete(_ key: Bytes) { key.withUnsafeBytes { tree.remove($0) } }
 
   /// Removes all keys with `lower <= key < upper`. Another thread frees their memory.
   ///
-  /// - Complexity: O(log n) if few pairs remain. Otherwise, the removed pairs are visited to count their
-  ///   bytes.
-  public mutating func delete(from lower: Bytes, to upper: Bytes) {
-    let former = tree
-    tree.remove(from: lower, to: upper)
-    var (left, leftBytes) = (10_000, 0)
-    tree.scan(from: [], to: nil) { key, value in
-      left -= 1
-      leftBytes += Self.memory(of: key, value)
-      return left > 0
-    }
-    guard left == 0 else {
-      bytes = leftBytes
-      return
-    }
-    former.scan(from: lower, to: upper) { key, value in
-      bytes -= Self.memory(of: key, value)
-      return true
-    }
-  }
+  /// - Complexity: O(log n).
+  public mutating func delete(from lower: Bytes, to upper: Bytes) { tree.remove(from: lower, to: upper) }
 
   /// Applies all changes in the batch.
   public mutating func apply(_ batch: WriteBatch) {
@@ -115,14 +87,18 @@ public struct MemoryBackend: OrderedStore {
   ///
   /// - Complexity: O(log n + pairs visited).
   public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    tree.scan(from: lower, to: upper, visit)
+    scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
   }
 
   /// Visits pairs like `scan(from:to:_:)`, but with at most the first `length` bytes of each value.
   public func scan(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    tree.scan(from: lower, to: upper) { visit($0, ValuePart(0..<length, of: $1)) }
+    var part = ValuePart(0..<0, of: [])
+    tree.scan(from: lower, to: upper) { key, value in
+      value.copy(upTo: length, to: &part)
+      return visit(key, part)
+    }
   }
 
   /// Does nothing, because memory has no stable storage behind it.

@@ -1,277 +1,225 @@
 import RaftCore
 import RaftSystem
 
-/// A B-tree with bytes as keys and value semantics. Copies share their nodes, and a change copies only the
-/// path from the root to the changed node. A snapshot of a million pairs is therefore just one pointer, and
-/// causes no pause.
-struct OrderedTree<Value: Sendable>: Sendable {
-  /// The maximum number of pairs in a node. Any node except the root has at least half as many, or at least
-  /// one where a range was removed.
-  static var pairsMax: Int { 32 }
-  private static var pairsMin: Int { pairsMax / 2 }
-
-  /// `@unchecked Sendable` because a node changes only while exactly one tree refers to it, which is checked
-  /// first. No caller's code runs during a change, so accesses need no checks for overlap.
-  final class Node: @unchecked Sendable {
-    @exclusivity(unchecked) var keys: NodeKeys
-    @exclusivity(unchecked) var values: [Value]
-    /// The child nodes. Empty in a leaf, otherwise one more than the keys.
-    @exclusivity(unchecked) var children: [Node]
-
-    init(keys: NodeKeys = NodeKeys(), values: [Value] = [], children: [Node] = []) {
-      self.keys = keys
-      self.values = values
-      self.children = children
-    }
-
-    var isLeaf: Bool { children.isEmpty }
-
-    func copy() -> Node { Node(keys: keys, values: values, children: children) }
-
-    func replaceValue(at position: Int, by value: Value) -> Value {
-      let former = values[position]
-      values[position] = value
-      return former
-    }
-  }
-
-  private(set) var root = Node()
+/// A B+tree of bytes with value semantics. Copies share their pages, and a change copies only the path from the
+/// root to the changed leaf. A snapshot of a million pairs is therefore just one pointer, and causes no pause.
+struct OrderedTree: Sendable {
+  private(set) var root = TreePage()
 
   /// The number of pairs.
   ///
   /// - Complexity: O(n).
-  var count: Int { Self.count(root) }
+  var count: Int { withExtendedLifetime(root) { root.content.pairCount } }
 
-  private static func count(_ node: Node) -> Int {
-    node.children.reduce(node.keys.count) { $0 + count($1) }
+  /// The approximate memory used by the pairs. It depends only on their lengths.
+  var bytes: Int { root.weight }
+
+  /// Returns what `body` makes of the value of a key, or nil if there is none.
+  @inline(__always)
+  func withValue<Result>(of key: UnsafeRawBufferPointer, _ body: (LentBytes) -> Result) -> Result? {
+    defer { root.keepAlive() }
+    var page = root.content
+    while !page.isLeaf { page = page.child(at: page.childPosition(of: key)) }
+    let (position, isFound) = page.position(of: key)
+    return isFound ? body(page.value(at: position)) : nil
   }
 
-  subscript(key: Bytes) -> Value? {
-    var node = root
-    while true {
-      let (position, isFound) = node.keys.position(of: key)
-      if isFound { return node.values[position] }
-      guard !node.isLeaf else { return nil }
-      node = node.children[position]
+  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
+  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, LentBytes) -> Bool) {
+    // This copy keeps the pages as they are, whatever `visit` does.
+    let root = root
+    defer { root.keepAlive() }
+    var key: Bytes = []
+    lower.withUnsafeBytes { lower in
+      (upper ?? []).withUnsafeBytes { end in
+        _ = root.content.scan(from: lower, to: upper == nil ? nil : end, &key, visit)
+      }
     }
   }
 
-  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Value) -> Bool) {
-    _ = Self.scan(root, from: lower, to: upper, visit)
-  }
-
-  private static func scan(
-    _ node: Node, from lower: Bytes?, to upper: Bytes?, _ visit: (Bytes, Value) -> Bool
+  /// Sets the value of a key if `accepts` returns true for the former one. Returns whether it did.
+  @discardableResult
+  mutating func put(
+    _ value: LentBytes, for key: UnsafeRawBufferPointer, if accepts: (LentBytes?) -> Bool = { _ in true }
   ) -> Bool {
-    var (position, isFound) = lower.map { node.keys.position(of: $0) } ?? (0, false)
-    // There may be more matching pairs to the left of the first matching key, unless that key equals the
-    // bound.
-    var bound = isFound ? nil : lower
-    var skipsChild = isFound
-    while true {
-      if !node.isLeaf, !skipsChild {
-        guard scan(node.children[position], from: bound, to: upper, visit) else { return false }
-      }
-      (bound, skipsChild) = (nil, false)
-      guard position < node.keys.count else { return true }
-      if let upper, compare(node.keys[position], upper) >= 0 { return false }
-      guard visit(node.keys[position], node.values[position]) else { return false }
-      position += 1
-    }
+    defer { mendRoot() }
+    return root.put(value, for: key, if: accepts)
   }
 
-  // MARK: - Changing
-
-  /// Sets the value of a key. Returns the previous value, or nil if the key is new.
-  @discardableResult
-  mutating func insert(_ value: Value, for key: Bytes) -> Value? {
-    makeUnique(&root)
-    if root.keys.count == Self.pairsMax {
-      root = Node(children: [root])
-      Self.splitChild(at: 0, of: root)
-    }
-    var node = root
-    while true {
-      var (position, isFound) = node.keys.position(of: key)
-      if isFound { return node.replaceValue(at: position, by: value) }
-      guard !node.isLeaf else {
-        node.keys.insert(key, at: position)
-        node.values.insert(value, at: position)
-        return nil
-      }
-      makeUnique(&node.children[position])
-      if node.children[position].keys.count == Self.pairsMax {
-        Self.splitChild(at: position, of: node)
-        let order = compare(node.keys[position], key)
-        if order == 0 { return node.replaceValue(at: position, by: value) }
-        if order < 0 { position += 1 }
-      }
-      node = node.children[position]
-    }
+  /// Removes a key if it exists.
+  mutating func remove(_ key: UnsafeRawBufferPointer) {
+    root.remove(key: key)
+    mendRoot()
   }
 
-  /// Splits a full child into two around its middle pair. No other tree may refer to the child.
-  private static func splitChild(at position: Int, of parent: Node) {
-    let child = parent.children[position]
-    let middle = pairsMax / 2
-    let right = Node(
-      keys: NodeKeys(child.keys[(middle + 1)...]), values: Array(child.values[(middle + 1)...]),
-      children: child.isLeaf ? [] : Array(child.children[(middle + 1)...]))
-    parent.keys.insert(child.keys[middle], at: position)
-    parent.values.insert(child.values[middle], at: position)
-    parent.children.insert(right, at: position + 1)
-    child.keys.removeLast(child.keys.count - middle)
-    child.values.removeLast(child.values.count - middle)
-    if !child.isLeaf { child.children.removeLast(child.children.count - middle - 1) }
-  }
-
-  /// Removes a key. Returns its value, or nil if there was none.
-  @discardableResult
-  mutating func remove(_ key: Bytes) -> Value? {
-    makeUnique(&root)
-    guard let former = Self.remove(key, from: root) else { return nil }
-    if root.keys.isEmpty, !root.isLeaf { root = root.children[0] }
-    return former
-  }
-
-  /// Removes a key below `node`, and repairs children that became too small. No other tree may refer to
-  /// `node`.
-  private static func remove(_ key: Bytes, from node: Node) -> Value? {
-    let (position, isFound) = node.keys.position(of: key)
-    if node.isLeaf {
-      guard isFound else { return nil }
-      node.keys.remove(at: position)
-      return node.values.remove(at: position)
-    }
-    makeUnique(&node.children[position])
-    let former: Value
-    if isFound {
-      former = node.values[position]
-      (node.keys[position], node.values[position]) = removeLast(from: node.children[position])
-    } else {
-      guard let found = remove(key, from: node.children[position]) else { return nil }
-      former = found
-    }
-    mendChild(at: position, of: node)
-    return former
-  }
-
-  /// Removes and returns the last pair below `node`.
-  private static func removeLast(from node: Node) -> (Bytes, Value) {
-    guard !node.isLeaf else { return (node.keys.removeLast(), node.values.removeLast()) }
-    let position = node.children.count - 1
-    makeUnique(&node.children[position])
-    let pair = removeLast(from: node.children[position])
-    mendChild(at: position, of: node)
-    return pair
-  }
-
-  /// Brings a child with too few pairs up to the minimum. It takes a pair from a neighbor that can spare one,
-  /// or merges the child with a neighbor.
-  private static func mendChild(at position: Int, of parent: Node) {
-    guard parent.children[position].keys.count < pairsMin else { return }
-    if position > 0, parent.children[position - 1].keys.count > pairsMin {
-      moveFromLeft(to: position, of: parent)
-    } else if position + 1 < parent.children.count, parent.children[position + 1].keys.count > pairsMin {
-      moveFromRight(to: position, of: parent)
-    } else {
-      merge(at: position > 0 ? position - 1 : position, of: parent)
-    }
-  }
-
-  private static func moveFromLeft(to position: Int, of parent: Node) {
-    makeUnique(&parent.children[position - 1])
-    let (left, child) = (parent.children[position - 1], parent.children[position])
-    child.keys.insert(parent.keys[position - 1], at: 0)
-    child.values.insert(parent.values[position - 1], at: 0)
-    parent.keys[position - 1] = left.keys.removeLast()
-    parent.values[position - 1] = left.values.removeLast()
-    if !left.isLeaf { child.children.insert(left.children.removeLast(), at: 0) }
-  }
-
-  private static func moveFromRight(to position: Int, of parent: Node) {
-    makeUnique(&parent.children[position + 1])
-    let (child, right) = (parent.children[position], parent.children[position + 1])
-    child.keys.append(parent.keys[position])
-    child.values.append(parent.values[position])
-    parent.keys[position] = right.keys.removeFirst()
-    parent.values[position] = right.values.removeFirst()
-    if !right.isLeaf { child.children.append(right.children.removeFirst()) }
-  }
-
-  /// Merges the child at `position` with the next one and the pair between them.
-  private static func merge(at position: Int, of parent: Node) {
-    makeUnique(&parent.children[position])
-    let left = parent.children[position]
-    let right = parent.children.remove(at: position + 1)
-    left.keys.append(parent.keys.remove(at: position))
-    left.values.append(parent.values.remove(at: position))
-    left.keys += right.keys
-    left.values += right.values
-    left.children += right.children
-  }
-}
-
-// MARK: - Removing ranges
-
-extension OrderedTree {
-  /// Removes all keys with `lower <= key < upper`. It first removes whole subtrees, then the few remaining
-  /// pairs that connected them.
+  /// Removes all keys with `lower <= key < upper`.
   ///
   /// - Complexity: O(log n). Another thread does the work of freeing the memory.
   mutating func remove(from lower: Bytes, to upper: Bytes) {
     guard compare(lower, upper) < 0 else { return }
-    makeUnique(&root)
-    var discarded: [Node] = []
-    Self.prune(root, from: lower, to: upper, into: &discarded)
-    // Counter-example to freeing them here: a million pairs take a tenth of a second. Counter-example to freeing
-    // a few with each later change: a node that is idle after `FLUSHALL` keeps them forever.
+    var discarded: [TreePage] = []
+    lower.withUnsafeBytes { lower in
+      upper.withUnsafeBytes { root.remove(from: lower, to: $0, into: &discarded) }
+    }
+    mendRoot()
+    // Counter-example to freeing them here: a million long values take a tenth of a second. Counter-example to
+    // freeing a few with each later change: a node that is idle after `FLUSHALL` keeps them forever.
     if !discarded.isEmpty { SystemMemory.releaseLater(discarded) }
-    var rest: [Bytes] = []
-    scan(from: lower, to: upper) { key, _ in
-      rest.append(key)
+  }
+
+  @inline(__always)
+  private mutating func mendRoot() {
+    while root.content.isOverfull {
+      root = TreePage(above: root)
+      root.splitChild(at: 0)
+    }
+    while root.content.count == 0, !root.content.isLeaf { root = root.child(at: 0) }
+    root.keepAlive()
+  }
+}
+
+extension PageContent {
+  private static var countMax: Int { 128 }
+  private static var sizeMax: Int { 8_192 }
+
+  var isOverfull: Bool { count > Self.countMax || size > Self.sizeMax }
+  var isUnderfull: Bool { count < Self.countMax / 4 && size < Self.sizeMax / 4 }
+
+  /// The position that divides an overfull page evenly, with a key before it and one after it.
+  fileprivate var middle: Int {
+    func load(at position: Int) -> Int {
+      max(size(at: position, prefixCount: prefix.count), Self.sizeMax / Self.countMax)
+    }
+    var (position, rest) = (1, (0..<count).reduce(0) { $0 + load(at: $1) } / 2 - load(at: 0))
+    while rest > 0, position < count - 2 { (position, rest) = (position + 1, rest - load(at: position)) }
+    return position
+  }
+
+  fileprivate var pairCount: Int { isLeaf ? count : (0...count).reduce(0) { $0 + child(at: $1).pairCount } }
+
+  /// Visits pairs, with `key` as the array for their keys. Nil is no bound. Returns whether to continue.
+  fileprivate func scan(
+    from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?, _ key: inout Bytes,
+    _ visit: (Bytes, LentBytes) -> Bool
+  ) -> Bool {
+    var (next, end) = positions(from: lower, to: upper)
+    if isLeaf {
+      while next < end {
+        copyKey(at: next, to: &key)
+        guard visit(key, value(at: next)) else { return false }
+        next += 1
+      }
       return true
     }
-    for key in rest { remove(key) }
-  }
-
-  /// Cuts off the subtrees between the first and last key of a range, in every node that has several of them.
-  /// The first key stays, because the other operations rely on every node having at least one key.
-  private static func prune(
-    _ node: Node, from lower: Bytes?, to upper: Bytes?, into discarded: inout [Node]
-  ) {
-    let first = lower.map { node.keys.position(of: $0).position } ?? 0
-    let end = upper.map { node.keys.position(of: $0).position } ?? node.keys.count
-    if end - first > 1 {
-      node.keys.removeSubrange(first + 1..<end)
-      node.values.removeSubrange(first + 1..<end)
-      if !node.isLeaf {
-        discarded += node.children[first + 1..<end]
-        node.children.removeSubrange(first + 1..<end)
+    var lower = lower
+    while next <= end {
+      guard child(at: next).scan(from: lower, to: next == end ? upper : nil, &key, visit) else {
+        return false
       }
+      (next, lower) = (next + 1, nil)
     }
-    guard !node.isLeaf else { return }
-    makeUnique(&node.children[first])
-    guard end > first else { return prune(node.children[first], from: lower, to: upper, into: &discarded) }
-    prune(node.children[first], from: lower, to: nil, into: &discarded)
-    makeUnique(&node.children[first + 1])
-    prune(node.children[first + 1], from: nil, to: upper, into: &discarded)
+    return true
+  }
+
+  /// Returns the positions of two bounds among the pairs of a leaf, or among the children of a branch.
+  fileprivate func positions(from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?) -> (
+    Int, Int
+  ) {
+    func place(_ key: UnsafeRawBufferPointer) -> Int {
+      isLeaf ? position(of: key).position : childPosition(of: key)
+    }
+    return (lower.map(place) ?? 0, upper.map(place) ?? count)
   }
 }
 
-/// Replaces a node with a copy if another tree also refers to it.
-private func makeUnique<Value>(_ node: inout OrderedTree<Value>.Node) {
-  if !isKnownUniquelyReferenced(&node) { node = node.copy() }
-}
-
-/// Compares byte strings as unsigned bytes, with a prefix before any longer string. Returns a negative
-/// number, 0 or a positive number.
-package func compare(_ left: Bytes, _ right: Bytes) -> Int {
-  let order = left.withUnsafeBytes { left in
-    right.withUnsafeBytes { right in
-      guard let first = left.baseAddress, let second = right.baseAddress else { return 0 }
-      return Int(memcmp(first, second, min(left.count, right.count)))
+// A change may leave a page too full or too empty. Its parent then mends it.
+extension TreePage {
+  fileprivate mutating func put(
+    _ value: LentBytes, for key: UnsafeRawBufferPointer, if accepts: (LentBytes?) -> Bool
+  ) -> Bool {
+    guard content.isLeaf else {
+      let position = content.childPosition(of: key)
+      defer { mendChild(at: position) }
+      return changeChild(at: position) { $0.put(value, for: key, if: accepts) }
     }
+    let (position, isFound) = content.position(of: key)
+    guard accepts(isFound ? content.value(at: position) : nil) else { return false }
+    if isFound {
+      replace(at: position, with: value, for: LentBytes(key))
+    } else {
+      insert(value, for: LentBytes(key), at: position)
+    }
+    return true
   }
-  return order == 0 ? left.count - right.count : order
+
+  fileprivate mutating func remove(key: UnsafeRawBufferPointer) {
+    guard content.isLeaf else {
+      let position = content.childPosition(of: key)
+      changeChild(at: position) { $0.remove(key: key) }
+      return mendChild(at: position)
+    }
+    let (position, isFound) = content.position(of: key)
+    if isFound { remove(position..<position + 1) }
+  }
+
+  /// Cuts off the children between the two bounds, and continues in the children that hold a bound.
+  fileprivate mutating func remove(
+    from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?, into discarded: inout [TreePage]
+  ) {
+    let (first, last) = content.positions(from: lower, to: upper)
+    guard !content.isLeaf else { return remove(first..<last) }
+    changeChild(at: first) { $0.remove(from: lower, to: first == last ? upper : nil, into: &discarded) }
+    if first < last {
+      changeChild(at: last) { $0.remove(from: nil, to: upper, into: &discarded) }
+      discarded += (first + 1..<last).map { child(at: $0) }
+      replaceChildren(first + 1..<last, with: [])
+      remove(first..<last - 1)
+      mendChild(at: first + 1)
+    }
+    mendChild(at: min(first, content.count))
+  }
+
+  @inline(__always)
+  private mutating func mendChild(at position: Int) {
+    let child = content.child(at: position)
+    if child.isUnderfull { mergeChild(at: position) } else if child.isOverfull { splitChild(at: position) }
+  }
+
+  /// Merges a child with its neighbors until it is full enough, or the only one.
+  private mutating func mergeChild(at position: Int) {
+    var position = position
+    while content.count > 0, content.child(at: position).isUnderfull {
+      position = min(position, content.count - 1)
+      var merged = child(at: position)
+      let seam = merged.content.count
+      merged.append(child(at: position + 1), from: content.key(at: position))
+      // An only child had no neighbor to merge with. Counter-example to leaving it: removed ranges leave ever
+      // more empty leaves, which scans must pass.
+      if !merged.content.isLeaf {
+        merged.mendChild(at: seam + 1)
+        merged.mendChild(at: min(seam, merged.content.count))
+      }
+      replaceChildren(position..<position + 2, with: [merged])
+      remove(position..<position + 1)
+    }
+    splitChild(at: position)
+  }
+
+  /// Splits a child until no part of it is too full.
+  fileprivate mutating func splitChild(at position: Int) {
+    guard content.child(at: position).isOverfull else { return }
+    let full = child(at: position)
+    let (middle, isLeaf) = (full.content.middle, full.content.isLeaf)
+    var bound = full.content.key(at: middle)
+    if isLeaf {
+      // The shortest bound that is greater than the key before it.
+      let shared = full.content.key(at: middle - 1).withUnsafeBytes { bound.withUnsafeBytes($0.sharedCount) }
+      if shared + 1 < bound.count { bound = Bytes(bound[...shared]) }
+    }
+    let halves = [0..<middle, (isLeaf ? middle : middle + 1)..<full.content.count].map { full.page(with: $0) }
+    insert(LentBytes([]), for: LentBytes(bound), at: position)
+    replaceChildren(position..<position + 1, with: halves)
+    splitChild(at: position + 1)
+    splitChild(at: position)
+  }
 }

@@ -5,6 +5,7 @@ import RaftCore
 /// compiles unchanged and fails with a single error.
 package final class RocksDatabase {
   let path = ""
+  let writeBufferBytes = 0
   let copies: CopyFolders? = nil
 
   init(
@@ -14,6 +15,10 @@ package final class RocksDatabase {
   }
 
   package func write(_ changes: WriteBatch, isSynced: Bool) throws(StoreError) {}
+  func apply(_ changes: StateChanges) throws(StoreError) {}
+  func withValue(
+    of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void
+  ) throws(StoreError) -> Bool { false }
   func checkpoint(to folder: String) throws(StoreError) {}
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
   func syncLog() throws(StoreError) {}

@@ -11,13 +11,14 @@ import Synchronization
 package final class RocksDatabase: @unchecked Sendable {
   let path: String
   let cacheBytes: Int
+  let writeBufferBytes: Int
   let handle: OpaquePointer
   private let remedy: String
   private let options: OpaquePointer
   private let writing: OpaquePointer
   private let writingSynced: OpaquePointer
   private let reading: OpaquePointer
-  private let batch: OpaquePointer
+  private var batch: OpaquePointer
   private let lock = Mutex(())
   private let folder: (any Sendable)?
   /// The location for copies of its files, or nil if none are made.
@@ -33,8 +34,7 @@ package final class RocksDatabase: @unchecked Sendable {
   ) throws(StoreError) {
     self.folder = folder
     self.copies = copies
-    let (hasLog, writeBufferBytes) = (settings.hasLog, settings.writeBufferBytes)
-    cacheBytes = settings.cacheBytes
+    (cacheBytes, writeBufferBytes) = (settings.cacheBytes, settings.writeBufferBytes)
     remedy = settings.remedy
     self.path = path
     options = rocksdb_options_create()
@@ -61,7 +61,7 @@ package final class RocksDatabase: @unchecked Sendable {
     Self.setTables(of: options, cacheBytes: settings.cacheBytes)
     writing = rocksdb_writeoptions_create()
     writingSynced = rocksdb_writeoptions_create()
-    if hasLog {
+    if settings.hasLog {
       rocksdb_writeoptions_set_sync(writingSynced, 1)
     } else {
       rocksdb_writeoptions_disable_WAL(writing, 1)
@@ -76,7 +76,10 @@ package final class RocksDatabase: @unchecked Sendable {
     }
   }
 
-  private static func setTables(of options: OpaquePointer, cacheBytes: Int) {
+  /// Sets the format of table files.
+  ///
+  /// - Parameter hasLongValue: Whether the options are for one file that holds a value of many megabytes.
+  static func setTables(of options: OpaquePointer, cacheBytes: Int, hasLongValue: Bool = false) {
     let table = rocksdb_block_based_options_create()
     // Nodes send each other these files, so all versions of the library must write what 7.8 reads.
     // Counter-example to its defaults: a leader built with 9.9 sends format 6, and the follower stops.
@@ -86,6 +89,17 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_compression(options, Int32(rocksdb_snappy_compression))
     // End a block before a long value, so that reading the keys before it doesn't load it.
     rocksdb_block_based_options_set_block_size_deviation(table, 99)
+    if hasLongValue {
+      // Compressing would take another copy of the value.
+      rocksdb_options_set_compression(options, Int32(rocksdb_no_compression))
+      // A hundredth of this is less than any pair, so that no neighbor shares the value's block.
+      rocksdb_block_based_options_set_block_size(table, 1_024)
+      // The index has the first key of each block, so that a seek doesn't load the block after it. Counter-example:
+      // the value is all that the file holds, and every scan of lower keys reads it. In other files, such an index
+      // could take too much memory, because members of collections are keys.
+      let withFirstKeys: Int32 = 3
+      rocksdb_block_based_options_set_index_type(table, withFirstKeys)
+    }
     let cache = makeCache(bytes: cacheBytes)
     rocksdb_block_based_options_set_block_cache(table, cache)
     rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10))
@@ -122,6 +136,7 @@ package final class RocksDatabase: @unchecked Sendable {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
     }
     try VolumeFolder.makePrivateFolder(path)
+    unlink("\(path)/\(draftName)")
     var fault: UnsafeMutablePointer<CChar>?
     if let handle = rocksdb_open(options, path, &fault) { return handle }
     let error = error(fault, "opening", path)
@@ -174,17 +189,31 @@ package final class RocksDatabase: @unchecked Sendable {
   private func part(
     _ range: Range<Int>, of key: Bytes, _ manner: OpaquePointer
   ) throws(StoreError) -> ValuePart? {
-    var fault: UnsafeMutablePointer<CChar>?
-    let slice = key.withUnsafeBytes {
-      rocksdb_get_pinned(
-        handle, manner, $0.baseAddress?.assumingMemoryBound(to: CChar.self), $0.count, &fault)
+    var (part, failure) = (ValuePart?.none, StoreError?.none)
+    key.withUnsafeBytes { key in
+      do throws(StoreError) {
+        _ = try withValue(of: key, manner: manner) { part = ValuePart(range, of: $0) }
+      } catch {
+        failure = error
+      }
     }
+    if let failure { throw failure }
+    return part
+  }
+
+  /// Lends the value of `key` from the library's own memory. Returns false if there is none.
+  func withValue(
+    of key: UnsafeRawBufferPointer, manner: OpaquePointer? = nil, _ body: (UnsafeRawBufferPointer) -> Void
+  ) throws(StoreError) -> Bool {
+    var fault: UnsafeMutablePointer<CChar>?
+    let slice = rocksdb_get_pinned(handle, manner ?? reading, key.characters, key.count, &fault)
     try check(fault, "reading")
-    guard let slice else { return nil }
+    guard let slice else { return false }
     defer { rocksdb_pinnableslice_destroy(slice) }
     var count = 0
-    guard let start = rocksdb_pinnableslice_value(slice, &count) else { return nil }
-    return ValuePart(range, of: UnsafeRawBufferPointer(start: start, count: count))
+    guard let start = rocksdb_pinnableslice_value(slice, &count) else { return false }
+    body(UnsafeRawBufferPointer(start: start, count: count))
+    return true
   }
 
   /// Applies all changes in the batch.
@@ -221,6 +250,10 @@ package final class RocksDatabase: @unchecked Sendable {
     }
     var fault: UnsafeMutablePointer<CChar>?
     rocksdb_write(handle, manner, batch, &fault)
+    // Clearing a batch keeps its memory.
+    var bytes = 0
+    _ = rocksdb_writebatch_data(batch, &bytes)
+    if bytes > 4 << 20 { rocksdb_writebatch_destroy(exchange(&batch, with: rocksdb_writebatch_create())) }
     return fault
   }
 
@@ -244,13 +277,18 @@ package final class RocksDatabase: @unchecked Sendable {
   }
 
   package func flush() throws(StoreError) {
+    try flushBuffer()
+    compactRemovals()
+  }
+
+  /// Writes what the library holds in memory to a file.
+  func flushBuffer() throws(StoreError) {
     let options = rocksdb_flushoptions_create()
     defer { rocksdb_flushoptions_destroy(options) }
     rocksdb_flushoptions_set_wait(options, 1)
     var fault: UnsafeMutablePointer<CChar>?
     rocksdb_flush(handle, options, &fault)
     try check(fault, "flushing")
-    compactRemovals()
   }
 
   /// Copies everything applied so far to a folder that must not exist yet. Later changes do not affect the
@@ -278,6 +316,10 @@ package final class RocksDatabase: @unchecked Sendable {
 
 extension RocksDatabase {
   private static let levels = 7
+
+  func noteRemoval(from lower: Bytes, to upper: Bytes) {
+    removals.withLock { $0.append((lower, upper, Self.levels)) }
+  }
 
   /// Asks for compactions in the background, which move each large removal one level closer to its data.
   ///
@@ -307,11 +349,7 @@ extension RocksDatabase {
 extension RocksDatabase: StateDevice {
   package func apply(_ batch: WriteBatch) throws(StoreError) {
     try write(batch, isSynced: false)
-    removals.withLock { removals in
-      for case .deleteRange(let lower, let upper) in batch.operations {
-        removals.append((lower, upper, Self.levels))
-      }
-    }
+    for case .deleteRange(let lower, let upper) in batch.operations { noteRemoval(from: lower, to: upper) }
   }
 
   package func view() -> any OrderedView { View(self) }

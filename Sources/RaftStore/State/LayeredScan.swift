@@ -32,11 +32,11 @@ struct LayeredScan {
         var current = value
         if isGoingOn, let change = cursor.current, change.key == key {
           cursor.advance()
-          guard let changed = change.value else {
+          guard let changed = cursor.value(at: change.place, upTo: length) else {
             tombstones?.countTombstone()
             return true
           }
-          current = ValuePart(0..<length, of: changed)
+          current = changed
         }
         runs?.end(at: key)
         isGoingOn = isGoingOn && visit(key, current)
@@ -53,8 +53,8 @@ struct LayeredScan {
   private func visitChanges(_ cursor: inout Cursor, before key: Bytes?, _ visit: Visit) -> Bool {
     while let change = cursor.current {
       if let key, compare(change.key, key) >= 0 { break }
-      if let value = change.value {
-        guard visit(change.key, ValuePart(0..<length, of: value)) else { return false }
+      if let value = cursor.value(at: change.place, upTo: length) {
+        guard visit(change.key, value) else { return false }
       } else {
         tombstones?.countTombstone()
       }
@@ -68,7 +68,7 @@ struct LayeredScan {
     private let all: StateChanges
     private let upper: Bytes?
     private var isOver = false
-    private var changes: [(key: Bytes, value: Bytes?)] = []
+    private var changes: [(key: Bytes, place: Int)] = []
     private var position = 0
     private var portion = 2
 
@@ -78,7 +78,11 @@ struct LayeredScan {
       fill(from: lower)
     }
 
-    var current: (key: Bytes, value: Bytes?)? { position < changes.count ? changes[position] : nil }
+    var current: (key: Bytes, place: Int)? { position < changes.count ? changes[position] : nil }
+
+    func value(at place: Int, upTo length: Int) -> ValuePart? {
+      all.withValue(at: place) { $0?.part(0..<length) }
+    }
 
     mutating func advance() {
       position += 1
@@ -91,8 +95,8 @@ struct LayeredScan {
       position = 0
       let wanted = portion
       portion = min(2 * portion, 1_024)
-      all.scan(from: lower, to: upper) { key, value in
-        changes.append((key, value))
+      all.scan(from: lower, to: upper) { key, place in
+        changes.append((key, place))
         return changes.count < wanted
       }
       isOver = changes.count < wanted

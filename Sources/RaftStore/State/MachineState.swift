@@ -1,5 +1,6 @@
 import RaftCore
 import RaftSystem
+import Synchronization
 
 /// The state of a state machine on a device. It holds sorted bytes by key, and the last entry applied to
 /// them.
@@ -18,14 +19,19 @@ public final class MachineState: @unchecked Sendable {
   /// The generation, which identifies this state among the node's states.
   public let generation: UInt64
   private let device: any StateDevice
+  /// The device, if it is a database. That takes and lends bytes without arrays.
+  private let database: RocksDatabase?
   /// Recent changes that are not being written to the device yet. No caller's code runs during a change, so
   /// accesses need no checks for overlap.
   @exclusivity(unchecked) private var recent = StateChanges()
-  /// The changes being written to the device, or nil if there are none.
-  private var sealed: StateChanges?
-  /// The changes written to the device last. They are kept because recently changed keys are often read
+  /// The changes being written to the device.
+  @exclusivity(unchecked) private var sealed = StateChanges()
+  private var isSealed = false
+  /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
-  private var written: StateChanges?
+  @exclusivity(unchecked) private var written = StateChanges()
+  /// The successor of ``written``, which the flush prepares.
+  private let nextWritten = Mutex<StateChanges?>(nil)
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device
   /// together with the changes made before them. After a crash, ``storedCounts`` returns the numbers that
   /// match the recovered state.
@@ -39,45 +45,55 @@ public final class MachineState: @unchecked Sendable {
   /// Changes to write to the device.
   package struct Sealed: Sendable {
     fileprivate let changes: StateChanges
+    /// The values that were written before; nil if the state won't be read again.
+    fileprivate var written: StateChanges?
   }
 
   /// Creates a state from the contents of a device.
   public init(_ device: any StateDevice, generation: UInt64) {
     self.device = device
+    database = device as? RocksDatabase
     self.generation = generation
   }
 
   // MARK: - For the state machine
 
   /// Returns the value of `key`, or nil if there is none.
-  public func get(_ key: Bytes) -> Bytes? { value(of: StateKey.machine(key)) }
+  public func get(_ key: Bytes) -> Bytes? { value(of: key, .machine) }
 
   /// Sets the value of `key`.
-  public func put(_ value: Bytes, for key: Bytes) { recent.set(value, for: StateKey.machine(key)) }
+  public func put(_ value: Bytes, for key: Bytes) { set(value, for: key, .machine) }
 
   /// Returns the bytes in `range` of the value of `key`, or nil if there is none.
   public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
-    let stored = StateKey.machine(key)
-    if let change = recent[stored] { return change.map { ValuePart(range, of: $0) } }
-    return partBelow(range, of: stored)
+    StateKey.Owner.machine.withKey(key) { key in
+      if let part = recent.withChange(to: key, { $0?.part(range) }) { return part }
+      return partBelow(range, of: key)
+    }
   }
 
   /// Sets the value of `key`, which must have none. If it's removed again soon, the device never sees it.
-  package func add(_ value: Bytes, for key: Bytes) { recent.set(value, for: .machine(key), isNew: true) }
+  package func add(_ value: Bytes, for key: Bytes) { set(value, for: key, .machine, isNew: true) }
 
   /// Sets the value of `key`, or removes it if `value` is nil. Returns the bytes in `range` of the previous
   /// value, or nil if there was none.
   public func exchange(_ value: Bytes?, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
-    let key = StateKey.machine(key)
-    if let former = recent.update(value, for: key) { return former.map { ValuePart(range, of: $0) } }
-    let former = recent.hides(key) ? nil : partBelow(range, of: key)
-    if value != nil || former != nil { recent.insert(value, for: key, isNew: former == nil) }
-    return former
+    StateKey.Owner.machine.withKey(key) { key in
+      let value = value.map { LentBytes($0) }
+      if let place = recent.place(of: key) {
+        defer { recent.update(value, at: place, for: key) }
+        return recent.withValue(at: place) { $0?.part(range) }
+      }
+      let former = recent.hides(key) ? nil : partBelow(range, of: key)
+      if value != nil || former != nil { recent.insert(value, for: key, isNew: former == nil) }
+      return former
+    }
   }
 
   /// Lends the whole value of `key` to `body`, which must not use the state. Returns false if there is none.
   package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    get(Bytes(key))?.withUnsafeBytes(body) != nil
+    let key = StateKey(.machine, key)
+    return recent.withChange(to: key) { $0?.withMemory(body) != nil } ?? withValueBelow(of: key, body)
   }
 
   /// Sets the value of `key` if `accepts` returns true for its whole former value, which is nil if there is none.
@@ -86,19 +102,28 @@ public final class MachineState: @unchecked Sendable {
     _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
-    let key = Bytes(key)
-    guard get(key)?.withUnsafeBytes({ accepts($0) }) ?? accepts(nil) else { return false }
-    _ = exchange(Bytes(value), for: key, returning: 0..<0)
+    let key = StateKey(.machine, key)
+    if let place = recent.place(of: key) {
+      guard recent.withValue(at: place, { $0?.withMemory { accepts($0) } ?? accepts(nil) }) else {
+        return false
+      }
+      recent.update(LentBytes(value), at: place, for: key)
+      return true
+    }
+    var isAccepted = false
+    let isNew = recent.hides(key) || !withValueBelow(of: key) { isAccepted = accepts($0) }
+    guard isNew ? accepts(nil) : isAccepted else { return false }
+    recent.insert(LentBytes(value), for: key, isNew: isNew)
     return true
   }
 
   /// Removes `key` if it exists.
-  public func delete(_ key: Bytes) { recent.set(nil, for: StateKey.machine(key)) }
+  public func delete(_ key: Bytes) { set(nil, for: key, .machine) }
 
   /// Removes all keys with `lower <= key < upper`. The cost does not depend on how many of them are on the
   /// device.
   public func delete(from lower: Bytes, to upper: Bytes) {
-    recent.remove(from: StateKey.machine(lower).stored, to: StateKey.machine(upper).stored)
+    recent.remove(from: StateKey.Owner.machine.stored(lower), to: StateKey.Owner.machine.stored(upper))
   }
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
@@ -113,13 +138,13 @@ public final class MachineState: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     scanStored(
-      from: StateKey.machine(lower).stored, to: StateKey.machineEnd(upper), upTo: length
+      from: StateKey.Owner.machine.stored(lower), to: StateKey.machineEnd(upper), upTo: length
     ) { visit(StateKey.content(of: $0), $1) }
   }
 
   /// The ``counts`` stored last, or nil if there are none, as in a state written by an older version.
   public var storedCounts: [Int]? {
-    guard let record = value(of: StateKey.counts), record.count % 8 == 0 else { return nil }
+    guard let record = value(of: [], .counts), record.count % 8 == 0 else { return nil }
     var reader = ByteReader(record)
     var counts: [Int] = []
     while let number = try? reader.readUInt64() { counts.append(Int(truncatingIfNeeded: number)) }
@@ -133,20 +158,20 @@ public final class MachineState: @unchecked Sendable {
     guard !recent.isEmpty, !counts.isEmpty else { return }
     var writer = ByteWriter(capacity: 8 * counts.count)
     for count in counts { writer.write(UInt64(truncatingIfNeeded: count)) }
-    recent.set(writer.bytes, for: StateKey.counts)
+    set(writer.bytes, for: [], .counts)
   }
 
   // MARK: - For its owner
 
   /// Returns the owner's value for `key`. The owner's keys never collide with those of the state machine.
-  package func own(_ key: Bytes) -> Bytes? { value(of: StateKey.own(key)) }
+  package func own(_ key: Bytes) -> Bytes? { value(of: key, .node) }
 
   /// Sets the owner's value for `key`, or removes it if `value` is nil.
-  package func setOwn(_ value: Bytes?, for key: Bytes) { recent.set(value, for: StateKey.own(key)) }
+  package func setOwn(_ value: Bytes?, for key: Bytes) { set(value, for: key, .node) }
 
   /// Visits the owner's pairs with `lower <= key < upper` in ascending order.
   package func scanOwn(from lower: Bytes, to upper: Bytes, _ visit: (Bytes, Bytes) -> Bool) {
-    scanStored(from: StateKey.own(lower).stored, to: StateKey.own(upper).stored, upTo: .max) {
+    scanStored(from: StateKey.Owner.node.stored(lower), to: StateKey.Owner.node.stored(upper), upTo: .max) {
       visit(StateKey.content(of: $0), $1.bytes)
     }
   }
@@ -158,12 +183,11 @@ public final class MachineState: @unchecked Sendable {
   /// sealing again. Call this method only when the changes are those of complete entries, including the
   /// record of the last one.
   package func seal() -> Sealed {
-    precondition(sealed == nil, "changes are written to the device one after the other")
+    precondition(!isSealed, "changes are written to the device one after the other")
     storeCounts()
-    let changes = recent
-    sealed = changes
+    (sealed, isSealed) = (recent, true)
     recent = StateChanges()
-    return Sealed(changes: changes)
+    return Sealed(changes: sealed, written: written)
   }
 
   /// Writes sealed changes to the device. Returns when everything is on stable storage. Can be called from
@@ -173,12 +197,19 @@ public final class MachineState: @unchecked Sendable {
   package func flush(_ sealed: Sealed) throws(StoreError) {
     if let failure = flushFailure.error { throw failure }
     do throws(StoreError) {
-      if !sealed.changes.isEmpty { try device.apply(sealed.changes.batch) }
+      if !sealed.changes.isEmpty { try write(sealed.changes) }
       try device.flush()
     } catch {
       flushFailure.note(error)
       throw error
     }
+    guard let written = sealed.written else { return }
+    let next = sealed.changes.cache(above: written, bytesMax: (database?.writeBufferBytes ?? 1 << 20) / 2 * 3)
+    nextWritten.withLock { $0 = next }
+  }
+
+  private func write(_ changes: StateChanges) throws(StoreError) {
+    if let database { try database.apply(changes) } else { try device.apply(changes.batch) }
   }
 
   /// Returns the unwritten changes of a state that is no longer used. Flush them after any changes that were
@@ -190,8 +221,8 @@ public final class MachineState: @unchecked Sendable {
 
   /// Records that the sealed changes are on the device.
   package func didFlush() {
-    written = sealed
-    sealed = nil
+    written = nextWritten.withLock { $0.take() } ?? sealed
+    (sealed, isSealed) = (StateChanges(), false)
   }
 
   /// Writes the changes to the device without making them durable. This is for states under construction,
@@ -199,10 +230,9 @@ public final class MachineState: @unchecked Sendable {
   package func spill() {
     guard failure == nil, !recent.isEmpty else { return }
     storeCounts()
-    let batch = recent.batch
-    recent = StateChanges()
-    written = nil
-    attempt { device throws(StoreError) in try device.apply(batch) }
+    let changes = recent
+    (recent, written) = (StateChanges(), StateChanges())
+    attempt { _ throws(StoreError) in try write(changes) }
   }
 
   /// Returns once everything is on stable storage. Nothing else may be using the state.
@@ -221,14 +251,14 @@ public final class MachineState: @unchecked Sendable {
   }
 
   /// Whether the device's files can serve as a snapshot.
-  package var hasFiles: Bool { (device as? RocksDatabase)?.copies != nil }
+  package var hasFiles: Bool { database?.copies != nil }
 
   /// Copies the device's files. They hold the state as of the last ``didFlush()`` or later. Returns nil if
   /// there are none. Can be called from any thread.
   ///
   /// - Throws: ``StoreError``.
   package func copyFiles() throws(StoreError) -> SnapshotFolder? {
-    guard let database = device as? RocksDatabase, let copies = database.copies else { return nil }
+    guard let database, let copies = database.copies else { return nil }
     return try copies.copy(database)
   }
 
@@ -247,24 +277,51 @@ public final class MachineState: @unchecked Sendable {
   /// Returns all changes, sorted by key, with the newest layer first.
   private func layers() -> [StateChanges] {
     recent.arrange()
-    sealed?.arrange()
-    return sealed.map { [recent, $0] } ?? [recent]
+    sealed.arrange()
+    return isSealed ? [recent, sealed] : [recent]
   }
 
-  private func value(of key: StateKey) -> Bytes? {
-    recent[key] ?? valueBelow(key)
+  private func set(_ value: Bytes?, for key: Bytes, _ owner: StateKey.Owner, isNew: Bool = false) {
+    owner.withKey(key) { recent.set(value.map { LentBytes($0) }, for: $0, isNew: isNew) }
   }
 
-  /// Returns the value that a key had before the recent changes.
-  private func valueBelow(_ key: StateKey) -> Bytes? {
-    if let change = sealed?[key] ?? written?[key] { return change }
-    return attempt { device throws(StoreError) in try device.get(key.stored) } ?? nil
+  private func value(of key: Bytes, _ owner: StateKey.Owner) -> Bytes? {
+    owner.withKey(key) { key in
+      if let value = recent.withChange(to: key, { $0?.bytes }) { return value }
+      if let value = withOlderChange(to: key, { $0?.bytes }) { return value }
+      return storedValue(of: key)
+    }
+  }
+
+  /// Returns what `body` makes of the value that a key had before the recent changes, or nil if only the device
+  /// knows it.
+  @inline(__always)
+  private func withOlderChange<Result>(to key: StateKey, _ body: (LentBytes?) -> Result) -> Result? {
+    if isSealed, let result = sealed.withChange(to: key, body) { return .some(result) }
+    return written.withChange(to: key, body)
+  }
+
+  private func storedValue(of key: StateKey) -> Bytes? {
+    attempt { device throws(StoreError) in try device.get(key.stored) } ?? nil
   }
 
   /// Returns part of the value that a key had before the recent changes.
   private func partBelow(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
-    if let change = sealed?[key] ?? written?[key] { return change.map { ValuePart(range, of: $0) } }
+    if let part = withOlderChange(to: key, { $0?.part(range) }) { return part }
     return attempt { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
+  }
+
+  /// Lends the value that a key had before the recent changes. Returns false if there was none.
+  private func withValueBelow(of key: StateKey, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    if let isFound = withOlderChange(to: key, { $0?.withMemory(body) != nil }) { return isFound }
+    guard let database else { return storedValue(of: key)?.withUnsafeBytes(body) != nil }
+    return withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
+      if let start = stored.baseAddress { key.copy(to: start) }
+      return attempt { _ throws(StoreError) in
+        try database.withValue(of: UnsafeRawBufferPointer(stored), body)
+      }
+        ?? false
+    }
   }
 
   private func scanStored(
@@ -291,58 +348,6 @@ public final class MachineState: @unchecked Sendable {
     } catch {
       failure = error
       return nil
-    }
-  }
-}
-
-/// A state as it was at one instant. Only one thread may read it.
-public final class MachineStateView: @unchecked Sendable {
-  private let view: any OrderedView
-  /// The changes that the device did not hold yet, newest first.
-  private let layers: [StateChanges]
-  /// The failure that makes the device unreadable, or nil if there is none.
-  public private(set) var failure: StoreError?
-
-  init(_ view: any OrderedView, below layers: [StateChanges]) {
-    self.view = view
-    self.layers = layers
-  }
-
-  /// Returns the value of `key`, or nil if there is none.
-  public func get(_ key: Bytes) -> Bytes? { part(0..<Int.max, of: key)?.bytes }
-
-  /// Returns the bytes in `range` of the value of `key`, or nil if there is none.
-  public func part(_ range: Range<Int>, of key: Bytes) -> ValuePart? {
-    guard failure == nil else { return nil }
-    let key = StateKey.machine(key)
-    for layer in layers {
-      if let change = layer[key] { return change.map { ValuePart(range, of: $0) } }
-    }
-    do throws(StoreError) {
-      return try view.part(range, of: key.stored)
-    } catch {
-      failure = error
-      return nil
-    }
-  }
-
-  /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
-  public func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
-  }
-
-  /// Visits pairs like `scan(from:to:_:)`, but with at most the first `length` bytes of each value.
-  public func scan(
-    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
-  ) {
-    guard failure == nil else { return }
-    let (lower, upper) = (StateKey.machine(lower).stored, StateKey.machineEnd(upper))
-    do throws(StoreError) {
-      try LayeredScan(layers: layers, base: view, length: length).run(from: lower, to: upper) {
-        visit(StateKey.content(of: $0), $1)
-      }
-    } catch {
-      failure = error
     }
   }
 }

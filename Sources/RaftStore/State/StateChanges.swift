@@ -3,13 +3,15 @@ import RaftCore
 /// Changes to a state that its device does not hold yet. A nil value stands for a removed key.
 ///
 /// Keys are found by hash, because nearly all operations on a state look up or set a single key. The keys are
-/// sorted only when a scan needs them in order.
+/// sorted only when a scan or the device needs them in order.
 struct StateChanges: Sendable {
   private struct Pair {
-    /// The key on the device; empty if the pair is unused.
-    var key: Bytes = []
-    var value: Bytes?
+    /// The key on the device.
+    var key = ByteArena.Spot()
+    var value = ByteArena.Spot()
     var hash: UInt32 = 0
+    var isUsed = false
+    var hasValue = false
     /// Whether the key is known to be absent without this change.
     var isNew = false
     /// Whether the position is in ``unordered``. If not, a used pair is in ``order``.
@@ -17,70 +19,121 @@ struct StateChanges: Sendable {
   }
 
   private var pairs: [Pair] = []
+  private var arena = ByteArena()
   private var index = KeyIndex()
   /// The positions of unused pairs.
   private var unused: [Int] = []
   /// The positions of the pairs by key, and those that have been used since the keys were last sorted.
-  private var order = OrderedTree<Int>()
+  private var order = OrderedTree()
   private var unordered: [Int] = []
   /// Ranges that were removed as a whole, before the changes to their keys in ``pairs``. They contain no
   /// tombstones.
   private(set) var removed = KeyRanges()
-  /// The approximate memory used by the changes, in bytes.
-  private(set) var bytes = 0
+  private var removedBytes = 0
 
-  /// The size of a pair without its bytes: two arrays and its positions.
-  private static let pairBytes = 144
+  /// The size of a pair and its positions, and that of a range, both without their bytes.
+  private static var pairBytes: Int { 56 }
+  private static var rangeBytes: Int { 144 }
+
+  /// The approximate memory used by the changes, in bytes.
+  var bytes: Int { arena.bytes + index.count * Self.pairBytes + order.bytes + removedBytes }
+
+  /// The length of the longest key or value, or more if all are short.
+  var longestCount: Int { arena.longestBlockCount }
 
   var isEmpty: Bool { index.count == 0 && removed.isEmpty }
 
+  // MARK: - Reading
+
+  /// Returns the position of the change to a key, or nil if there is none.
   @inline(__always)
-  private func place(of key: StateKey) -> Int? { index.place(key.hash) { key.matches(pairs[$0].key) } }
+  func place(of key: StateKey) -> Int? {
+    index.place(key.hash) { arena.withMemory(at: pairs[$0].key) { key.compare(with: $0) == 0 } }
+  }
+
+  @inline(__always)
+  func withValue<Result>(at place: Int, _ body: (LentBytes?) -> Result) -> Result {
+    let pair = pairs[place]
+    return pair.hasValue ? arena.withBytes(at: pair.value) { body($0) } : body(nil)
+  }
+
+  /// Returns what `body` makes of the change to a key, or nil if there is none.
+  @inline(__always)
+  func withChange<Result>(to key: StateKey, _ body: (LentBytes?) -> Result) -> Result? {
+    if let place = place(of: key) { return .some(withValue(at: place, body)) }
+    return hides(key) ? .some(body(nil)) : .none
+  }
+
+  /// Returns whether a removed range contains the key.
+  @inline(__always)
+  func hides(_ key: StateKey) -> Bool {
+    !removed.isEmpty && removed.containsKey { $0.withUnsafeBytes(key.compare) < 0 }
+  }
+
+  // MARK: - Changing
 
   /// Records a change, replacing an earlier one to the same key.
   ///
   /// - Parameter isNew: Whether the key is certain to have no value now.
-  mutating func set(_ value: Bytes?, for key: StateKey, isNew: Bool = false) {
-    guard case .none = update(value, for: key) else { return }
-    if case .none = value, hides(key) { return }
-    insert(value, for: key, isNew: isNew)
+  mutating func set(_ value: LentBytes?, for key: StateKey, isNew: Bool = false) {
+    if let place = place(of: key) { return update(value, at: place, for: key) }
+    if value != nil || !hides(key) { insert(value, for: key, isNew: isNew) }
   }
 
-  /// Replaces the change to a key, and returns it. If there is none, does nothing and returns nil.
+  /// Replaces the change to a key.
   ///
   /// Removing a new key leaves no trace. Counter-example to recording that removal: every element that passes
   /// through a queue takes memory, is written to the device as a tombstone, and slows down later scans.
-  mutating func update(_ value: Bytes?, for key: StateKey) -> Bytes?? {
-    guard let place = place(of: key) else { return nil }
-    let former = exchange(&pairs[place].value, with: value)
-    bytes += (value?.count ?? 0) - (former?.count ?? 0)
-    if case .none = value, pairs[place].isNew || hides(key) {
-      if !pairs[place].isUnordered { order.remove(pairs[place].key) }
+  mutating func update(_ value: LentBytes?, at place: Int, for key: StateKey) {
+    let pair = pairs[place]
+    if let value {
+      pairs[place].value = pair.hasValue ? arena.replace(at: pair.value, with: value) : arena.add(value)
+      pairs[place].hasValue = true
+    } else if pair.isNew || hides(key) {
+      if !pair.isUnordered { removeFromOrder(place) }
       forget(place)
+    } else if pair.hasValue {
+      arena.remove(at: pair.value)
+      pairs[place].hasValue = false
     }
-    return .some(former)
+    if isWasteful { repack() }
   }
 
   /// Records the first change to a key.
-  mutating func insert(_ value: Bytes?, for key: StateKey, isNew: Bool) {
+  mutating func insert(_ value: LentBytes?, for key: StateKey, isNew: Bool) {
     let place = unused.popLast() ?? pairs.count
     if place == pairs.count { pairs.append(Pair()) }
     if !pairs[place].isUnordered { unordered.append(place) }
-    pairs[place] = Pair(key: key.stored, value: value, hash: key.hash, isNew: isNew, isUnordered: true)
-    bytes += size(of: place)
+    var pair = Pair(key: arena.add(key), hash: key.hash, isUsed: true, isNew: isNew, isUnordered: true)
+    if let value { (pair.value, pair.hasValue) = (arena.add(value), true) }
+    pairs[place] = pair
     index.insert(place, key.hash)
+  }
+
+  private mutating func removeFromOrder(_ place: Int) {
+    let arena = arena
+    arena.withMemory(at: pairs[place].key) { order.remove($0) }
   }
 
   /// Drops a change that isn't in ``order``.
   private mutating func forget(_ place: Int) {
-    bytes -= size(of: place)
     index.remove(place, pairs[place].hash)
-    (pairs[place].key, pairs[place].value) = ([], nil)
+    arena.remove(at: pairs[place].key)
+    if pairs[place].hasValue { arena.remove(at: pairs[place].value) }
+    (pairs[place].isUsed, pairs[place].hasValue) = (false, false)
     unused.append(place)
   }
 
-  private func size(of place: Int) -> Int {
-    pairs[place].key.count + (pairs[place].value?.count ?? 0) + Self.pairBytes
+  /// Whether so much of the arena is wasted that the changes since the last ``repack()`` pay for another.
+  private var isWasteful: Bool { arena.wasted > (128 << 10) + arena.bytes / 2 + 8 * pairs.count }
+
+  private mutating func repack() {
+    let former = exchange(&arena, with: ByteArena())
+    for place in pairs.indices where pairs[place].isUsed {
+      let pair = pairs[place]
+      pairs[place].key = former.withBytes(at: pair.key) { arena.add($0) }
+      if pair.hasValue { pairs[place].value = former.withBytes(at: pair.value) { arena.add($0) } }
+    }
   }
 
   /// Records the removal of all keys with `lower <= key < upper`.
@@ -88,74 +141,138 @@ struct StateChanges: Sendable {
   /// - Complexity: O(log n + changes to these keys since the last time). The number of keys on the device
   ///   does not matter.
   mutating func remove(from lower: Bytes, to upper: Bytes) {
-    arrange()
-    var places: [Int] = []
-    order.scan(from: lower, to: upper) { key, place in
-      places.append(place)
-      // The tree frees its keys only gradually.
-      bytes += key.count
-      return true
-    }
+    for place in places(from: lower, to: upper) { forget(place) }
     order.remove(from: lower, to: upper)
-    for place in places { forget(place) }
-    removed.insert(from: lower, to: upper)
-    bytes += lower.count + upper.count + Self.pairBytes
+    markRemoved(from: lower, to: upper)
   }
 
   /// Replaces the tombstones with `lower <= key < upper` with one removed range. Each older key in that range
   /// must have a change here, so that the state stays the same.
   mutating func mergeTombstones(from lower: Bytes, to upper: Bytes) {
-    arrange()
     while let gap = removed.firstGap(from: lower, to: upper) {
       let end = gap.upper ?? upper
-      var tombstones: [Int] = []
-      order.scan(from: gap.lower, to: end) { _, place in
-        if case .none = pairs[place].value { tombstones.append(place) }
-        return true
-      }
-      for place in tombstones {
-        order.remove(pairs[place].key)
+      for place in places(from: gap.lower, to: end) where !pairs[place].hasValue {
+        removeFromOrder(place)
         forget(place)
       }
-      removed.insert(from: gap.lower, to: end)
-      bytes += gap.lower.count + end.count + Self.pairBytes
+      markRemoved(from: gap.lower, to: end)
     }
   }
 
-  /// The change to `key`, or nil if there is none. The inner value is nil if the key was removed.
-  subscript(key: StateKey) -> Bytes?? {
-    @inline(__always) get {
-      if let place = place(of: key) { return .some(pairs[place].value) }
-      return hides(key) ? .some(nil) : nil
+  private mutating func markRemoved(from lower: Bytes, to upper: Bytes) {
+    removed.insert(from: lower, to: upper)
+    removedBytes += lower.count + upper.count + Self.rangeBytes
+    if isWasteful { repack() }
+  }
+
+  // MARK: - In order
+
+  /// Sorts the keys, as required before ``scan(from:to:_:)``.
+  mutating func arrange() {
+    guard !unordered.isEmpty else { return }
+    let arena = arena
+    for place in unordered {
+      pairs[place].isUnordered = false
+      guard pairs[place].isUsed else { continue }
+      arena.withMemory(at: pairs[place].key) { key in
+        withUnsafeBytes(of: UInt32(place)) { _ = order.put(LentBytes($0), for: key) }
+      }
+    }
+    unordered.removeAll(keepingCapacity: true)
+  }
+
+  private static func place(in value: LentBytes) -> Int {
+    Int(value.withMemory { $0.loadUnaligned(as: UInt32.self) })
+  }
+
+  private mutating func places(from lower: Bytes, to upper: Bytes) -> [Int] {
+    arrange()
+    var places: [Int] = []
+    order.scan(from: lower, to: upper) { _, place in
+      places.append(Self.place(in: place))
+      return true
+    }
+    return places
+  }
+
+  /// Visits the keys with `lower <= key < upper` and the positions of their changes in ascending order, until
+  /// `visit` returns false. Call ``arrange()`` first.
+  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Int) -> Bool) {
+    precondition(unordered.isEmpty, "changes are arranged before they are gone through")
+    order.scan(from: lower, to: upper) { visit($0, Self.place(in: $1)) }
+  }
+
+  /// Visits all changes to single keys in ascending order.
+  func forEachInOrder(_ visit: (_ key: UnsafeRawBufferPointer, _ value: LentBytes?) -> Void) {
+    var sorted = pairs.indices.compactMap { pairs[$0].isUsed ? (word: UInt64(0), place: $0) : nil }
+    sort(&sorted, sorted.indices, from: 0)
+    for (_, place) in sorted {
+      arena.withMemory(at: pairs[place].key) { key in withValue(at: place) { visit(key, $0) } }
     }
   }
 
-  /// Returns whether a removed range contains the key.
-  @inline(__always)
-  func hides(_ key: StateKey) -> Bool { !removed.isEmpty && removed.containsKey { key.precedes($0) } }
+  /// Sorts pairs whose keys agree before `offset`, by eight bytes at a time. Comparing whole keys instead would
+  /// mostly wait for memory.
+  private func sort(_ items: inout [(word: UInt64, place: Int)], _ range: Range<Int>, from offset: Int) {
+    guard range.count > 4, offset < 128 else {
+      return items[range].sort { one, other in
+        arena.withMemory(at: pairs[one.place].key) { key in
+          arena.withMemory(at: pairs[other.place].key) { compare(memory: key, $0) < 0 }
+        }
+      }
+    }
+    for next in range {
+      items[next].word = arena.withMemory(at: pairs[items[next].place].key) { $0.sortingWord(at: offset) }
+    }
+    items.withUnsafeMutableBufferPointer {
+      var part = UnsafeMutableBufferPointer(rebasing: $0[range])
+      part.sort { $0.word < $1.word }
+    }
+    var start = range.lowerBound
+    for end in range.lowerBound + 1...range.upperBound
+    where end == range.upperBound || items[end].word != items[start].word {
+      if end - start > 1 { sort(&items, start..<end, from: offset + 8) }
+      start = end
+    }
+  }
 
   /// All changes as one batch.
   var batch: WriteBatch {
     var batch = WriteBatch()
     for range in removed.all { batch.deleteRange(from: range.lower, to: range.upper) }
-    for pair in pairs where !pair.key.isEmpty {
-      if let value = pair.value { batch.put(value, for: pair.key) } else { batch.delete(pair.key) }
+    forEachInOrder { key, value in
+      if let value {
+        batch.put(value.bytes, for: LentBytes(key).bytes)
+      } else {
+        batch.delete(LentBytes(key).bytes)
+      }
     }
     return batch
   }
 
-  /// Sorts the keys, as required before ``scan(from:to:_:)``.
-  mutating func arrange() {
-    for place in exchange(&unordered, with: []) {
-      pairs[place].isUnordered = false
-      if !pairs[place].key.isEmpty { order.insert(place, for: pairs[place].key) }
-    }
-  }
+  // MARK: - As a cache
 
-  /// Visits the changes to keys with `lower <= key < upper` in ascending order, until `visit` returns false.
-  /// Call ``arrange()`` first.
-  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes?) -> Bool) {
-    precondition(unordered.isEmpty, "changes are arranged before they are gone through")
-    order.scan(from: lower, to: upper) { key, place in visit(key, pairs[place].value) }
+  /// Returns these changes, together with the newest values of `older` that they leave valid, as far as those fit
+  /// into `bytesMax`. The result serves only for looking up keys.
+  ///
+  /// The removals of `older` are left out, so that deleted data soon takes no memory.
+  func cache(above older: StateChanges, bytesMax: Int) -> StateChanges {
+    if isEmpty, older.removed.isEmpty, older.pairs.allSatisfy({ $0.hasValue }) { return older }
+    var cache = isEmpty ? StateChanges() : self
+    let bytesMax = isEmpty ? older.bytes : bytesMax
+    cache.order = OrderedTree()
+    for pair in older.pairs where pair.hasValue {
+      older.arena.withMemory(at: pair.key) { stored in
+        let key = StateKey(stored: stored, hash: pair.hash)
+        older.arena.withBytes(at: pair.value) { value in
+          guard cache.bytes + stored.count + value.count + Self.pairBytes <= bytesMax, place(of: key) == nil,
+            !hides(key)
+          else { return }
+          cache.insert(value, for: key, isNew: false)
+        }
+      }
+    }
+    cache.unordered = []
+    return cache
   }
 }

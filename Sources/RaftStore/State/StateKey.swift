@@ -1,57 +1,72 @@
 import RaftCore
 import RaftSystem
 
-/// A key of a state. On the device, it's a byte for its owner, followed by the owner's key.
+/// A key of a state, in memory that is valid only during the call that passes it. On the device, it's a byte for
+/// its owner, followed by the owner's key.
 struct StateKey {
+  enum Owner: UInt8 {
+    case node, machine
+    /// The owner of one empty key, for the state machine's numbers. Scans of the other keys never reach it.
+    case counts
+
+    /// Returns the form of a key on the device.
+    func stored(_ key: Bytes) -> Bytes {
+      Bytes(upTo: key.count + 1) {
+        $0.append(rawValue)
+        $0.append(key)
+      }
+    }
+
+    @inline(__always)
+    func withKey<Result>(_ key: Bytes, _ body: (StateKey) -> Result) -> Result {
+      key.withUnsafeBytes { body(StateKey(self, $0)) }
+    }
+  }
+
   private let mark: UInt8
-  private let content: Bytes
+  private let content: UnsafeRawBufferPointer
   /// The hash for a ``KeyIndex``.
   let hash: UInt32
 
-  private init(_ mark: UInt8, _ content: Bytes) {
-    (self.mark, self.content) = (mark, content)
-    hash = content.withUnsafeBytes(KeyIndex.hash)
+  init(_ owner: Owner, _ content: UnsafeRawBufferPointer) {
+    (mark, self.content, hash) = (owner.rawValue, content, KeyIndex.hash(content))
   }
 
-  static func own(_ key: Bytes) -> StateKey { StateKey(0, key) }
-
-  static func machine(_ key: Bytes) -> StateKey { StateKey(1, key) }
-
-  /// The key of the state machine's numbers. Scans of the machine's keys or the owner's keys never reach it.
-  static let counts = StateKey(2, [])
+  /// Creates a key from its stored form and its known hash.
+  init(stored: UnsafeRawBufferPointer, hash: UInt32) {
+    (mark, content, self.hash) = (stored[0], UnsafeRawBufferPointer(rebasing: stored[1...]), hash)
+  }
 
   /// Returns the stored form of the end of a scan. Nil stands for the end of all keys of the state machine.
-  static func machineEnd(_ upper: Bytes?) -> Bytes { (upper.map(machine) ?? counts).stored }
+  static func machineEnd(_ upper: Bytes?) -> Bytes {
+    upper.map(Owner.machine.stored) ?? Owner.counts.stored([])
+  }
 
   /// Returns the owner's key.
   static func content(of stored: Bytes) -> Bytes { Bytes(stored.dropFirst()) }
 
+  var storedCount: Int { content.count + 1 }
+
   /// The key on the device.
   var stored: Bytes {
-    Bytes(upTo: content.count + 1) {
-      $0.append(mark)
-      $0.append(content)
-    }
+    var stored = Bytes(zeros: storedCount)
+    stored.withUnsafeMutableBytes { if let start = $0.baseAddress { copy(to: start) } }
+    return stored
   }
 
-  /// Whether ``stored`` comes before another stored key.
-  func precedes(_ other: Bytes) -> Bool { compare(with: other) < 0 }
-
-  /// Whether ``stored`` equals another stored key.
+  /// Copies ``stored`` to memory that has room for it.
   @inline(__always)
-  func matches(_ other: Bytes) -> Bool { other.count == content.count + 1 && compare(with: other) == 0 }
+  func copy(to target: UnsafeMutableRawPointer) {
+    target.storeBytes(of: mark, as: UInt8.self)
+    LentBytes(content).copy(to: target + 1)
+  }
 
   /// Compares ``stored`` with another stored key, without creating it.
   @inline(__always)
-  private func compare(with other: Bytes) -> Int {
-    guard let otherMark = other.first else { return 1 }
-    guard mark == otherMark else { return Int(mark) - Int(otherMark) }
-    let order: Int = content.withUnsafeBytes { content in
-      other.withUnsafeBytes { other in
-        guard let first = content.baseAddress, let second = other.baseAddress else { return 0 }
-        return Int(memcmp(first, second + 1, min(content.count, other.count - 1)))
-      }
-    }
-    return order == 0 ? content.count + 1 - other.count : order
+  func compare(with other: UnsafeRawBufferPointer) -> Int {
+    guard let start = other.baseAddress, other.count > 0 else { return 1 }
+    guard mark == other[0] else { return Int(mark) - Int(other[0]) }
+    return RaftStore.compare(
+      memory: content, UnsafeRawBufferPointer(start: start + 1, count: other.count - 1))
   }
 }

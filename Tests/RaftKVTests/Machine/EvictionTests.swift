@@ -110,7 +110,7 @@ struct EvictionTests {
     var random = RandomSource(seed: 1)
     var log = MachineLog()
     log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
-    let limit = 120_000
+    let limit = 29_000
     var (hits, exactHits, recent) = (0, 0, [Int]())
     for _ in 0..<40 {
       var read: [String] = []

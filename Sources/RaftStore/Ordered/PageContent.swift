@@ -1,0 +1,257 @@
+import RaftCore
+import RaftSystem
+
+/// The sorted pairs in the memory of a ``TreePage``. It doesn't own that memory, so passing it costs nothing.
+///
+///     header | prefix | slots -> | free | <- records
+///
+/// All keys start with the prefix. A slot has the next six bytes of its key, and the distance of its record from
+/// the end. Most searches therefore read only one record. A record has two fields of 16 bits, then the rest of
+/// the key, then the value. A field is the length of those bytes, or names an array in `longs`, which has the
+/// whole key or value. Records are in no order, and have no gaps between them.
+struct PageContent {
+  struct Header {
+    var count = 0
+    let prefixCount: Int
+    let end: UnsafeMutableRawPointer
+    var recordBytes = 0
+    /// The memory that the pairs in and below the page count as.
+    var weight = 0
+    /// The pages below. None in a leaf, otherwise one more than the keys.
+    var children: [TreePage] = []
+    /// The long keys and values. Unused places are empty.
+    var longs: [Bytes] = []
+  }
+
+  /// The room for the prefix.
+  static var prefixMax: Int { 48 }
+  /// The lowest field that names an array.
+  private static var longMark: Int { 0x8000 }
+  /// The bits of a slot that hold the distance.
+  private static var distanceMask: UInt64 { 0xFFFF }
+
+  let header: UnsafeMutablePointer<Header>
+
+  /// The slots. They are at a fixed offset, so that the processor can fetch them while it waits for the header.
+  private var slots: UnsafeMutablePointer<UInt64> {
+    (UnsafeMutableRawPointer(header + 1) + Self.prefixMax).assumingMemoryBound(to: UInt64.self)
+  }
+
+  var count: Int { header.pointee.count }
+  var isLeaf: Bool { header.pointee.children.isEmpty }
+  /// The bytes that slots and records take, and the bytes that are left for more.
+  var size: Int { 8 * count + header.pointee.recordBytes }
+  var room: Int { header.pointee.end - UnsafeMutableRawPointer(slots) - size }
+
+  var prefix: UnsafeRawBufferPointer {
+    UnsafeRawBufferPointer(start: header + 1, count: header.pointee.prefixCount)
+  }
+
+  @inline(__always)
+  func child(at position: Int) -> PageContent { header.pointee.children[position].content }
+
+  // MARK: - Records
+
+  private struct Record {
+    let start: UnsafeMutableRawPointer
+    let keyField: Int
+    let valueField: Int
+
+    var keyBytes: Int { keyField < longMark ? keyField : 0 }
+    var valueBytes: Int { valueField < longMark ? valueField : 0 }
+    var size: Int { 4 + keyBytes + valueBytes }
+    var restOfKey: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: start + 4, count: keyBytes) }
+    var value: UnsafeMutableRawPointer { start + 4 + keyBytes }
+  }
+
+  @inline(__always)
+  private func record(at position: Int) -> Record {
+    precondition(position >= 0 && position < count, "a position is that of a pair")
+    let start = header.pointee.end - Int(truncatingIfNeeded: slots[position] & Self.distanceMask)
+    let fields = Int(truncatingIfNeeded: start.loadUnaligned(as: UInt32.self))
+    return Record(start: start, keyField: fields & 0xFFFF, valueField: fields >> 16)
+  }
+
+  @inline(__always)
+  private func long(_ field: Int) -> Bytes { header.pointee.longs[field - Self.longMark] }
+
+  /// Returns a value, which is valid until the page changes.
+  @inline(__always)
+  func value(at position: Int) -> LentBytes {
+    let record = record(at: position)
+    guard record.valueField < Self.longMark else { return LentBytes(long(record.valueField)) }
+    return LentBytes(UnsafeRawBufferPointer(start: record.value, count: record.valueField))
+  }
+
+  func key(at position: Int) -> Bytes {
+    var key: Bytes = []
+    copyKey(at: position, to: &key)
+    return key
+  }
+
+  /// Sets `key`. Its array is used again if it has the right length and nobody has kept it.
+  func copyKey(at position: Int, to key: inout Bytes) {
+    let record = record(at: position)
+    guard record.keyField < Self.longMark else {
+      key = long(record.keyField)
+      return
+    }
+    if key.count != prefix.count + record.keyField { key = Bytes(zeros: prefix.count + record.keyField) }
+    key.withUnsafeMutableBytes {
+      guard let target = $0.baseAddress else { return }
+      LentBytes(prefix).copy(to: target)
+      LentBytes(record.restOfKey).copy(to: target + prefix.count)
+    }
+  }
+
+  /// Returns the bytes that a pair would take in a page with a prefix of this length.
+  func size(at position: Int, prefixCount: Int) -> Int {
+    let record = record(at: position)
+    return 8 + record.size + (record.keyField < Self.longMark ? prefix.count - prefixCount : 0)
+  }
+
+  /// Returns the bytes that a new pair takes in a page with a prefix of this length.
+  static func size(of value: LentBytes, for key: LentBytes, prefixCount: Int) -> Int {
+    12 + (key.isShort ? key.count - prefixCount : 0) + (value.isShort ? value.count : 0)
+  }
+
+  /// Returns the memory that a key or value counts as. It includes a share of the free space in pages and
+  /// between them, or the header of an array. It doesn't depend on the order of changes, so replicas agree.
+  private static func weight(of count: Int) -> Int {
+    6 + count + (count <= LentBytes.shortMax ? count / 16 : 64)
+  }
+
+  // MARK: - Searching
+
+  /// Returns the first position whose key is not less than `key`, and whether that key is equal.
+  @inline(__always)
+  func position(of key: UnsafeRawBufferPointer) -> (position: Int, isFound: Bool) {
+    let (count, slots, skipped) = (count, slots, header.pointee.prefixCount)
+    let start = UnsafeRawBufferPointer(
+      start: key.baseAddress, count: key.count < skipped ? key.count : skipped)
+    let order = compare(memory: start, prefix)
+    guard order == 0 else { return (order < 0 ? 0 : count, false) }
+    let head = key.sortingWord(at: skipped) & ~Self.distanceMask
+    // Counting needs no branches, and the processor fetches all lines of slots at once. A binary search would
+    // wait for one after the other.
+    var (low, next) = (0, 7)
+    while next < count { (low, next) = (low &+ (slots[next] < head ? 8 : 0), next &+ 8) }
+    let end = low &+ 7 < count ? low &+ 7 : count
+    next = low
+    while next < end { (low, next) = (low &+ (slots[next] < head ? 1 : 0), next &+ 1) }
+    var high = low
+    while high < count, slots[high] & ~Self.distanceMask == head { high &+= 1 }
+    while low < high {
+      let middle = (low &+ high) / 2
+      let order = compareKey(at: middle, with: key)
+      if order == 0 { return (middle, true) }
+      if order < 0 { low = middle &+ 1 } else { high = middle }
+    }
+    return (low, false)
+  }
+
+  /// Compares a key of the page with one that starts with the prefix.
+  @inline(__always)
+  private func compareKey(at position: Int, with key: UnsafeRawBufferPointer) -> Int {
+    let (record, skipped) = (record(at: position), header.pointee.prefixCount)
+    guard record.keyField < Self.longMark else {
+      return long(record.keyField).withUnsafeBytes { compare(memory: $0, key) }
+    }
+    guard let start = key.baseAddress else { return record.keyField }
+    return compare(
+      memory: record.restOfKey, UnsafeRawBufferPointer(start: start + skipped, count: key.count - skipped))
+  }
+
+  /// Returns the position of the child in which `key` belongs.
+  func childPosition(of key: UnsafeRawBufferPointer) -> Int {
+    let (position, isFound) = position(of: key)
+    return isFound ? position + 1 : position
+  }
+
+  // MARK: - Changing, which only the sole owner of the page may do
+
+  /// Adds a pair whose key starts with the prefix.
+  func insert(_ value: LentBytes, for key: LentBytes, at position: Int) {
+    let (slots, skipped) = (slots, header.pointee.prefixCount)
+    let size = Self.size(of: value, for: key, prefixCount: skipped)
+    let distance = header.pointee.recordBytes + size - 8
+    precondition(size <= room && distance <= 0xFFFF && key.count >= skipped, "the page is ready for the pair")
+    precondition(position >= 0 && position <= count, "a new pair is next to another")
+    let record = Record(
+      start: header.pointee.end - distance, keyField: key.isShort ? key.count - skipped : keep(key.bytes),
+      valueField: value.isShort ? value.count : keep(value.bytes))
+    record.start.storeBytes(
+      of: UInt32(truncatingIfNeeded: record.keyField | record.valueField << 16), as: UInt32.self)
+    if value.isShort { value.copy(to: record.value) }
+    memmove(slots + position + 1, slots + position, 8 * (count - position))
+    key.withMemory { key in
+      slots[position] =
+        key.sortingWord(at: skipped) & ~Self.distanceMask | UInt64(truncatingIfNeeded: distance)
+      guard let start = key.baseAddress else { return }
+      (record.start + 4).copyMemory(from: start + skipped, byteCount: record.keyBytes)
+    }
+    header.pointee.count += 1
+    header.pointee.recordBytes = distance
+    if isLeaf { header.pointee.weight += Self.weight(of: key.count) + Self.weight(of: value.count) }
+  }
+
+  /// Adds an array to `longs`, and returns the field that names it.
+  private func keep(_ long: Bytes) -> Int {
+    let place = header.pointee.longs.firstIndex { $0.isEmpty } ?? header.pointee.longs.count
+    if place == header.pointee.longs.count { header.pointee.longs.append([]) }
+    header.pointee.longs[place] = long
+    return Self.longMark + place
+  }
+
+  /// Takes an array out of `longs`, and returns its length.
+  private func drop(_ field: Int) -> Int {
+    exchange(&header.pointee.longs[field - Self.longMark], with: []).count
+  }
+
+  /// Replaces a value if its record keeps its size. Returns whether it did.
+  @inline(__always)
+  func overwrite(at position: Int, with value: LentBytes) -> Bool {
+    let record = record(at: position)
+    if value.isShort {
+      guard record.valueField == value.count else { return false }
+      value.copy(to: record.value)
+    } else {
+      guard record.valueField >= Self.longMark else { return false }
+      header.pointee.weight += Self.weight(of: value.count) - Self.weight(of: drop(record.valueField))
+      header.pointee.longs[record.valueField - Self.longMark] = value.bytes
+    }
+    return true
+  }
+
+  /// Removes a pair, and closes the gap.
+  func remove(at position: Int) {
+    let (record, slots, left) = (record(at: position), slots, count - 1)
+    let keyCount = record.keyField < Self.longMark ? prefix.count + record.keyField : drop(record.keyField)
+    let valueCount = record.valueField < Self.longMark ? record.valueField : drop(record.valueField)
+    if isLeaf { header.pointee.weight -= Self.weight(of: keyCount) + Self.weight(of: valueCount) }
+    let (distance, size) = (slots[position] & Self.distanceMask, UInt64(truncatingIfNeeded: record.size))
+    let lowest = header.pointee.end - header.pointee.recordBytes
+    memmove(lowest + record.size, lowest, record.start - lowest)
+    memmove(slots + position, slots + position + 1, 8 * (left - position))
+    var next = 0
+    while next < left {
+      slots[next] &-= slots[next] & Self.distanceMask > distance ? size : 0
+      next &+= 1
+    }
+    header.pointee.count = left
+    header.pointee.recordBytes -= record.size
+  }
+
+  /// Fills an empty page with everything in one that has the same prefix.
+  func copyAll(of other: PageContent) {
+    precondition(count == 0 && other.size <= room, "the page is ready for the pairs")
+    let bytes = other.header.pointee.recordBytes
+    memcpy(slots, other.slots, 8 * other.count)
+    memcpy(header.pointee.end - bytes, other.header.pointee.end - bytes, bytes)
+    header.pointee.count = other.count
+    header.pointee.recordBytes = bytes
+    header.pointee.weight = other.header.pointee.weight
+    header.pointee.children = other.header.pointee.children
+    header.pointee.longs = other.header.pointee.longs
+  }
+}

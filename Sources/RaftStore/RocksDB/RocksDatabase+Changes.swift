@@ -1,0 +1,103 @@
+#if RocksDB
+import RaftCRocksDB
+import RaftCore
+import RaftSystem
+
+// Large sets of changes enter the database as finished table files. That takes half the time of passing them
+// through the library's skip list, even in sorted order.
+
+extension RocksDatabase {
+  /// The name of a table file until the database has taken it.
+  static let draftName = "next-table"
+
+  /// The size from which a file of its own is worth the additional syncs.
+  private static let tableBytesMin = 256 << 10
+  /// The number of files in the first level from which changes go through the library's buffer. Only those writes
+  /// wait for compactions. Counter-example to adding files anyway: on a slow disk, every read looks at ever more.
+  private static let newFilesMax = 16
+  /// The length from which a value gets a file whose format suits it.
+  private static let longValueBytes = 4 << 20
+
+  /// Applies the changes of a state atomically.
+  func apply(_ changes: StateChanges) throws(StoreError) {
+    guard changes.bytes >= Self.tableBytesMin, isNumbered, newFiles < Self.newFilesMax else {
+      return try apply(changes.batch)
+    }
+    // The library would let the file overtake earlier changes to other keys, and a crash could then lose only those.
+    try flushBuffer()
+    let draft = "\(path)/\(Self.draftName)"
+    // A former draft may be another name of a file in use, which writing to it would destroy.
+    guard unlink(draft) == 0 || errno == ENOENT else {
+      throw .failed("the file \(draft) cannot be removed: \(String(cString: strerror(errno)))")
+    }
+    defer { unlink(draft) }
+    try writeTable(of: changes, to: draft)
+    try readDraft()
+    let manner = rocksdb_ingestexternalfileoptions_create()
+    defer { rocksdb_ingestexternalfileoptions_destroy(manner) }
+    rocksdb_ingestexternalfileoptions_set_move_files(manner, 1)
+    var fault: UnsafeMutablePointer<CChar>?
+    draft.withCString { rocksdb_ingest_external_file(handle, [$0], 1, manner, &fault) }
+    try check(fault, "writing to")
+    for range in changes.removed.all { noteRemoval(from: range.lower, to: range.upper) }
+  }
+
+  /// Whether the library has given a write a sequence number. It gives none to a file that overlaps nothing.
+  ///
+  /// Counter-example to starting with a file: its pairs have the number 0, and so does the next view. While that view
+  /// exists, a compaction in RocksDB 7.8 takes those pairs for overwritten, and drops them.
+  private var isNumbered: Bool { rocksdb_get_latest_sequence_number(handle) > 0 }
+
+  /// The number of files in the first level.
+  private var newFiles: Int {
+    guard let text = rocksdb_property_value(handle, "rocksdb.num-files-at-level0") else { return .max }
+    defer { free(text) }
+    return Int(String(cString: text)) ?? .max
+  }
+
+  /// Writes and syncs a table file. Its removed ranges cover only older files, not its own pairs.
+  private func writeTable(of changes: StateChanges, to file: String) throws(StoreError) {
+    let options: OpaquePointer = rocksdb_options_create()
+    defer { rocksdb_options_destroy(options) }
+    Self.setTables(of: options, cacheBytes: 0, hasLongValue: changes.longestCount >= Self.longValueBytes)
+    let environment = rocksdb_envoptions_create()
+    defer { rocksdb_envoptions_destroy(environment) }
+    let writer = rocksdb_sstfilewriter_create(environment, options)
+    defer { rocksdb_sstfilewriter_destroy(writer) }
+    var fault: UnsafeMutablePointer<CChar>?
+    rocksdb_sstfilewriter_open(writer, file, &fault)
+    for range in changes.removed.all where fault == nil {
+      range.lower.withUnsafeBytes { lower in
+        range.upper.withUnsafeBytes {
+          rocksdb_sstfilewriter_delete_range(
+            writer, lower.characters, lower.count, $0.characters, $0.count, &fault)
+        }
+      }
+    }
+    changes.forEachInOrder { key, value in
+      guard fault == nil else { return }
+      guard let value else { return rocksdb_sstfilewriter_delete(writer, key.characters, key.count, &fault) }
+      value.withMemory {
+        rocksdb_sstfilewriter_put(writer, key.characters, key.count, $0.characters, $0.count, &fault)
+      }
+    }
+    if fault == nil { rocksdb_sstfilewriter_finish(writer, &fault) }
+    try check(fault, "writing to")
+  }
+
+  /// Brings the draft back into the system's cache, from which the library has dropped it. Otherwise, the thread
+  /// that applies entries would fetch it from the disk block by block.
+  private func readDraft() throws(StoreError) {
+    let (file, step) = (try OpenedFile(Self.draftName, in: path), 128 << 10)
+    let size = try file.size()
+    for offset in stride(from: 0, to: size, by: step) {
+      _ = try file.read(from: offset, min(step, Int(size - offset)))
+    }
+  }
+}
+
+extension UnsafeRawBufferPointer {
+  /// The start, as the library takes it.
+  var characters: UnsafePointer<CChar>? { baseAddress?.assumingMemoryBound(to: CChar.self) }
+}
+#endif

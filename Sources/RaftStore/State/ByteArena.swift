@@ -1,0 +1,94 @@
+import RaftCore
+
+/// Keys and values, packed into blocks. Copies share the blocks that neither of them changes.
+struct ByteArena: Sendable {
+  /// The location of a key or value.
+  struct Spot {
+    fileprivate var block: UInt32 = 0
+    fileprivate var offset: UInt16 = 0
+    /// The length; `UInt16.max` for a long array, which is a block of its own.
+    fileprivate var count: UInt16 = 0
+
+    fileprivate var isLong: Bool { count == .max }
+  }
+
+  private static var blockBytes: Int { 32 << 10 }
+
+  private var blocks: [Bytes] = []
+  /// The block that is being filled, and the bytes of it that are taken.
+  private var open = 0
+  private var filled = blockBytes
+  /// The length of everything in the arena.
+  private(set) var bytes = 0
+  /// The bytes that were removed but still take memory. Only moving to a new arena frees them.
+  private(set) var wasted = 0
+
+  var longestBlockCount: Int { blocks.reduce(0) { max($0, $1.count) } }
+
+  @inline(__always)
+  func withBytes<Result>(at spot: Spot, _ body: (LentBytes) -> Result) -> Result {
+    let block = blocks[Int(spot.block)]
+    guard !spot.isLong else { return body(LentBytes(block)) }
+    let start = Int(spot.offset)
+    return block.withUnsafeBytes {
+      body(LentBytes(UnsafeRawBufferPointer(rebasing: $0[start..<start + Int(spot.count)])))
+    }
+  }
+
+  @inline(__always)
+  func withMemory<Result>(at spot: Spot, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+    withBytes(at: spot) { $0.withMemory(body) }
+  }
+
+  mutating func add(_ item: LentBytes) -> Spot {
+    guard item.isShort else {
+      blocks.append(item.bytes)
+      bytes += item.count
+      return Spot(block: UInt32(blocks.count - 1), count: .max)
+    }
+    let spot = reserve(item.count)
+    write(at: spot) { item.copy(to: $0) }
+    return spot
+  }
+
+  /// Adds the stored form of a key.
+  mutating func add(_ key: StateKey) -> Spot {
+    guard key.storedCount <= LentBytes.shortMax else { return add(LentBytes(key.stored)) }
+    let spot = reserve(key.storedCount)
+    write(at: spot) { key.copy(to: $0) }
+    return spot
+  }
+
+  /// Replaces the bytes at `spot`, in place if the new ones fit.
+  mutating func replace(at spot: Spot, with item: LentBytes) -> Spot {
+    guard !spot.isLong, item.count <= Int(spot.count) else {
+      remove(at: spot)
+      return add(item)
+    }
+    bytes -= Int(spot.count) - item.count
+    wasted += Int(spot.count) - item.count
+    write(at: spot) { item.copy(to: $0) }
+    return Spot(block: spot.block, offset: spot.offset, count: UInt16(item.count))
+  }
+
+  mutating func remove(at spot: Spot) {
+    bytes -= spot.isLong ? exchange(&blocks[Int(spot.block)], with: []).count : Int(spot.count)
+    wasted += spot.isLong ? MemoryLayout<Bytes>.size : Int(spot.count)
+  }
+
+  private mutating func reserve(_ count: Int) -> Spot {
+    if filled + count >= Self.blockBytes {
+      (open, filled) = (blocks.count, 0)
+      blocks.append(Bytes(zeros: Self.blockBytes))
+    }
+    defer { (filled, bytes) = (filled + count, bytes + count) }
+    return Spot(block: UInt32(open), offset: UInt16(filled), count: UInt16(count))
+  }
+
+  @inline(__always)
+  private mutating func write(at spot: Spot, _ fill: (UnsafeMutableRawPointer) -> Void) {
+    blocks[Int(spot.block)].withUnsafeMutableBytes {
+      if let start = $0.baseAddress { fill(start + Int(spot.offset)) }
+    }
+  }
+}
