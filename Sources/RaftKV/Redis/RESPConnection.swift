@@ -250,7 +250,8 @@ package struct RESPConnection: Sendable {
         return step
       }
       answered += 1
-      hasMore = answered == Self.turnMax
+      // PUBSUB may have gone through hundreds of thousands of channels.
+      hasMore = answered == Self.turnMax || state.lastCommand?.name.hasPrefix("pubsub") == true
       if hasMore { return nil }
     }
     guard !group.calls.isEmpty else { return nil }
