@@ -33,6 +33,9 @@ struct LargeRequestTests {
     }
     #expect(KeyValueMachine.splitter?(commands[0], 100)?.bytes == commands[0].encoded().count)
     #expect(KeyValueMachine.splitter?(commands[0], 300) == nil)
+    let unreadable = KeyValueCommand.by(.anonymous, .by(.anonymous, commands[0]))
+    #expect((try? KeyValueCommand(decoding: unreadable.encoded())) == nil)
+    #expect(KeyValueMachine.splitter?(unreadable, 100) == nil)
   }
 
   @Test("replies are the same in pieces of any size, and no piece is much larger", arguments: 1...40)

@@ -3,7 +3,10 @@ import RaftServer
 
 extension KeyValueMachine: MachineWithPieces {
   package static func pieces(of command: KeyValueCommand, over bytesMax: Int) -> CommandPieces? {
-    command.payloadBytes > bytesMax ? command.pieces : nil
+    guard command.payloadBytes > bytesMax else { return nil }
+    // No replica can decode a command that names two users. With pieces, its own node would run it nevertheless.
+    if case .by(_, .by) = command { return nil }
+    return command.pieces
   }
 }
 
