@@ -182,7 +182,7 @@ class Bench:
             quiet, busy = [], []
             with Bystanders(nodes[:1], pause=0.001) as others:
                 time.sleep(2)
-                for _ in range(4):
+                for _ in range(3):
                     start = time.monotonic()
                     time.sleep(1)
                     quiet.append((start, time.monotonic()))
@@ -211,7 +211,7 @@ class Bench:
         """Replays one Zipf trace on the cluster, on Redis with room for as many keys, and on an exact LRU list."""
         weights = list(itertools.accumulate(rank**-0.99 for rank in range(1, 50_001)))
         draw = random.Random(1)
-        trace = [draw.choices(range(100_000, 150_000), cum_weights=weights, k=60) for _ in range(2_400)]
+        trace = [draw.choices(range(100_000, 150_000), cum_weights=weights, k=60) for _ in range(1_800)]
         filling: list[Command] = [["SET", key, "v" * 1_000] for key in range(200_000, 208_000)]
         with self.nodes() as nodes, RedisServer() as server, server.client() as redis, ExitStack() as stack:
             clients = [stack.enter_context(node.redis()) for node in nodes]
