@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify bench-import bench-large apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-sanitized test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify bench-import bench-large apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -62,6 +62,10 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 test-long: ## Run the slow tests: soaks, real clusters with databases, simulations, release builds; ROUNDS=N repeats them
 	@Scripts/prerequisites.sh python3
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
+
+test-sanitized: ## Run the tests of code that works with pointers, optimized and with the address sanitizer
+	@Scripts/prerequisites.sh
+	Scripts/test-sanitized.sh
 
 test-upgrade: ## Upgrade clusters under load from the last release, which it builds once, and take them back; OLD=PATH names its executable
 	@Scripts/prerequisites.sh python3

@@ -7,4 +7,4 @@ cd "$(dirname "$0")/.."
 export ASAN_OPTIONS=detect_leaks=0
 # It is optimized, because only the optimizer frees memory before the end of a scope.
 swift test --configuration release -Xswiftc -enable-testing --sanitize=address --scratch-path .build-sanitized \
-  --filter "${1:-OrderedTreeTests|MemoryBackendTests|StateChangesTests|MachineStateTests|TombstoneTests}"
+  --filter "${1:-OrderedTreeTests|MemoryBackendTests|StateChangesTests|MachineStateTests|TombstoneTests|FlatBytesTests|PlainStringTests|RaftScriptTests}"
