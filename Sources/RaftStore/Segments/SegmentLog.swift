@@ -70,8 +70,9 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     let last = try SegmentContents(newest, in: folder, before: nil)
     oldest = last.oldest
     if let missing = (oldest..<newest).first(where: { !numbers.contains($0) }) {
-      // If the newest segment is lost, the one before it may ask for segments that were rightly removed.
-      let other = numbers.contains { $0 < missing } ? "" : ", or else \(SegmentName.of(newest + 1))"
+      // A log that has lost its end may ask for segments that were rightly removed.
+      let end = ", or \(SegmentName.of(newest)) has been cut, or \(SegmentName.of(newest + 1)) is missing"
+      let other = numbers.contains { $0 < missing } ? "" : end
       throw .corrupt(
         "the file \(folder.path)/\(SegmentName.of(missing)) is missing\(other): put it back, or replace this member"
       )
