@@ -111,9 +111,9 @@ class Node:
         return [line for line in text.splitlines() if line.strip()]
 
     def complaints(self):
-        """The lines above the level of information. The short election timeout makes a node warn of a slow disk on a
-        busy machine, which is true but has nothing to do with the fault."""
-        unrelated = r"(trace|debug|info|notice) |warning the store does not finish a write"
+        """The lines above the level of information. Two warnings depend on timing and are left out: that the disk is
+        slow, as on a busy machine, and that it is almost full, which the node measures every two seconds."""
+        unrelated = r"(trace|debug|info|notice) |warning the (store does not finish a write|disk is almost full)"
         return [line for line in self.lines() if not re.match(unrelated, line)]
 
 
