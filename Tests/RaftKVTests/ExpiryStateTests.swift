@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTransport
 import Testing
 
 @testable import RaftKV
@@ -82,5 +83,19 @@ struct ExpiryStateTests {
       #expect(snapshot(of: other) == snapshot(of: machine))
     }
     #expect(machine.keyspace.nextExpiry == nil)
+  }
+
+  @Test("the clock and the runner of backups may outlive their replica")
+  func withoutReplica() async throws {
+    let port = try HeldPort()
+    var replica: KeyValueReplica? = try await Replica.start(KeyValueMachine(), at: port.address)
+    weak let released = replica
+    let (loop, duties) = try #require(
+      replica.map { ($0.loop, (ExpiryClock(of: $0), BackupRunner(of: $0) { _, _ in })) })
+    await replica.take()?.stop()
+    // By then, the timers of both have fired.
+    await withCheckedContinuation { done in loop.async { loop.schedule(after: 300) { done.resume() } } }
+    #expect(released == nil)
+    withExtendedLifetime((duties, port)) {}
   }
 }

@@ -19,7 +19,7 @@ public final class BackupRunner: @unchecked Sendable {
   /// The interval between progress reports, in milliseconds.
   private static var reportPeriod: UInt64 { 30_000 }
 
-  private unowned let replica: KeyValueReplica
+  private weak let replica: KeyValueReplica?
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
   private var timer: LoopTimer?
   private var isProposing = false
@@ -43,6 +43,7 @@ public final class BackupRunner: @unchecked Sendable {
   }
 
   private func look() {
+    guard let replica else { return }
     timer = replica.loop.schedule(after: Self.period) { [weak self] in self?.look() }
     guard let state = replica.latestBackups, state.schedule != nil || work != nil else { return }
     assign(state)
@@ -58,7 +59,7 @@ public final class BackupRunner: @unchecked Sendable {
 
   /// If this node leads, assigns a due backup to a member.
   private func assign(_ state: BackupState) {
-    guard replica.isLeader, !isProposing,
+    guard let replica, replica.isLeader, !isProposing,
       let runner = state.nextRunner(at: replica.proposalTime, replica.currentStatus)
     else { return }
     isProposing = true
@@ -73,7 +74,7 @@ public final class BackupRunner: @unchecked Sendable {
   /// is alive: the backup folder is on a network disk that hangs. No other member takes over, and there is
   /// never another backup.
   private func follow(_ work: BackupWork, as run: BackupState.Run?) {
-    guard run?.index == work.run.index, run?.attempt == work.run.attempt else { return }
+    guard let replica, run?.index == work.run.index, run?.attempt == work.run.attempt else { return }
     let now = replica.loop.milliseconds
     if now >= heldAt &+ Self.holdPeriod, let copy = work.copy {
       heldAt = now
@@ -93,11 +94,12 @@ public final class BackupRunner: @unchecked Sendable {
   private func begin(
     _ run: BackupState.Run, _ schedule: BackupState.Schedule, _ cluster: ClusterID, _ address: String
   ) {
+    guard let replica else { return }
     let name = BackupName(cluster: cluster, milliseconds: run.begin, index: run.index)
     let work = BackupWork(replica, run, schedule, name, address)
     self.work = work
     (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)
-    replica.holdCurrentSnapshot { [weak self] result in
+    replica.holdCurrentSnapshot { [weak self, loop = replica.loop] result in
       guard let self else { return }
       if case .failure(.notExecuted(.diskFull)) = result {
         let reason = ReplicaError.Reason.diskFull.explanation
@@ -108,11 +110,11 @@ public final class BackupRunner: @unchecked Sendable {
       guard case .success(let copy) = result else {
         // The node is starting, has no leader, or holds other snapshots.
         self.work = nil
-        waitsUntil = replica.loop.milliseconds &+ 2_000
+        waitsUntil = loop.milliseconds &+ 2_000
         return
       }
       work.copy = copy
-      heldAt = replica.loop.milliseconds
+      heldAt = loop.milliseconds
       tell("backup \(name): writing \(copy.bytes) bytes to \(schedule.place)", false)
       // The thread ends with the upload.
       EventLoop.inBackground(label: "raftnode.backup").async { [weak self] in
@@ -129,13 +131,14 @@ public final class BackupRunner: @unchecked Sendable {
 
   /// Reports the result of an attempt to the cluster, and retries until that succeeds.
   private func report(_ change: BackupChange, of work: BackupWork) {
+    guard let replica else { return }
     if let copy = work.copy { replica.releaseSnapshot(copy.id) }
     work.copy = nil
     replica.propose(.backup(change), within: 5_000) { [weak self] result in
       guard let self else { return }
       if case .failure = result {
         // A duplicate report has no effect.
-        timerOfReport = replica.loop.schedule(after: 500) { [weak self] in self?.report(change, of: work) }
+        timerOfReport = work.loop.schedule(after: 500) { [weak self] in self?.report(change, of: work) }
         return
       }
       self.work = nil

@@ -17,7 +17,8 @@ public final class ExpiryClock: @unchecked Sendable {
   private let period: UInt64 = 20
   /// The maximum lag of the log's time while any key can expire, in milliseconds.
   private let lagMax: UInt64 = 500
-  private unowned let replica: KeyValueReplica
+  /// Counter-example to `unowned`: a node ends, and releases both while a timer of the clock is running.
+  private weak let replica: KeyValueReplica?
   private var timer: LoopTimer?
   /// Whether a read of the clock or a tick is under way.
   private var isBusy = false
@@ -34,6 +35,7 @@ public final class ExpiryClock: @unchecked Sendable {
   }
 
   private func look() {
+    guard let replica else { return }
     timer = replica.loop.schedule(after: period) { [weak self] in self?.look() }
     evictor.refresh(from: replica)
     evictor.start(on: replica)
@@ -43,7 +45,7 @@ public final class ExpiryClock: @unchecked Sendable {
     // The read can be slow, so it neither holds up the loop nor follows the last one at once. Counter-example: the
     // table of expiries lies beside a value of 64 MiB. Each new leader loads that value all the time, and is deposed.
     replica.readStaleSoon(.clock) { [weak self] answer in
-      guard let self else { return }
+      guard let self, let replica = self.replica else { return }
       (isBusy, nextRead) = (false, loop.milliseconds + min(4 * (loop.milliseconds - begin), lagMax))
       guard case .success(.clock(let now, let nextExpiry?)) = answer else { return }
       let time = replica.proposalTime
