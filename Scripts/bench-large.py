@@ -25,8 +25,6 @@ from harness.redis_server import RedisServer
 
 MIB = 1 << 20
 LETTERS = (string.ascii_letters + string.digits + "+_").encode()
-# The memory that each command of a transaction may take beside four times its size. It includes the new key.
-COMMAND_BYTES = 1_024
 
 
 def wire(*commands: Command) -> bytes:
@@ -112,15 +110,13 @@ class Bench:
         elections = max(node.status()["term"] for node in nodes) - term
         return Cost(seconds, peaks.growth(), elections, others.errors, others.percentile(1))
 
-    def check_memory(
-        self, what: str, nodes: Sequence[Node], size: int, request: Callable[[], object], extra: int = 0
-    ) -> None:
+    def check_memory(self, what: str, nodes: Sequence[Node], size: int, request: Callable[[], object]) -> None:
         cost = self.measure(nodes, request)
         ratios = " ".join(f"{peak / size:.1f}" for peak in cost.peaks)
-        self.judge(max(cost.peaks) <= 4 * size + extra and cost.is_harmless, what, f"memory x {ratios}; {cost}")
+        self.judge(max(cost.peaks) <= 4 * size and cost.is_harmless, what, f"memory x {ratios}; {cost}")
 
-    def check_write(self, what: str, nodes: Sequence[Node], request: bytes, extra: int = 0) -> None:
-        self.check_memory(what, nodes, len(request), lambda: call(nodes[0], request), extra)
+    def check_write(self, what: str, nodes: Sequence[Node], request: bytes) -> None:
+        self.check_memory(what, nodes, len(request), lambda: call(nodes[0], request))
 
     def check_read(self, what: str, nodes: Sequence[Node], size: int, command: Command) -> None:
         sizes: list[int] = []
@@ -146,7 +142,7 @@ class Bench:
     def commands(self) -> None:
         request = wire(["MULTI"]) + short_writes(1_000_000) + wire(["EXEC"])
         with self.nodes() as nodes:
-            self.check_write("transaction of a million SETs", nodes, request, extra=1_000_000 * COMMAND_BYTES)
+            self.check_write("transaction of a million SETs", nodes, request)
             self.check_count(nodes, 1_000_000)
 
     def check_count(self, nodes: Sequence[Node], count: int) -> None:
