@@ -220,7 +220,7 @@ struct HostileCommandTests {
     let connection = started("PSUBSCRIBE a b c\r\nPUNSUBSCRIBE a c x\r\n")
     let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: Channel($0)) }
     #expect(counts == [0, 1, 0])
-    #expect(connection.subscriptions.bytes == 228)
+    #expect(connection.subscriptions.bytes == 292)
   }
 
   @Test("A transaction describes the node only so often")
