@@ -37,6 +37,9 @@ struct RegressionSeedTests {
       seed: 1051, nodes: 3, ticks: 10_000,
       found:
         "a replacement ended after its new host had been demoted, and no host that was to stay had a vote"),
+    Seed(
+      seed: 1067, nodes: 5, ticks: 10_000,
+      found: "the healed quorum was chosen without regard to a voter that was about to leave by itself"),
   ]
 
   @Test("no rule is broken any more", arguments: seeds)

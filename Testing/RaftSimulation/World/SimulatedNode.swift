@@ -33,6 +33,8 @@ final class SimulatedNode<Machine: StateMachine> {
     let boot: UInt64
     /// The tick at which its `Cluster` checks the clock again.
     var wakeAt = UInt64.max
+    /// Whether it keeps asking to be removed.
+    var isLeaving = false
     /// The content being written to the member file.
     var draft: MemberNote??
 

@@ -65,6 +65,9 @@ extension SimulatedWorld {
     // A cluster that isn't bootstrapped yet needs all hosts. A cluster in memory may have lost more than a
     // quorum can spare.
     guard !isInMemory, nodes.contains(where: { $0.process != nil }) else { return Array(nodes.indices) }
+    // A node that is leaving changes the voters by itself. Counter-example to a quorum of the present ones: two of three
+    // stay up, one of them leaves just after the third has stopped, and the other can't be elected alone.
+    guard !nodes.contains(where: { $0.shell?.isLeaving == true }) else { return Array(nodes.indices) }
     // A leader that has just appended its own removal is no longer in its own configuration. Other nodes may
     // receive that configuration at any moment.
     let members = leader.map { configurationNow(of: $0) }

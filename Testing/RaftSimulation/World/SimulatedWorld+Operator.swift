@@ -31,7 +31,10 @@ extension SimulatedWorld {
       nodes[slot].isWanted = false
       if let pair = replacement, [pair.leaving, pair.coming].contains(slot) { replacement = nil }
       // Either the node leaves by itself, or the operator removes it.
-      if Bool.random(using: &choice), canSpare(slot) { tell(slot) { $0.leave() } }
+      if Bool.random(using: &choice), canSpare(slot) {
+        nodes[slot].shell?.isLeaving = true
+        tell(slot) { $0.leave() }
+      }
     case .move: return move(slot)
     case .addMember: return letBack(&choice)
     case .replaceMember: return replace(slot, &choice)
