@@ -63,7 +63,7 @@ private final class Stage: @unchecked Sendable {
     try? FileManager.default.removeItem(at: folder)
   }
 
-  /// Sends the lines of each client so that all arrive in one turn.
+  /// Sends the lines of each client so that all arrive in one turn, where the clients may be read in any order.
   func send(_ lines: [Int: [String]]) {
     replica.loop.run {
       for client in lines.keys.sorted() {
@@ -101,10 +101,10 @@ private final class Stage: @unchecked Sendable {
 
   func ask(_ client: Int, _ line: String) -> String { ask([client: [line]])[client] ?? "" }
 
-  /// The revisions of the changes so far.
-  func revisions() async throws -> [UInt64] {
+  /// The revisions of the changes so far, to the keys with a prefix.
+  func revisions(of prefix: String = "") async throws -> [UInt64] {
     let query = ChangeQuery(
-      filter: KeyFilter(namespace: MachineLog.namespace, key: [], isPrefix: true),
+      filter: KeyFilter(namespace: MachineLog.namespace, key: Bytes(prefix.utf8), isPrefix: true),
       position: HistoryPosition(index: 1),
       bytesMax: .max)
     guard case .changes(let page) = try await replica.read(.changes(query)) else { return [] }
@@ -216,10 +216,13 @@ struct SharedStepTests {
   func sameKey() async throws {
     let stage = try await Stage(clients: 4)
     let many = (0..<400).map { "SET k\($0) v" }
-    #expect(
-      stage.ask([0: many, 1: ["SET k399 w"], 2: ["SET other v"], 3: ["DEL none other"]])[3] == ":1\r\n")
-    let revisions = try await stage.revisions().suffix(4).map { $0 }
-    #expect(revisions[0] < revisions[1] && revisions[1] == revisions[2] && revisions[2] < revisions[3])
+    _ = stage.ask([0: many, 1: ["SET k399 w"]])
+    let sets = try await stage.revisions(of: "k399")
+    #expect(sets.count == 2 && Set(sets).count == 2)
+    #expect(stage.ask(2, "SET other u") == "+OK\r\n")
+    #expect(stage.ask([2: ["SET other v"], 3: ["DEL none other"]]) == [2: "+OK\r\n", 3: ":1\r\n"])
+    let changes = try await stage.revisions(of: "other")
+    #expect(changes.count == 3 && Set(changes).count == 3)
     await stage.stop()
   }
 }
