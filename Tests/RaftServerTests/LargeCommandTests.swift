@@ -1,3 +1,4 @@
+import Dispatch
 import RaftCore
 import RaftStore
 import RaftTransport
@@ -36,6 +37,16 @@ extension DriverNetwork {
 
   fileprivate var values: [Int] { drivers.map(\.applier.machine.value) }
   fileprivate var holdsParts: [Bool] { drivers.map { !$0.applier.chains.isEmpty } }
+}
+
+/// Calls `body` on a replica's loop, in the first turn in which the replica has applied an index.
+private func whenApplied(
+  _ index: LogIndex, by replica: Replica<Register>, _ body: @escaping @Sendable () -> Void
+) {
+  replica.loop.async {
+    guard replica.currentStatus.appliedIndex >= index else { return whenApplied(index, by: replica, body) }
+    body()
+  }
 }
 
 @Suite("Commands that are larger than an entry")
@@ -250,9 +261,20 @@ struct LargeCommandTests {
     let leader = try await cluster.leader()
     let others = [cluster.replicas[(leader + 1) % 3], cluster.replicas[(leader + 2) % 3]]
     _ = try await others[0].propose(Register.Add(0), within: 60_000)
+    // The origin waits in the middle. Otherwise, the command could end while this task is paused.
+    let (arrivals, arrival) = AsyncStream.makeStream(of: Void.self)
+    let mayContinue = DispatchSemaphore(value: 0)
+    whenApplied(LogIndex(20), by: others[0]) {
+      arrival.finish()
+      mayContinue.wait()
+    }
     async let outcome = others[0].propose(Register.Add(5, padding: 1_000_000), within: 60_000)
-    while await others[0].status().appliedIndex < LogIndex(20) { await Task.yield() }
-    #expect(try await others[1].propose(Register.Add(0), within: 60_000) == 0)
+    for await _ in arrivals {}
+    do {
+      defer { mayContinue.signal() }
+      let between = try await others[1].propose(Register.Add(0), within: 60_000)
+      #expect(between == 0)
+    }
     await cluster.replicas[leader].stop()
     #expect(try await outcome == 5)
     for replica in others { #expect(try await replica.read((), within: 60_000).value == 5) }

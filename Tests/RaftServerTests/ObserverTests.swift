@@ -1,4 +1,6 @@
+import Dispatch
 import RaftServer
+import RaftTransport
 import Testing
 
 @Suite("Observers of a replica, and work on the leader", .timeLimit(.minutes(1)))
@@ -46,9 +48,13 @@ struct ObserverTests {
     options.retainedEntries = 0
     let first = try await Ledger.cluster(of: 1, base: 27_150, options: options)[0]
     for _ in 0..<300 { try await first.propose(.add("a")) }
+    // The snapshot must not arrive before there is an observer.
+    let isObserved = DispatchSemaphore(value: 0)
+    first.loop.async { isObserved.wait() }
     let second = try await Replica.start(
       Ledger(), at: "127.0.0.1:27151", peers: [first.address], options: options)
     var changes = second.changes().makeAsyncIterator()
+    isObserved.signal()
     await #expect(throws: ChangesMissed.snapshot) { try await changes.next() }
     try await second.ready()
     // Without a type from its context, the answer must still have that of the closure.

@@ -9,6 +9,9 @@ import Testing
 private final class Gate: Sendable {
   private let arrivals = AsyncStream.makeStream(of: Void.self)
   private let permits = DispatchSemaphore(value: 0)
+  private let hasOpened = Mutex(false)
+
+  var wasOpened: Bool { hasOpened.withLock { $0 } }
 
   func pass() {
     arrivals.continuation.yield()
@@ -16,7 +19,11 @@ private final class Gate: Sendable {
   }
 
   func awaitArrival() async { for await _ in arrivals.stream { return } }
-  func open() { permits.signal() }
+
+  func open() {
+    hasOpened.withLock { $0 = true }
+    permits.signal()
+  }
 }
 
 /// A sum. The command 0 and the query `.slow` or `.long` wait at a gate.
@@ -87,7 +94,12 @@ struct SlowMachineTests {
     async let slow = replica.propose(0)
     await gate.awaitArrival()
     let before = await replica.status()
-    await #expect(throws: ReplicaError.unknown(.deadline)) { try await replica.propose(10, within: 60) }
+    // If the loop is paused, the deadline can pass before the command enters the log.
+    var ending: ReplicaError?
+    repeat {
+      ending = await #expect(throws: ReplicaError.self) { try await replica.propose(10, within: 60) }
+    } while ending == ReplicaError.notExecuted(.deadline) && !Task.isCancelled
+    #expect(ending == ReplicaError.unknown(.deadline))
     await #expect(throws: ReplicaError.notExecuted(.deadline)) { try await replica.read(.quick, within: 60) }
     await #expect(throws: ReplicaError.notExecuted(.deadline)) {
       try await replica.read(.quick, .stale, within: 60)
@@ -110,16 +122,15 @@ struct SlowMachineTests {
     let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_411, options: options)[0]
     let slow = Task { try await replica.propose(0) }
     await gate.awaitArrival()
-    let isOpen = Mutex(false)
-    replica.loop.run {
-      _ = replica.loop.schedule(after: 300) {
-        isOpen.withLock { $0 = true }
-        gate.open()
-      }
+    let hasWaited = Task<Bool, Never> {
+      await replica.stop()
+      return gate.wasOpened
     }
-    await replica.stop()
-    #expect(isOpen.withLock { $0 })
     await #expect(throws: ReplicaError.unknown(.stopping)) { try await slow.value }
+    // A stop that doesn't wait for the command would end in this time.
+    try await Task.sleep(for: .milliseconds(300))
+    gate.open()
+    #expect(await hasWaited.value)
   }
 
   @Test("long reads see the state of their beginning, delay nobody, and take turns")
