@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -253,25 +254,39 @@ def follow() -> None:
             goal = next(count) + 250
             eventually("the source gets writes", lambda: next(count) > goal)
 
-        def await_state(state: str) -> None:
+        def listen() -> None:
             assert importer.stdout
-            assert any(json.loads(line).get("state") == state for line in importer.stdout), f"never {state}"
+            for line in importer.stdout:
+                if state := json.loads(line).get("state"):
+                    states.append(state)
 
+        def await_state(*wanted: str) -> None:
+            """Only the latest state counts. A pause of the writer leaves a "safe" behind that no longer holds."""
+
+            def is_reached() -> bool:
+                assert importer.poll() is None, f"the importer has ended after {states}"
+                return bool(states) and states[-1] in wanted
+
+            eventually(f"the importer says one of {wanted}", is_reached, 300)
+
+        states: list[str] = []
         writer = threading.Thread(target=write, daemon=True)
         writer.start()
         leader = cluster.await_leader()
         node = next(node for node in cluster.nodes if node is not leader)
         command = [RAFTNODE, "import", server.url, "--follow", "--json", "--ip", node.address, "--patience", "60"]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as importer, node.redis() as client:
+            listener = threading.Thread(target=listen, daemon=True)
+            listener.start()
             try:
                 await_state("following")
-                assert leader.redis().insist("CLIENT", "LIST").text.count(b"\n") > 4, "the importer uses the leader"
                 await_writes()
                 assert redis.insist("CLIENT", "KILL", "TYPE", "replica").text == b"1"
                 # This is more work than a node does at once.
                 redis.insist("SADD", "wide", *range(27_000))
                 await_writes()
                 renew_while_stopped(importer, redis, client)
+                await_state("following", "behind")
                 is_over.set()
                 writer.join()
                 await_state("safe")
@@ -281,9 +296,26 @@ def follow() -> None:
                 assert importer.wait(60) == 0
             finally:
                 importer.kill()
+                listener.join()
             assert client.insist("GET", "last").text == b"write"
             run(node, "export", cluster.folder / "export.rdb")
             same_after_loading(cluster.folder / "export.rdb", redis)
+        insist_all(redis, [["FLUSHALL"], ["SET", "short", "string"]])
+        # During an election, or if the leader is slow to answer, the importer rightly stays with the given node.
+        eventually("the importer uses the leader", lambda: imports_at_leader(cluster, server.save()))
+
+
+def imports_at_leader(cluster: Cluster, file: Path) -> bool:
+    """Whether the strings of a file arrive at the leader, although the importer is given a follower."""
+    leader = cluster.await_leader()
+    with leader.redis() as client:
+
+        def calls() -> list[bytes]:
+            return re.findall(rb"cmdstat_mset:calls=(\d+)", client.insist("INFO", "commandstats").text)
+
+        before = calls()
+        run(next(node for node in cluster.nodes if node is not leader), "import", file)
+        return calls() != before
 
 
 def renew_while_stopped(importer: subprocess.Popen[bytes], redis: RedisClient, client: RedisClient) -> None:

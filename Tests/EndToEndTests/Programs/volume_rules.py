@@ -101,10 +101,12 @@ def minio() -> None:
     lock = f"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>{retention}"
     with running_minio():
         locking = "x-amz-bucket-object-lock-enabled: true"
+        # MinIO listens before it is ready, and its parts become ready one after another.
         eventually("there is a bucket", lambda: ask_minio("PUT", "/bucket", "", locking))
-        ask_minio("PUT", "/bucket?object-lock=", f"{lock}</ObjectLockConfiguration>")
+        eventually("it locks", lambda: ask_minio("PUT", "/bucket?object-lock=", f"{lock}</ObjectLockConfiguration>"))
         request = urlencode({"Action": "AssumeRole", "Version": "2011-06-15", "Policy": policy})
-        role = dict(re.findall(r"<(\w+)>([^<]+)</", ask_minio("POST", "/", request, service="sts")))
+        answer = eventually("there is a role", lambda: ask_minio("POST", "/", request, service="sts"))
+        role = dict(re.findall(r"<(\w+)>([^<]+)</", answer))
         os.environ["AWS_ACCESS_KEY_ID"] = role["AccessKeyId"]
         os.environ["AWS_SECRET_ACCESS_KEY"] = role["SecretAccessKey"]
         os.environ["AWS_SESSION_TOKEN"] = role["SessionToken"]

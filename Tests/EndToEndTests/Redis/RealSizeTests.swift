@@ -214,7 +214,14 @@ extension EndToEnd {
           try leader.node.startAgain()
           try leader.node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
           try leader.node.insist(on: Request.get("caught-up"))
+          // A memory node returns as a learner, which answers reads. Until it votes, the next kill ends the majority.
+          let returned = try leader.node.awaitAnswer().id
           for node in cluster.nodes {
+            try eventually("\(node.address) counts \(returned) among three voters") {
+              guard let members = try node.status()?.members else { return false }
+              return members.count == 3 && members.allSatisfy { $0.role == "voter" }
+                && members.contains { $0.id == returned }
+            }
             let lines = try RedisSocket(to: node.port.number).ask("MGET", "alice", "bob").split(
               separator: "\r\n")
             #expect(lines[2] == "-" + lines[4] && Int(lines[4]) ?? 0 >= 7 * done)
