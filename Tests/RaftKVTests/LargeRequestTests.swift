@@ -67,6 +67,37 @@ struct LargeRequestTests {
     #expect(pieces.dropLast().allSatisfy { (pieceBytes..<pieceBytes + 16).contains($0.count) })
   }
 
+  @Test("long lists come out the same if another thread encodes them", arguments: [2, 3])
+  func lentPieces(version: Int) {
+    let long = (0..<30_000).map { $0 % 1_000 == 0 ? Reply.error("NO \($0)") : .bulk("member \($0)") }
+    let pairs = long.prefix(3_000).map { Reply.Pair($0, .double("1.5")) }
+    func output(isLending: Bool) -> (bytes: Bytes, errors: UInt64) {
+      var (writer, counts, all, loans) = (RESPWriter(), CommandCounts(), Bytes(), 0)
+      (writer.pieceBytes, writer.version, writer.counts) = (isLending ? 1 << 20 : .max, version, counts)
+      writer.write(.array([.bulk("0"), .set(long), .map(pairs), .pairs(pairs), .null]))
+      // The loop encodes none of the elements.
+      #expect(!isLending || writer.bytes.count < 32)
+      var isAnswered = false
+      while writer.hasRest || !writer.bytes.isEmpty || !isAnswered {
+        let loan = writer.lend()
+        all += writer.take()
+        if !exchange(&isAnswered, with: true) {
+          writer.write(Array(repeating: .call(channel: nil), count: long.count), long)
+        }
+        guard var loan else { continue }
+        loan.encode()
+        writer.takeBack(loan)
+        loans += 1
+        #expect(!writer.hasRest || writer.heldBytes > 500_000)
+      }
+      #expect(writer.heldBytes == 0 && (loans > 4) == isLending)
+      return (all, counts.errorCount)
+    }
+    let (lent, whole) = (output(isLending: true), output(isLending: false))
+    let isSame = lent.bytes == whole.bytes
+    #expect(isSame && lent.errors == 66 && whole.errors == 66)
+  }
+
   @Test(
     "a connection gives way between the pieces of a reply, and ends after the last one",
     arguments: [false, true])

@@ -142,6 +142,15 @@ final class StateChangesTests {
     #expect(!FileManager.default.fileExists(atPath: "\(folder)/\(RocksDatabase.draftName)"))
   }
 
+  @Test("a state that is restored in chunks gets files of the usual size")
+  func chunks() throws {
+    for number in 0..<12 as Range<UInt8> {
+      state.put(Bytes(repeating: number, count: database.writeBufferBytes / 4), for: [number])
+      state.spillIfFull()
+      #expect((state.recentBytes == 0) == (number % 4 == 3))
+    }
+  }
+
   @Test("a copy of the files has the pairs and removed ranges of table files, in their order")
   func copiedFiles() throws {
     let filler = Bytes(repeating: 1, count: 300_000)

@@ -152,11 +152,17 @@ package struct RESPConnection: Sendable {
     return state.writer.take()
   }
 
+  /// Hands out output that is better encoded on another thread; see ``RESPWriter/lend()``.
+  mutating func lendOutput() -> RESPWriter.Loan? { state.writer.lend() }
+  mutating func takeBack(_ loan: RESPWriter.Loan) { state.writer.takeBack(loan) }
+
   /// The connection's memory use in bytes.
   package var heldBytes: Int { reader.heldBytes + stepBytes + state.heldBytes }
 
   /// Whether all requests are answered and nothing is in progress.
-  var isIdle: Bool { !isUnderway && remainder.isEmpty && state.writer.bytes.isEmpty && waiting == nil }
+  var isIdle: Bool {
+    !isUnderway && remainder.isEmpty && state.writer.bytes.isEmpty && !state.writer.hasRest && waiting == nil
+  }
   /// Whether the shell should read more requests.
   ///
   /// - Parameter isBlocked: Whether the client isn't reading its answers. Counter-example to not reading either: a
@@ -251,7 +257,9 @@ package struct RESPConnection: Sendable {
       }
       answered += 1
       // PUBSUB may have gone through hundreds of thousands of channels.
-      hasMore = answered == Self.turnMax || state.lastCommand?.name.hasPrefix("pubsub") == true
+      hasMore =
+        answered == Self.turnMax || state.writer.hasRest
+        || state.lastCommand?.name.hasPrefix("pubsub") == true
       if hasMore { return nil }
     }
     guard !group.calls.isEmpty else { return nil }
@@ -377,15 +385,15 @@ package struct RESPConnection: Sendable {
   }
 
   private func counted(_ replies: [Reply], to queued: [Transaction.Queued]) -> [Reply] {
-    let replies = replies.map(\.withoutWaiting)
     guard !channels.isEmpty else { return replies }
-    let names = queued.compactMap { item -> Channel?? in
-      if case .call(let channel) = item { .some(channel) } else { nil }
+    var (replies, position) = (replies, 0)
+    for case .call(let channel) in queued where position < replies.count {
+      if let channel, case .integer = replies[position] {
+        replies[position] = .integer(Int64(channels.receiverCount(of: channel)))
+      }
+      position += 1
     }
-    return zip(replies, names).map { reply, channel -> Reply in
-      guard case .integer = reply else { return reply }
-      return channel.map { .integer(Int64(channels.receiverCount(of: $0))) } ?? reply
-    }
+    return replies
   }
 
   private mutating func answerUnreadable(_ count: Int) {

@@ -1,3 +1,4 @@
+import Dispatch
 import RaftCore
 import RaftServer
 import RaftTransport
@@ -191,6 +192,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       client.isDataFull = context.limiter.isFull
       client.users = context.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)
+      if let loan = client.lendOutput() { encode(loan) }
       let output = client.takeOutput()
       send(output)
       if clients.channels.monitors.hasEntries {
@@ -199,6 +201,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         if isOver { break }
       }
       guard let step else {
+        if client.state.writer.isLent { break }
         // Counter-example to continuing here: a client sends INFO nine thousand times at once. The node does
         // nothing else for a second, and the other nodes elect a new leader.
         if client.hasMore {
@@ -221,6 +224,20 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private func holdInput() {
     countMemory()
     if !isOver { settle(wantsReading: client.wantsReading(isBlocked: false), deadline: nil) }
+  }
+
+  private func encode(_ loan: RESPWriter.Loan) {
+    clients.encoding.async { [clients, id = client.id, loop = connection.loop] in
+      var loan = loan
+      loan.encode()
+      loop.async { [loan] in clients[id]?.resume(with: loan) }
+    }
+  }
+
+  private func resume(with loan: RESPWriter.Loan) {
+    guard !isOver else { return }
+    client.takeBack(loan)
+    pump()
   }
 
   private func yield() {

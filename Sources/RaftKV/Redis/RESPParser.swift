@@ -137,40 +137,26 @@ struct RESPParser: Sendable {
   /// Reads an ordinary request that has arrived whole, with a single copy. For any other, it returns nil and
   /// consumes nothing.
   private mutating func takeWhole() -> Words? {
-    var place = start
-    guard let count = shortNumber(after: "*", at: &place), count > 0 else { return nil }
-    var (end, size) = (place, 0)
-    for _ in 0..<count {
-      guard let length = shortNumber(after: "$", at: &end), length <= wordBytesMax else { return nil }
-      end += length + 2
-      size += length + 4
-    }
-    guard end <= buffer.count, size <= Self.requestBytesMax else { return nil }
-    let words = Bytes(upTo: size) { words in
-      while place < end, let length = shortNumber(after: "$", at: &place) {
-        words.append(littleEndian: UInt32(length))
-        words.append(buffer[place..<place + length])
-        place += length + 2
+    let (start, wordBytesMax) = (start, wordBytesMax)
+    let whole: (words: Words, bytes: Int)? = buffer.withUnsafeBytes { buffer in
+      var scanner = WordScanner(UnsafeRawBufferPointer(rebasing: buffer[start...]))
+      guard let count = scanner.number(after: "*"), count > 0 else { return nil }
+      var (ahead, size) = (scanner, 0)
+      for _ in 0..<count {
+        guard let word = ahead.bulk(), word.count <= wordBytesMax else { return nil }
+        size += word.count + 4
       }
+      guard size <= Self.requestBytesMax else { return nil }
+      let words = Bytes(upTo: size) { words in
+        while scanner.place < ahead.place, let word = scanner.bulk() {
+          words.append(littleEndian: UInt32(word.count))
+          words.append(raw: word)
+        }
+      }
+      return (Words(words[...], count: count), ahead.place)
     }
-    start = end
-    return Words(words[...], count: count)
-  }
-
-  /// Reads a line with a mark and up to five digits, without leading zeros.
-  private func shortNumber(after mark: Unicode.Scalar, at place: inout Int) -> Int? {
-    guard place < buffer.count, buffer[place] == UInt8(ascii: mark) else { return nil }
-    var (number, end) = (0, place + 1)
-    while end < buffer.count, end <= place + 5, let digit = NumberText.digit(buffer[end]) {
-      number = 10 * number + Int(digit)
-      end += 1
-      if number == 0 { break }
-    }
-    guard end > place + 1, end + 1 < buffer.count, buffer[end] == 0x0D, buffer[end + 1] == 0x0A else {
-      return nil
-    }
-    place = end + 2
-    return number
+    self.start += whole?.bytes ?? 0
+    return whole?.words
   }
 
   /// Returns the complete request, or nil if it has no words.

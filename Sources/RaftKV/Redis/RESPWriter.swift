@@ -1,10 +1,10 @@
 import RaftCore
-import RaftSystem
 
 /// Writes answers in the client's version of the protocol, RESP2 or RESP3.
 ///
 /// Long answers are encoded in pieces, as the output is taken. Counter-example to encoding them at once: ten million
-/// members hold up the loop for a second, and are in memory twice.
+/// members hold up the loop for a second, and are in memory twice. For long lists, the shell can ``lend()`` that work to
+/// another thread.
 struct RESPWriter: Sendable {
   /// Output that isn't encoded yet.
   private enum Rest: Sendable {
@@ -12,10 +12,29 @@ struct RESPWriter: Sendable {
     case replies(ArraySlice<Reply>)
     case pairs(ArraySlice<Reply.Pair>, areNested: Bool)
     case transaction(ArraySlice<Transaction.Queued>, ArraySlice<Reply>)
+
+    /// Whether it is a part of a long list, however little of that is left to encode. All of it is left to free.
+    var isOfLongList: Bool {
+      switch self {
+      case .raw: false
+      case .replies(let replies): replies.endIndex >= RESPWriter.longCount
+      case .pairs(let pairs, _): pairs.endIndex >= RESPWriter.longCount
+      case .transaction(let queued, _): queued.endIndex >= RESPWriter.longCount
+      }
+    }
   }
 
-  /// The number of elements from which freeing a list would hold up the loop.
-  private static let manyElements = 100_000
+  /// The output that isn't encoded yet, for another thread to encode its next piece.
+  struct Loan: Sendable {
+    fileprivate var writer = RESPWriter()
+
+    mutating func encode() { writer.encodeRest(upTo: RESPWriter.lentPieceBytes) }
+  }
+
+  /// The number of elements from which a list is long. Encoding them takes about half a millisecond.
+  private static let longCount = 2_048
+  /// The size of the piece that a loan encodes.
+  private static let lentPieceBytes = 256 << 10
   /// The size of the pieces after the first. Other clients wait for one of them in each turn.
   private static let laterPieceBytes = 32 << 10
 
@@ -23,8 +42,11 @@ struct RESPWriter: Sendable {
   private(set) var bytes: Bytes = []
   /// The output after that piece, in order, with its version of the protocol.
   private var rest: [(item: Rest, version: Int)] = []
-  /// The approximate size of the answers that those items belong to.
+  /// Whether a ``Loan`` has the output before those items.
+  private(set) var isLent = false
+  /// The approximate size of the answers that those items belong to, and the answers that it doesn't include yet.
   private var restBytes = 0
+  private var unmeasured: [Reply] = []
   /// The size of the output from which further output waits for ``take()``.
   var pieceBytes = Int.max
   /// The version of the protocol, 2 or 3.
@@ -35,20 +57,44 @@ struct RESPWriter: Sendable {
   var skipCount = 0
   /// The statistics that count the errors.
   var counts: CommandCounts?
+  /// The errors that were written without ``counts``.
+  private var uncounted: [String] = []
 
   /// The memory use in bytes.
   var heldBytes: Int { bytes.count + restBytes }
   /// Whether more output follows the next piece.
-  var hasRest: Bool { !rest.isEmpty }
+  var hasRest: Bool { isLent || !rest.isEmpty }
   private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
 
   /// Returns the next piece of the output.
   mutating func take() -> Bytes {
     let piece = exchange(&bytes, with: [])
-    guard !rest.isEmpty else { return piece }
+    if !rest.isEmpty, !isLent { encodeRest(upTo: Self.laterPieceBytes) }
+    return piece
+  }
+
+  /// Hands out the further output if it has a long list. It continues after ``takeBack(_:)``.
+  mutating func lend() -> Loan? {
+    guard !isLent, rest.contains(where: \.item.isOfLongList) else { return nil }
+    var loan = Loan()
+    (loan.writer.rest, loan.writer.unmeasured) = (exchange(&rest, with: []), exchange(&unmeasured, with: []))
+    isLent = true
+    return loan
+  }
+
+  mutating func takeBack(_ loan: Loan) {
+    isLent = false
+    if bytes.isEmpty { bytes = loan.writer.bytes } else { bytes += loan.writer.bytes }
+    rest = loan.writer.rest + rest
+    restBytes = rest.isEmpty ? 0 : restBytes + loan.writer.restBytes
+    for text in loan.writer.uncounted { counts?.note(error: text) }
+  }
+
+  private mutating func encodeRest(upTo bytesMax: Int) {
+    for reply in exchange(&unmeasured, with: []) { restBytes += reply.bytes }
     var waiting = exchange(&rest, with: [])[...]
     let current = (version, pieceBytes)
-    pieceBytes = min(pieceBytes, Self.laterPieceBytes)
+    pieceBytes = min(pieceBytes, bytesMax)
     while !isFull, let next = waiting.popFirst() {
       version = next.version
       append(next.item)
@@ -56,14 +102,13 @@ struct RESPWriter: Sendable {
     (version, pieceBytes) = current
     rest += waiting
     if rest.isEmpty { restBytes = 0 }
-    return piece
   }
 
   /// Writes the answer to a request.
   mutating func write(_ reply: Reply) {
     guard isExpected else { return }
     append(reply)
-    if !rest.isEmpty { restBytes += reply.bytes }
+    if hasRest { measure(reply) }
   }
 
   /// Writes the answer to a transaction. It combines the answers of the connection with those of the data, in
@@ -71,8 +116,17 @@ struct RESPWriter: Sendable {
   mutating func write(_ queued: [Transaction.Queued], _ replies: [Reply]) {
     guard isExpected else { return }
     append(raw: Bytes("*\(queued.count)\r\n".utf8)[...])
-    append(queued[...], replies[...])
-    if !rest.isEmpty { restBytes += Reply.array(replies).bytes }
+    begin(.transaction(queued[...], replies[...]))
+    if hasRest { measure(.array(replies)) }
+  }
+
+  /// Counts the memory of an answer that isn't encoded whole. For a long list, the next piece does that.
+  private mutating func measure(_ reply: Reply) {
+    if rest.contains(where: \.item.isOfLongList) {
+      unmeasured.append(reply)
+    } else {
+      restBytes += reply.bytes
+    }
   }
 
   /// Writes a message that isn't an answer, or is one of several. RESP3 distinguishes such messages from
@@ -109,15 +163,16 @@ struct RESPWriter: Sendable {
 
   private mutating func postpone(_ item: Rest) { rest.append((item, version)) }
 
+  /// Starts on the elements of a list, unless it is long and can wait.
+  private mutating func begin(_ list: Rest) {
+    if list.isOfLongList, pieceBytes < .max { postpone(list) } else { append(list) }
+  }
+
   private mutating func append(_ item: Rest) {
     switch item {
     case .raw(let content): append(raw: content)
-    case .replies(let replies):
-      append(replies)
-      if rest.isEmpty, replies.endIndex >= Self.manyElements { SystemMemory.releaseLater(replies) }
-    case .pairs(let pairs, let areNested):
-      append(pairs, areNested: areNested)
-      if rest.isEmpty, pairs.endIndex >= Self.manyElements { SystemMemory.releaseLater(pairs) }
+    case .replies(let replies): append(replies)
+    case .pairs(let pairs, let areNested): append(pairs, areNested: areNested)
     case .transaction(let queued, let replies): append(queued, replies)
     }
   }
@@ -153,7 +208,7 @@ struct RESPWriter: Sendable {
       case .answered(let reply, let version):
         self.version = version
         append(raw: reply[...])
-      case .call: append(replies.popFirst() ?? .null)
+      case .call: append(replies.popFirst()?.withoutWaiting ?? .null)
       }
     }
   }
@@ -165,7 +220,7 @@ struct RESPWriter: Sendable {
     case .nullArray: write(version == 3 ? "_\r\n" : "*-1\r\n")
     case .status(let text): writeLine("+", text)
     case .error(let text):
-      counts?.note(error: text)
+      if let counts { counts.note(error: text) } else { uncounted.append(text) }
       writeLine("-", CommandTable.oneLine(text))
     case .integer(let value): writeLine(":", String(value))
     case .double(let text): if version == 3 { writeLine(",", text) } else { writeBulk(Bytes(text.utf8)) }
@@ -174,10 +229,10 @@ struct RESPWriter: Sendable {
     case .set(let replies): writeList(version == 3 ? "~" : "*", replies)
     case .map(let pairs):
       writeLine(version == 3 ? "%" : "*", String(version == 3 ? pairs.count : 2 * pairs.count))
-      append(pairs[...], areNested: false)
+      begin(.pairs(pairs[...], areNested: false))
     case .pairs(let pairs):
       writeLine("*", String(version == 3 ? pairs.count : 2 * pairs.count))
-      append(pairs[...], areNested: version == 3)
+      begin(.pairs(pairs[...], areNested: version == 3))
     case .streams(let pairs):
       append(version == 3 ? .map(pairs) : .array(pairs.map { .array([$0.key, $0.value]) }))
     case .boolean(let value):
@@ -193,7 +248,7 @@ struct RESPWriter: Sendable {
 
   private mutating func writeList(_ mark: Unicode.Scalar, _ replies: [Reply]) {
     writeLine(mark, String(replies.count))
-    append(replies[...])
+    begin(.replies(replies[...]))
   }
 
   private mutating func writeBulk(_ content: Bytes) {

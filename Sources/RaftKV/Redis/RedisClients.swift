@@ -1,3 +1,4 @@
+import Dispatch
 import RaftCore
 import RaftServer
 import RaftTransport
@@ -13,6 +14,9 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// The settings changed by CONFIG SET.
   let settings = RedisSettings()
   let options: RESPOptions
+  /// The queue that encodes and frees long lists. Counter-example to doing that between other work on the loop: for a
+  /// fifth of a second after `KEYS *`, every other request takes three times as long.
+  let encoding = DispatchQueue(label: "raftnode.replies")
   var masterName = Topology.defaultMasterName
   private var leaders = LeaderMemory()
   private var isWatchingLeader = false

@@ -124,8 +124,11 @@ public struct ChangeHistory: Sendable {
   private var events: Deque<KeyEvent> = []
   /// The stored keys and records of plain strings. They become events only if a client follows them.
   private var packed: Deque<UInt8> = []
-  /// The numbers of events and of packed bytes that are forgotten.
-  private var (forgottenEvents, forgottenBytes) = (0, 0)
+  /// The numbers of changes, of events and of packed bytes that are forgotten.
+  private var (forgottenMarks, forgottenEvents, forgottenBytes) = (0, 0, 0)
+  /// The number of changes above which even those of the latest command are forgotten. Counter-example to keeping any
+  /// number: a transaction sets a million keys, and telling one waiting client holds up the loop until an election.
+  var commandEventsMax = 1 << 17
   private(set) var bytes = 0
   /// The index of the state that the history started from.
   private var resumedAfter: UInt64 = 0
@@ -142,8 +145,17 @@ public struct ChangeHistory: Sendable {
     self.eventsMax = eventsMax
   }
 
+  /// An empty history for published messages. Clients can't recover those, so it keeps all of the latest command.
+  static var forMessages: ChangeHistory {
+    var history = ChangeHistory(bytesMax: 8 << 20)
+    history.commandEventsMax = .max
+    return history
+  }
+
   /// The number of changes in the history.
   public var count: Int { marks.count }
+  /// The number of changes since its start, including those that are forgotten.
+  var end: Int { forgottenMarks + marks.count }
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {
@@ -193,6 +205,15 @@ public struct ChangeHistory: Sendable {
     // The latest change stays, however large it is. Otherwise, followers would lose their position at every
     // large value.
     while bytes > bytesMax || count > eventsMax, marks[0].index < mark.index { forgetFirst() }
+    if count > max(eventsMax, commandEventsMax) { forgetFirst() }
+  }
+
+  /// Removes the changes after a former ``end``, because they were undone.
+  mutating func takeBack(to former: Int) {
+    while end > former, let mark = marks.popLast() {
+      bytes -= mark.bytes
+      if mark.packedBytes == 0 { events.removeLast() } else { packed.removeLast(Int(mark.packedBytes)) }
+    }
   }
 
   /// Forgets all changes at the first index, because an incomplete set of them is useless.
@@ -209,6 +230,7 @@ public struct ChangeHistory: Sendable {
     if eventCount > 0 { events.removeFirst(eventCount) }
     if packedBytes > 0 { packed.removeFirst(packedBytes) }
     (forgottenEvents, forgottenBytes) = (forgottenEvents + eventCount, forgottenBytes + packedBytes)
+    forgottenMarks += count
     forgottenThrough = index
   }
 

@@ -16,6 +16,8 @@ extension Keyspace {
   func readPlainly(
     _ key: PlainPair.Raw, in namespace: PlainPair.Raw, bytesMax: Int, _ body: (PlainPair.Raw) -> Void
   ) -> PlainRead {
+    // A closure that used `self` would get a copy of the whole keyspace.
+    let time = time
     var result = PlainRead.absent
     let isShort: Bool? = PlainPair.with(.values, namespace, key: key) { pair in
       backend.withValue(of: pair.key) { record in
@@ -31,7 +33,7 @@ extension Keyspace {
     return isShort == nil ? .other : result
   }
 
-  /// Runs `SET key value` outside of scripts and transactions, with the same charges and changes as the command.
+  /// Runs `SET key value` outside of scripts, with the same charges and changes as the command.
   mutating func setPlainly(_ payload: ArraySlice<UInt8>, for key: ArraySlice<UInt8>, in namespace: Bytes)
     -> Reply
   {
@@ -39,6 +41,7 @@ extension Keyspace {
       try meter.beginCommand(words: 3)
       try meter.charge(WorkMeter.changeUnits + key.count + payload.count)
       try meter.hold(WorkMeter.recordBytes + key.count + payload.count)
+      if backend.undoLog.isOpen { try chargeForUndo(namespace, Bytes(key)) }
       try meter.admit(.ok)
     } catch {
       meter.note(error)
@@ -49,10 +52,11 @@ extension Keyspace {
     let isStored = key.withUnsafeBytes { key in
       payload.withUnsafeBytes { storePlainly($0, for: key, in: namespace) }
     }
-    guard !isStored else { return .ok }
-    store(
-      StoredValue.encoded(.string, payload, expiry: nil, version: revision), expiry: nil, namespace,
-      Bytes(key))
+    if !isStored {
+      let record = StoredValue.encoded(.string, payload, expiry: nil, version: revision)
+      store(record, expiry: nil, namespace, Bytes(key))
+    }
+    if backend.undoLog.isOpen { commit() }
     return .ok
   }
 

@@ -25,7 +25,7 @@ package struct Keyspace: Sendable {
   package var history = ChangeHistory()
   /// The latest published messages. Counter-example to having them only in ``history``: the next entry changes
   /// 20 MiB, and the history forgets a message before it's delivered.
-  var messages = ChangeHistory(bytesMax: 8 << 20)
+  var messages = ChangeHistory.forMessages
   /// The work done so far for the current log entry or batch of reads.
   var meter = WorkMeter()
   /// The size of the stored payloads, which ``ByteBudget`` reads and resets.
@@ -75,7 +75,7 @@ package struct Keyspace: Sendable {
     return header
   }
 
-  /// Records a change in the history.
+  /// Records a change in the history. Nobody reads that before the entry has ended, so it can still be taken back.
   mutating func note(
     _ content: KeyEvent.Content, _ namespace: Bytes?, _ key: Bytes, named name: String? = nil,
     isNew: Bool = false
@@ -83,18 +83,14 @@ package struct Keyspace: Sendable {
     if case .expired = content { counts.expired &+= 1 } else { counts.changes &+= 1 }
     var event = KeyEvent(index: revision, namespace: namespace, key: key, content: content)
     (event.command, event.isNew) = (name ?? command, isNew)
-    if backend.undoLog.isOpen { backend.undoLog.hold(event) } else { record(event) }
+    history.record(event)
+    if case .published = content { messages.record(event) }
   }
 
   /// Returns a number that differs for each random choice in a log entry.
   mutating func nextDraw() -> UInt64 {
     tally.draws += 1
     return rules.unitsOnlyReject ? tally.draws : UInt64(meter.units)
-  }
-
-  private mutating func record(_ event: KeyEvent) {
-    history.record(event)
-    if case .published = event.content { messages.record(event) }
   }
 }
 
@@ -254,10 +250,7 @@ extension Keyspace {
       return
     }
     // Nothing can fail from here on, so the pending changes needn't be recorded.
-    if backend.undoLog.isOpen {
-      for event in backend.undoLog.events { record(event) }
-      backend.keepChanges()
-    }
+    if backend.undoLog.isOpen { backend.keepChanges() }
     makeChanges()
   }
 
@@ -352,10 +345,9 @@ extension Keyspace {
 extension Keyspace {
   /// Starts to apply changes immediately, and to record them so that they can be undone if the command is
   /// rejected. For a script, this includes the changes of all its commands.
-  mutating func beginUndo() { backend.undoLog.open(with: counts) }
+  mutating func beginUndo() { if !backend.undoLog.isOpen { backend.undoLog.open(in: surroundings) } }
 
-  /// Starts a transaction. Until it ends, its commands can be undone, and their events are held back. Counter-example
-  /// to recording them at once: a message is delivered, and then the rest of its transaction is undone.
+  /// Starts a transaction. Until it ends, its commands can be undone.
   mutating func beginTransaction() {
     beginUndo()
     transaction = mark
@@ -368,7 +360,11 @@ extension Keyspace {
   }
 
   /// The current position among the changes that can be undone.
-  var mark: UndoLog.Mark { backend.undoLog.mark(with: counts) }
+  var mark: UndoLog.Mark { backend.undoLog.mark(in: surroundings) }
+
+  private var surroundings: UndoLog.Surroundings {
+    UndoLog.Surroundings(counts: counts, changes: history.end, messages: messages.end)
+  }
 
   /// Undoes all changes since a position, because a command of the script was rejected. The script continues.
   mutating func goBack(to mark: UndoLog.Mark) {
@@ -376,13 +372,17 @@ extension Keyspace {
     if backend.undoLog.hasChanges(since: mark) { undo(to: mark) }
   }
 
+  /// Events are undone too. Counter-example to leaving them: a message is delivered, although the rest of its
+  /// transaction was undone.
   private mutating func undo(to mark: UndoLog.Mark) {
     backend.undo(to: mark)
-    counts = mark.counts
+    counts = mark.surroundings.counts
+    history.takeBack(to: mark.surroundings.changes)
+    messages.takeBack(to: mark.surroundings.messages)
   }
 
   /// Charges for the old value of a key, which is kept in case the change is undone.
-  private mutating func chargeForUndo(_ namespace: Bytes, _ key: Bytes) throws(CommandError) {
+  mutating func chargeForUndo(_ namespace: Bytes, _ key: Bytes) throws(CommandError) {
     guard backend.undoLog.isOpen else { return }
     if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)

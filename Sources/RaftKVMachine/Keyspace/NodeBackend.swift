@@ -73,12 +73,28 @@ public struct NodeBackend: Sendable {
   }
 
   /// Sets a short value if `accepts` agrees to replace the former one. Returns false if nothing has changed, which is
-  /// also the case if the change would have to be noted.
+  /// also the case while ranges are hidden.
   mutating func put(
     _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
-    guard !undoLog.isOpen, !isBlank else { return false }
+    guard cleared.layers.isEmpty, !isBlank else { return false }
+    guard undoLog.isOpen else { return write(value, for: key, if: accepts) }
+    var former: Bytes?
+    let isWritten = write(value, for: key) { found in
+      guard accepts(found) else { return false }
+      former = found.map { Bytes($0) }
+      return true
+    }
+    if isWritten { undoLog.note(Bytes(key), former: former) }
+    return isWritten
+  }
+
+  @inline(__always)
+  private mutating func write(
+    _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+    if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
+  ) -> Bool {
     guard let state else { return memory.put(value, for: key, if: accepts) }
     return state.put(value, for: key) { $0?.count ?? 0 < LongValueHeads.longBytes && accepts($0) }
   }
@@ -98,7 +114,7 @@ public struct NodeBackend: Sendable {
 
   /// Undoes the changes after a position in the ``undoLog``.
   mutating func undo(to mark: UndoLog.Mark) {
-    for step in undoLog.rewind(to: mark) {
+    while let step = undoLog.takeStep(after: mark) {
       switch step {
       case .restore(let key, let former): write(former, for: key)
       case .uncover: cleared.layers.removeLast()

@@ -44,13 +44,13 @@ extension KeyValueMachine {
       var budget = ByteBudget()
       return calls.map { budget.execute($0, on: &keyspace) }
     }
-    return calls.map { call in
-      guard call.arguments.isPlainSet else { return execute(call, in: context) }
-      return keyspace.setPlainly(call.arguments.slice(2), for: call.arguments.slice(1), in: call.namespace)
-    }
+    return calls.map { execute($0, in: context) }
   }
 
   private mutating func execute(_ call: KeyValueCall, in context: CommandContext) -> Reply {
+    if call.arguments.isPlainSet {
+      return keyspace.setPlainly(call.arguments.slice(2), for: call.arguments.slice(1), in: call.namespace)
+    }
     if call.isReserved, case .set(let changes) = reservedCall(in: [call]) { return change(settings: changes) }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }

@@ -23,23 +23,4 @@ extension Bytes {
     guard let last = lastIndex(where: { $0 != .max }) else { return nil }
     return Bytes(self[..<last]) + [self[last] + 1]
   }
-
-  /// Decodes hexadecimal digits, or returns nil if they are invalid.
-  package init?(hexadecimal digits: ArraySlice<UInt8>) {
-    guard digits.count % 2 == 0 else { return nil }
-    self = []
-    reserveCapacity(digits.count / 2)
-    for index in stride(from: digits.startIndex, to: digits.endIndex, by: 2) {
-      guard let high = NumberText.hexadecimalDigit(digits[index]),
-        let low = NumberText.hexadecimalDigit(digits[index + 1])
-      else { return nil }
-      append(high << 4 | low)
-    }
-  }
-
-  /// The bytes in lowercase hexadecimal digits.
-  package var hexadecimal: Bytes {
-    let digits = Bytes("0123456789abcdef".utf8)
-    return flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
-  }
 }

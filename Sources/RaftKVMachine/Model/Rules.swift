@@ -84,6 +84,10 @@ struct Rules: Hashable, Sendable {
   /// Whether DEL in a script or a transaction only looks up absent keys. Before, those after the first present one were
   /// removed and charged too.
   var skipsAbsentKeys: Bool { level >= 6 }
+  /// Whether the last few records of a range are found from its end. Before, that took the ranks of both ends.
+  var readsBackByBlocks: Bool { level >= 6 }
+  /// Whether KEYS is rejected before its scan if the number of keys already exceeds the budget.
+  var rejectsLongScansEarly: Bool { level >= 6 }
   /// Whether a script that the cluster has stored isn't charged for compiling.
   var compilesKnownScriptsFree: Bool { level >= 6 }
 

@@ -119,8 +119,46 @@ struct OrderReader {
   func lastRecords(
     at places: OrderRange, offset: Int = 0, limit: Int = .max, _ store: inout Keyspace
   ) throws(CommandError) -> [OrderedRecord] {
+    if store.rules.readsBackByBlocks, (0...Self.fewMax).contains(offset), (1...Self.fewMax).contains(limit) {
+      let last = try lastPlaces(offset + limit, in: places, &store)
+      guard last.count > offset else { return [] }
+      let range = OrderRange(lower: Bytes(last[0]), upper: places.upper)
+      return try records(at: range, limit: last.count - offset, &store).reversed()
+    }
     let ranks = try self.ranks(of: places, &store)
     let end = ranks.upperBound - min(offset, ranks.count)
     return try records(ranked: end - min(limit, end - ranks.lowerBound)..<end, &store).reversed()
+  }
+
+  /// The number of records up to which going back block by block costs less than finding ranks.
+  private static var fewMax: Int { 512 }
+
+  /// Returns up to `wanted` places from the end of a range, in order.
+  private func lastPlaces(_ wanted: Int, in range: OrderRange, _ store: inout Keyspace) throws(CommandError)
+    -> [ArraySlice<UInt8>]
+  {
+    if let upper = range.upper, !range.lower.lexicographicallyPrecedes(upper) { return [] }
+    var current = try collection.hasBlocks ? block(containing: range.upper, &store) : nil
+    var (upper, found) = (range.upper, [ArraySlice<UInt8>]())
+    while true {
+      let lower = OrderIndex.behind(current?.start ?? [])
+      let isFirst = !range.lower.lexicographicallyPrecedes(lower)
+      let here = try places(in: OrderRange(lower: isFirst ? range.lower : lower, upper: upper), &store)
+      found.insert(contentsOf: here.suffix(wanted - found.count), at: 0)
+      guard !isFirst, found.count < wanted, let start = current?.start else { return found }
+      (upper, current) = (lower, try block(endingAt: start, &store))
+    }
+  }
+
+  /// Returns the block that contains a place, or the last one for nil.
+  private func block(containing place: Bytes?, _ store: inout Keyspace) throws(CommandError) -> OrderBlock? {
+    let last = try block(endingAt: OrderBlock.lastEnd, &store)
+    guard let place, last?.starts(before: place) == false else { return last }
+    var found: OrderBlock?
+    try store.visit(.blocks, of: collection, from: place) { end, value in
+      found = OrderBlock(key: collection.stored(.blocks, end), value: value, in: collection)
+      return false
+    }
+    return found
   }
 }

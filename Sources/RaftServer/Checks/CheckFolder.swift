@@ -73,18 +73,3 @@ struct CheckFolder: CheckShelf {
     return name
   }
 }
-
-extension Bytes {
-  /// The bytes as pairs of lowercase hexadecimal digits.
-  package var hexadecimalText: String {
-    let digits = Bytes("0123456789abcdef".utf8)
-    return String(decoding: flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }, as: UTF8.self)
-  }
-
-  /// Reads pairs of hexadecimal digits. Returns nil if the text has anything else.
-  package init?(hexadecimal text: Substring) {
-    let digits = text.utf8.compactMap { $0 < 128 ? Character(Unicode.Scalar($0)).hexDigitValue : nil }
-    guard digits.count == text.utf8.count, digits.count % 2 == 0 else { return nil }
-    self = stride(from: 0, to: digits.count, by: 2).map { UInt8(16 * digits[$0] + digits[$0 + 1]) }
-  }
-}

@@ -297,7 +297,7 @@ extension Applier {
     let source = SnapshotSource(snapshot) { offset, count throws(StoreError) in
       // The chunks can be written early because nothing uses them before the progress record exists, which is
       // written last.
-      state?.spill()
+      state?.spillIfFull()
       return try store.read(fingerprint: snapshot.fingerprint, offset: offset, count: count)
     }
     var reader = SnapshotReader(source)

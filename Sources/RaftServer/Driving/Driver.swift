@@ -370,7 +370,9 @@ package struct Driver<Machine: StateMachine>: Sendable {
     // A complete snapshot is installed before anything else. Counter-example: it waits behind a slow write,
     // and the first chunk of another snapshot arrives. If that chunk were stored first, it would replace the
     // snapshot to install.
-    if core.disk.isWorksTurn, !core.node.isInstallDue, let task = takeWork() { return task }
+    if core.disk.isWorksTurn, !core.disk.waiting.isEmpty, !core.node.isInstallDue, let task = takeWork() {
+      return task
+    }
     return takeWrite(isDetached: isDetached) ?? takeWork()
   }
 

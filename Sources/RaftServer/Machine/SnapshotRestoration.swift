@@ -47,7 +47,7 @@ extension Applier {
     return SnapshotSource(bytes: file.head.bytes) { _, count throws(StoreError) in
       // The chunks can be written early because nothing uses them before the progress record exists, which is
       // written last.
-      state?.spill()
+      state?.spillIfFull()
       do throws(VolumeRefusal) {
         while pending.count < count, let next = try file.next() { pending += next }
       } catch {

@@ -59,7 +59,7 @@ extension RocksDatabase {
   private func writeTable(of changes: StateChanges, to file: String) throws(StoreError) {
     let options: OpaquePointer = rocksdb_options_create()
     defer { rocksdb_options_destroy(options) }
-    Self.setTables(of: options, cacheBytes: 0, hasLongValue: changes.longestCount >= Self.longValueBytes)
+    Self.setTables(of: options, cacheBytes: 0, hasLongValue: changes.longestValueCount >= Self.longValueBytes)
     let environment = rocksdb_envoptions_create()
     defer { rocksdb_envoptions_destroy(environment) }
     let writer = rocksdb_sstfilewriter_create(environment, options)

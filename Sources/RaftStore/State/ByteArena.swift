@@ -23,8 +23,6 @@ struct ByteArena: Sendable {
   /// The bytes that were removed but still take memory. Only moving to a new arena frees them.
   private(set) var wasted = 0
 
-  var longestBlockCount: Int { blocks.reduce(0) { max($0, $1.count) } }
-
   @inline(__always)
   func withBytes<Result>(at spot: Spot, _ body: (LentBytes) -> Result) -> Result {
     let block = blocks[Int(spot.block)]

@@ -235,6 +235,10 @@ public final class MachineState: @unchecked Sendable {
     attempt { _ throws(StoreError) in try write(changes) }
   }
 
+  /// Spills once the changes fill a file of the usual size. Counter-example to spilling each chunk of a snapshot: its
+  /// keys are in order, so no compaction ever merges the files, and 20 GB become 20,000 of them.
+  package func spillIfFull() { if recent.bytes >= database?.writeBufferBytes ?? 0 { spill() } }
+
   /// Returns once everything is on stable storage. Nothing else may be using the state.
   ///
   /// - Throws: ``StoreError``.

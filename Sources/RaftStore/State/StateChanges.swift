@@ -38,8 +38,10 @@ struct StateChanges: Sendable {
   /// The approximate memory used by the changes, in bytes.
   var bytes: Int { arena.bytes + index.count * Self.pairBytes + order.bytes + removedBytes }
 
-  /// The length of the longest key or value, or more if all are short.
-  var longestCount: Int { arena.longestBlockCount }
+  /// The length of the longest value.
+  var longestValueCount: Int {
+    pairs.reduce(0) { $1.hasValue ? max($0, arena.withBytes(at: $1.value) { $0.count }) : $0 }
+  }
 
   var isEmpty: Bool { index.count == 0 && removed.isEmpty }
 

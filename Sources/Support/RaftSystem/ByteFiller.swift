@@ -28,7 +28,7 @@ import RaftCore
     withUnsafeBytes(of: value.bigEndian) { append(raw: $0) }
   }
 
-  @inlinable @inline(__always) mutating func append(raw bytes: UnsafeRawBufferPointer) {
+  @inlinable @inline(__always) package mutating func append(raw bytes: UnsafeRawBufferPointer) {
     precondition(bytes.count <= buffer.count - count, "the capacity covers all bytes")
     guard let target = buffer.baseAddress, let source = bytes.baseAddress else { return }
     (target + count).copyMemory(from: source, byteCount: bytes.count)

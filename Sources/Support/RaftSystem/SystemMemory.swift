@@ -12,6 +12,9 @@ package enum SystemMemory {
     mallopt(M_ARENA_MAX, 2)
     mallopt(M_MMAP_THRESHOLD, 256 << 10)
     mallopt(M_TRIM_THRESHOLD, 1 << 20)
+    // Merge small blocks as they are freed. Counter-example to the default: a transaction frees five million, the
+    // allocator later merges all of them under its lock, and the loop waits for that until an election.
+    mallopt(M_MXFAST, 0)
     #endif
   }
 

@@ -40,6 +40,13 @@ struct PlainStringTests {
     var (general, readCount) = (plain, 0)
     for _ in 0..<400 {
       if Int.random(in: 0..<3, using: &random) == 0 {
+        let isKept = Bool.random(using: &random) && plain.meter.refusal == nil
+        plain.endTransaction(isKept: isKept)
+        general.endTransaction(isKept: isKept)
+        if seed % 2 == 1, Bool.random(using: &random) {
+          plain.beginTransaction()
+          general.beginTransaction()
+        }
         var settings = ClusterSettings()
         (settings[.workLimit], settings[.replyLimit]) = (1, 1_024)
         var meter = seed % 2 == 0 ? WorkMeter(answerBytesMax: 70) : WorkMeter(settings)

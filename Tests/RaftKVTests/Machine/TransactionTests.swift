@@ -39,6 +39,36 @@ struct TransactionTests {
     #expect(isUndone)
   }
 
+  @Test("a command that fails undoes no plain SET before it, and a limit undoes all of them")
+  func plainSets() {
+    var log = MachineLog()
+    log.run(["SET old 1", "SET expiring 1 EX 100", "SETRANGE long 2000 x", "HSET hash f v"])
+    log.set(.workLimit, 1)
+    let sets = ["old", "expiring", "long", "hash", "new", "new"].map { "SET \($0) 2" }
+    let (before, events) = (log.snapshot, log.events)
+    #expect(log.run(sets + ["ZADD z 1 m x o", Self.endless], marks: .transaction).count == 1)
+    let isUndone = log.snapshot == before
+    #expect(isUndone && log.events == events)
+    let replies = log.run(sets + ["LPUSH new e"], marks: .transaction)
+    #expect(replies.map(\.signal) == sets.map { _ in nil } + [.wrongType])
+    #expect(log.events.count == events.count + sets.count)
+    #expect(log.run("MGET old expiring long hash new") == .array(Array(repeating: .bulk("2"), count: 5)))
+  }
+
+  @Test("the history forgets a command with too many changes, but not its messages")
+  func manyChanges() {
+    var log = MachineLog()
+    log.machine.keyspace.history = ChangeHistory(eventsMax: 2)
+    log.machine.keyspace.history.commandEventsMax = 4
+    let sets = (1...4).map { "SET k\($0) v" }
+    log.run(sets, marks: .transaction)
+    #expect(log.machine.keyspace.history.count == 4)
+    log.run(["PUBLISH news first"] + sets + ["PUBLISH news last"], marks: .transaction)
+    let keyspace = log.machine.keyspace
+    #expect(keyspace.history.count == 0 && keyspace.history.events(from: keyspace.revision) == nil)
+    #expect(keyspace.messages.count == 2)
+  }
+
   @Test("errors that Redis reports for one command undo only that command")
   func ordinaryErrors() {
     var log = MachineLog()
@@ -185,8 +215,8 @@ struct TransactionTests {
     var plain = NodeBackend()
     for _ in 0..<16 { plain.put([0], for: key()) }
     var undoable = plain
-    undoable.undoLog.open(with: KeyspaceCounts())
-    var marks = [(undoable.undoLog.mark(with: KeyspaceCounts()), pairs(plain))]
+    undoable.undoLog.open(in: UndoLog.Surroundings())
+    var marks = [(undoable.undoLog.mark(in: UndoLog.Surroundings()), pairs(plain))]
     for step in 1...30 as ClosedRange<UInt8> {
       let (one, other) = (key(), key())
       let (lower, upper) = ([min(one[0], other[0])], [max(one[0], other[0]) + 1])
@@ -202,7 +232,7 @@ struct TransactionTests {
       change(&undoable)
       #expect(pairs(undoable, from: lower, to: upper) == pairs(plain, from: lower, to: upper))
       #expect(undoable.get(other) == plain.get(other))
-      marks.append((undoable.undoLog.mark(with: KeyspaceCounts()), pairs(plain)))
+      marks.append((undoable.undoLog.mark(in: UndoLog.Surroundings()), pairs(plain)))
     }
     var kept = undoable
     kept.keepChanges()

@@ -1,7 +1,8 @@
 /// Reads the words of requests in place, from a socket's bytes or from the format of the log.
 struct WordScanner {
   private let bytes: UnsafeRawBufferPointer
-  private var place = 0
+  /// The number of bytes that it has read.
+  private(set) var place = 0
 
   init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 

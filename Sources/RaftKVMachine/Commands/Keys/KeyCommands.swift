@@ -127,6 +127,11 @@ enum KeyCommands {
   private static func keys(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     try store.meter.charge(GlobPattern.work(toRead: call.arguments))
     let pattern = GlobPattern(call[1])
+    if call.rules.rejectsLongScansEarly, pattern.prefix.isEmpty,
+      store.count(namespace: call.namespace) > store.meter.unitsLeft / WorkMeter.visitUnits
+    {
+      try store.meter.charge(.max)
+    }
     var found: [Reply] = []
     var bytes = 0
     let limit = store.meter.replyLimit
