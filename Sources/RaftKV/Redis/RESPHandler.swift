@@ -215,6 +215,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       carryOut(step)
       if client.isUnderway { break }
     }
+    // Even if the client doesn't read, the memory of its long answer must count.
+    if client.state.writer.hasUnmeasured, let loan = client.lendOutput() { encode(loan) }
     isPumping = false
     client.channels.renewBudget()
     settle()

@@ -62,6 +62,8 @@ struct RESPWriter: Sendable {
 
   /// The memory use in bytes.
   var heldBytes: Int { bytes.count + restBytes }
+  /// Whether ``heldBytes`` lacks an answer until the next piece is encoded.
+  var hasUnmeasured: Bool { !unmeasured.isEmpty }
   /// Whether more output follows the next piece.
   var hasRest: Bool { isLent || !rest.isEmpty }
   private var isFull: Bool { bytes.count >= pieceBytes || hasRest }

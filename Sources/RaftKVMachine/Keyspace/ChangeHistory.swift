@@ -124,11 +124,15 @@ public struct ChangeHistory: Sendable {
   private var events: Deque<KeyEvent> = []
   /// The stored keys and records of plain strings. They become events only if a client follows them.
   private var packed: Deque<UInt8> = []
-  /// The numbers of changes, of events and of packed bytes that are forgotten.
-  private var (forgottenMarks, forgottenEvents, forgottenBytes) = (0, 0, 0)
+  /// The numbers of events and of packed bytes that are forgotten.
+  private var (forgottenEvents, forgottenBytes) = (0, 0)
   /// The number of changes above which even those of the latest command are forgotten. Counter-example to keeping any
   /// number: a transaction sets a million keys, and telling one waiting client holds up the loop until an election.
   var commandEventsMax = 1 << 17
+  /// The number of changes at ``hold()``; nil unless the later ones may still be undone.
+  private var heldFrom: Int?
+  /// The number of held changes that are only counted, because their command has too many.
+  private var excess = 0
   private(set) var bytes = 0
   /// The index of the state that the history started from.
   private var resumedAfter: UInt64 = 0
@@ -154,8 +158,8 @@ public struct ChangeHistory: Sendable {
 
   /// The number of changes in the history.
   public var count: Int { marks.count }
-  /// The number of changes since its start, including those that are forgotten.
-  var end: Int { forgottenMarks + marks.count }
+  /// The position after the latest held change.
+  var end: Int { marks.count + excess }
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {
@@ -179,8 +183,7 @@ public struct ChangeHistory: Sendable {
 
   /// Adds a change. Its index must not be less than the previous one.
   mutating func record(_ event: KeyEvent) {
-    // This command alone has made more changes than the history can hold.
-    guard event.index > forgottenThrough else { return }
+    guard admits(at: event.index) else { return }
     let mark = Mark(index: event.index, bytes: event.bytes, place: forgottenEvents + events.count)
     events.append(event)
     add(mark)
@@ -188,7 +191,7 @@ public struct ChangeHistory: Sendable {
 
   /// Adds the change of a plain string in the same way.
   mutating func record(_ pair: borrowing PlainPair, at index: UInt64, isNew: Bool) {
-    guard index > forgottenThrough else { return }
+    guard admits(at: index) else { return }
     // An event has the namespace and the key without the 7 bytes around them.
     let mark = Mark(
       index: index, bytes: pair.bytes.count - 7 + KeyEvent.overheadBytes,
@@ -198,18 +201,42 @@ public struct ChangeHistory: Sendable {
     add(mark)
   }
 
+  /// Returns false if the change's command alone has made more changes than the history can hold.
+  private mutating func admits(at index: UInt64) -> Bool {
+    guard index > forgottenThrough else { return false }
+    guard let heldFrom, count - heldFrom > max(eventsMax, commandEventsMax) else { return true }
+    excess += 1
+    return false
+  }
+
   private mutating func add(_ mark: Mark) {
     begin(mark.index)
     marks.append(mark)
     bytes += mark.bytes
+    if heldFrom == nil { trim() }
+  }
+
+  private mutating func trim() {
     // The latest change stays, however large it is. Otherwise, followers would lose their position at every
     // large value.
-    while bytes > bytesMax || count > eventsMax, marks[0].index < mark.index { forgetFirst() }
+    while bytes > bytesMax || count > eventsMax, count > 0, marks[0].index < marks[count - 1].index {
+      forgetFirst()
+    }
     if count > max(eventsMax, commandEventsMax) { forgetFirst() }
   }
 
-  /// Removes the changes after a former ``end``, because they were undone.
+  /// Forgets nothing until ``release()``, because the next changes may be undone. Counter-example to making room for
+  /// them at once: a large transaction is rejected and changes nothing, but every watch loses its position.
+  mutating func hold() { heldFrom = count }
+
+  mutating func release() {
+    (heldFrom, excess) = (nil, 0)
+    trim()
+  }
+
+  /// Removes the held changes after a former ``end``, because they were undone.
   mutating func takeBack(to former: Int) {
+    excess = min(excess, max(former - marks.count, 0))
     while end > former, let mark = marks.popLast() {
       bytes -= mark.bytes
       if mark.packedBytes == 0 { events.removeLast() } else { packed.removeLast(Int(mark.packedBytes)) }
@@ -230,7 +257,6 @@ public struct ChangeHistory: Sendable {
     if eventCount > 0 { events.removeFirst(eventCount) }
     if packedBytes > 0 { packed.removeFirst(packedBytes) }
     (forgottenEvents, forgottenBytes) = (forgottenEvents + eventCount, forgottenBytes + packedBytes)
-    forgottenMarks += count
     forgottenThrough = index
   }
 

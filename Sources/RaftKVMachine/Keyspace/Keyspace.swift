@@ -250,7 +250,10 @@ extension Keyspace {
       return
     }
     // Nothing can fail from here on, so the pending changes needn't be recorded.
-    if backend.undoLog.isOpen { backend.keepChanges() }
+    if backend.undoLog.isOpen {
+      backend.keepChanges()
+      releaseEvents()
+    }
     makeChanges()
   }
 
@@ -261,6 +264,7 @@ extension Keyspace {
     guard let start = backend.undoLog.start else { return }
     undo(to: start)
     backend.undoLog.close()
+    releaseEvents()
   }
 
   /// Applies the pending changes.
@@ -345,7 +349,17 @@ extension Keyspace {
 extension Keyspace {
   /// Starts to apply changes immediately, and to record them so that they can be undone if the command is
   /// rejected. For a script, this includes the changes of all its commands.
-  mutating func beginUndo() { if !backend.undoLog.isOpen { backend.undoLog.open(in: surroundings) } }
+  mutating func beginUndo() {
+    guard !backend.undoLog.isOpen else { return }
+    backend.undoLog.open(in: surroundings)
+    history.hold()
+    messages.hold()
+  }
+
+  private mutating func releaseEvents() {
+    history.release()
+    messages.release()
+  }
 
   /// Starts a transaction. Until it ends, its commands can be undone.
   mutating func beginTransaction() {

@@ -62,7 +62,11 @@ struct TransactionTests {
     log.machine.keyspace.history.commandEventsMax = 4
     let sets = (1...4).map { "SET k\($0) v" }
     log.run(sets, marks: .transaction)
-    #expect(log.machine.keyspace.history.count == 4)
+    let events = log.events
+    #expect(events.count == 4)
+    log.set(.workLimit, 1)
+    log.run(sets + sets + [Self.endless], marks: .transaction)
+    #expect(log.machine.keyspace.history.events(from: events[0].index) == events)
     log.run(["PUBLISH news first"] + sets + ["PUBLISH news last"], marks: .transaction)
     let keyspace = log.machine.keyspace
     #expect(keyspace.history.count == 0 && keyspace.history.events(from: keyspace.revision) == nil)
