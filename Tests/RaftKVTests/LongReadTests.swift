@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import Synchronization
 import Testing
 
 @testable import RaftKVMachine
@@ -30,7 +31,8 @@ struct LongReadTests {
     guard case .array(let keys) = whole[0] else { throw MalformedBytes("\(whole[0])", offset: 0) }
     #expect(keys.count == 10_000)
 
-    let copy = machine.detached(in: nil)
+    let pauses = Atomic(0)
+    let copy = machine.detached(in: nil) { pauses.add(1, ordering: .relaxed) }
     let rare = KeyValueMachine.shortcuts.summarizeRarely(machine)
     machine.settings[.workLimit] = 1_000
     let summary = KeyValueMachine.shortcuts.summarize(machine, rare)
@@ -40,6 +42,8 @@ struct LongReadTests {
     #expect(figures.keys == 10_000 && figures.settings[.workLimit] == 1_000)
     _ = machine.apply(.run([call("FLUSHALL")]), at: ApplyContext(revision: 21, time: 2))
     #expect(replies(copy.read(.run([long, short]))) == whole)
+    let pauseCount = pauses.load(ordering: .relaxed)
+    #expect(pauseCount == 10_000 / 256)
     #expect(copy.read(.position) == .position(20) && summary(.position) == .position(20))
     #expect(summary(.users) == machine.read(.users) && summary(.clock) == nil)
   }

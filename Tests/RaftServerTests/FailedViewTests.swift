@@ -46,7 +46,7 @@ struct FailedViewTests {
     static var shortcuts: MachineShortcuts<Self> {
       MachineShortcuts(
         summarizeRarely: { _ in { _ in nil } }, summarize: { _, rare in rare }, readBriefly: { _, _ in nil },
-        detach: { _, view in Lookup(view: view) })
+        detach: { _, view, _ in Lookup(view: view) })
     }
 
     func apply(_ command: Int, at context: ApplyContext) -> Int { command }

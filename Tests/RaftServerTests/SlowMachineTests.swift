@@ -48,7 +48,7 @@ private struct GatedSum: MachineWithShortcuts {
     MachineShortcuts(
       summarizeRarely: { _ in { _ in nil } },
       summarize: { machine, _ in { [value = machine.value] in $0 == .summarized ? value : nil } },
-      readBriefly: { $1 == .long ? nil : $0.read($1) }, detach: { machine, _ in machine })
+      readBriefly: { $1 == .long ? nil : $0.read($1) }, detach: { machine, _, _ in machine })
   }
 
   func snapshot(into writer: inout SnapshotWriter) { writer.write(value) }

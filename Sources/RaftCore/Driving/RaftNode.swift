@@ -92,6 +92,11 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   public var appliedBytes: UInt64 {
     engine.log.bytes(after: engine.log.base.index, through: engine.appliedIndex)
   }
+  /// The total size of the entries that are committed but not applied, in bytes.
+  package var unappliedBytes: UInt64 {
+    let base = engine.log.base.index
+    return engine.log.bytes(after: max(engine.appliedIndex, base), through: max(engine.commitIndex, base))
+  }
   /// Returns the lowest index to compact through so that the applied entries left take at most `bytes` bytes.
   @specialized(where Payload == Bytes)
   public func compactionIndex(keepingAppliedBytes bytes: UInt64) -> LogIndex {

@@ -28,14 +28,12 @@ struct RESPWriter: Sendable {
   struct Loan: Sendable {
     fileprivate var writer = RESPWriter()
 
-    mutating func encode() { writer.encodeRest(upTo: RESPWriter.lentPieceBytes) }
+    mutating func encode() { writer.encodeRest() }
   }
 
   /// The number of elements from which a list is long. Encoding them takes about half a millisecond.
   private static let longCount = 2_048
-  /// The size of the piece that a loan encodes.
-  private static let lentPieceBytes = 256 << 10
-  /// The size of the pieces after the first. Other clients wait for one of them in each turn.
+  /// The size of the pieces after the first. Other clients may have to wait for one of them.
   private static let laterPieceBytes = 32 << 10
 
   /// The next piece of the output, which isn't empty if more follows.
@@ -71,7 +69,7 @@ struct RESPWriter: Sendable {
   /// Returns the next piece of the output.
   mutating func take() -> Bytes {
     let piece = exchange(&bytes, with: [])
-    if !rest.isEmpty, !isLent { encodeRest(upTo: Self.laterPieceBytes) }
+    if !rest.isEmpty, !isLent { encodeRest() }
     return piece
   }
 
@@ -92,11 +90,11 @@ struct RESPWriter: Sendable {
     for text in loan.writer.uncounted { counts?.note(error: text) }
   }
 
-  private mutating func encodeRest(upTo bytesMax: Int) {
+  private mutating func encodeRest() {
     for reply in exchange(&unmeasured, with: []) { restBytes += reply.bytes }
     var waiting = exchange(&rest, with: [])[...]
     let current = (version, pieceBytes)
-    pieceBytes = min(pieceBytes, bytesMax)
+    pieceBytes = min(pieceBytes, Self.laterPieceBytes)
     while !isFull, let next = waiting.popFirst() {
       version = next.version
       append(next.item)

@@ -19,6 +19,8 @@ public struct NodeBackend: Sendable {
   /// The ranges that were removed since the ``undoLog`` was opened.
   private var cleared = ClearedRanges()
   private var heads: LongValueHeads?
+  /// The action between parts of a long scan; nil except in a copy for a long read. It changes no result.
+  var pause: (@Sendable () -> Void)?
 
   /// Creates an empty backend in memory.
   public init() {}
@@ -230,7 +232,7 @@ public struct NodeBackend: Sendable {
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
   package func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    guard cleared.layers.isEmpty else {
+    guard cleared.layers.isEmpty, pause == nil else {
       return scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
     }
     if let state { return state.scan(from: lower, to: upper, visit) }
@@ -258,6 +260,18 @@ public struct NodeBackend: Sendable {
   }
 
   private func scanStore(
+    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    guard let pause else { return scanAtOnce(from: lower, to: upper, upTo: length, visit) }
+    var count = 0
+    scanAtOnce(from: lower, to: upper, upTo: length) { key, value in
+      count += 1
+      if count % 256 == 0 { pause() }
+      return visit(key, value)
+    }
+  }
+
+  private func scanAtOnce(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     if let state { return state.scan(from: lower, to: upper, upTo: length, visit) }

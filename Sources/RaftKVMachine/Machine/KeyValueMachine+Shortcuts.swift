@@ -13,7 +13,7 @@ extension KeyValueMachine: MachineWithShortcuts {
     MachineShortcuts(
       summarizeRarely: { $0.rareSummary }, summarize: { $0.summary(after: $1) },
       readBriefly: { $0.readBriefly($1) },
-      detach: { $0.detached(in: $1) },
+      detach: { $0.detached(in: $1, pausing: $2) },
       resume: { $0.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: $1)) })
   }
 
@@ -73,9 +73,12 @@ extension KeyValueMachine: MachineWithShortcuts {
 
   /// Returns a copy for queries on another thread. Unlike ``frozen(in:)``, it keeps the revision and the positions of
   /// scans.
-  package func detached(in view: MachineStateView?) -> KeyValueMachine {
+  package func detached(in view: MachineStateView?, pausing pause: (@Sendable () -> Void)? = nil)
+    -> KeyValueMachine
+  {
     var copy = self
     if let view { copy.keyspace.backend = NodeBackend(view) }
+    copy.keyspace.backend.pause = pause
     // While the copy shared them, the next write would have to copy them.
     (copy.keyspace.history, copy.keyspace.messages) = (ChangeHistory(), ChangeHistory())
     return copy

@@ -173,6 +173,7 @@ struct DriverCore: Sendable {
           throw MalformedBytes("a jump to \(received.message.term), which no cluster makes", offset: 0)
         }
         guard received.message.to == id, canInstall(received) else { return }
+        if !received.entries.isEmpty, isFarBehind { return }
         node.step(
           received.message, entries: received.entries[...], configuration: received.configuration,
           from: frame.header.boot, into: &outputs)
@@ -192,6 +193,14 @@ struct DriverCore: Sendable {
     } catch {
       effects.report(.violation(from: name(of: peer), reason: error.description))
     }
+  }
+
+  /// Whether so many entries wait for the state machine that new ones are dropped, as if the network had lost them.
+  /// Counter-example to storing them: a follower's state disk hangs, the leader goes on, and the log fills its memory.
+  ///
+  /// A repair applies nothing until the log has reached its copy, so it is exempt.
+  private var isFarBehind: Bool {
+    mutating get { node.unappliedBytes / 2 > UInt64(options.raft.unappliedBytesMax) && repair == nil }
   }
 
   /// The maximum number of terms that a message may be ahead of this node, equal to three weeks of continuous

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 // Reads, from their arrival to their answer.
@@ -179,8 +180,9 @@ extension ReplicaHost {
     let state = running.driver.applier.state
     let view = state?.view()
     guard state == nil || view != nil else { return failRead(ticket, .notExecuted(.stopping)) }
+    let pause: MachineShortcuts<Machine>.Pause = { [courtesy = Courtesy()] in courtesy.giveWay() }
     // The view is released before the loop learns of the end, because the store may then be closed.
-    let frozen = Parcel((shortcuts.detach(running.driver.applier.machine, view), view))
+    let frozen = Parcel((shortcuts.detach(running.driver.applier.machine, view, pause), view))
     let thread = longReads.idle.popLast() ?? EventLoop.inBackground(label: "raftnode.read", isAwaited: true)
     longReads.count += 1
     thread.async { [self, query = waiter.query] in

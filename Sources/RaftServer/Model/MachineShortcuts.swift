@@ -4,6 +4,8 @@ import RaftStore
 package struct MachineShortcuts<Machine: StateMachine>: Sendable {
   /// Answers to a few queries that were copied from the machine. Returns nil for any other query.
   package typealias Summary = @Sendable (Machine.Query) -> Machine.Answer?
+  /// Lets other threads run. A long query calls it every few hundred records.
+  package typealias Pause = @Sendable () -> Void
 
   /// Copies the answers that are costly and may lag. It is called a few times per second while the machine changes.
   package let summarizeRarely: @Sendable (Machine) -> Summary
@@ -14,7 +16,7 @@ package struct MachineShortcuts<Machine: StateMachine>: Sendable {
   let readBriefly: @Sendable (Machine, Machine.Query) -> Machine.Answer?
   /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
   /// must read from the view.
-  let detach: @Sendable (Machine, MachineStateView?) -> Machine
+  let detach: @Sendable (Machine, MachineStateView?, @escaping Pause) -> Machine
   /// Tells a machine whose state was loaded the feature level of that state.
   package let resume: @Sendable (inout Machine, _ level: UInt8) -> Void
 
@@ -22,7 +24,7 @@ package struct MachineShortcuts<Machine: StateMachine>: Sendable {
     summarizeRarely: @escaping @Sendable (Machine) -> Summary,
     summarize: @escaping @Sendable (Machine, _ rare: @escaping Summary) -> Summary,
     readBriefly: @escaping @Sendable (Machine, Machine.Query) -> Machine.Answer?,
-    detach: @escaping @Sendable (Machine, MachineStateView?) -> Machine,
+    detach: @escaping @Sendable (Machine, MachineStateView?, @escaping Pause) -> Machine,
     resume: @escaping @Sendable (inout Machine, _ level: UInt8) -> Void = { _, _ in }
   ) {
     (self.summarizeRarely, self.resume) = (summarizeRarely, resume)
