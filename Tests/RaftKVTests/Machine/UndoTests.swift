@@ -50,7 +50,7 @@ struct UndoTests {
     var middle = keyspace
     let mark = keyspace.mark
     try Self.change(&keyspace, seed + 200)
-    #expect(keyspace.history.count == start.history.count, "events are held back")
+    #expect(keyspace.history.count > middle.history.count)
     keyspace.goBack(to: mark)
     #expect(Self.pairs(of: keyspace) == Self.pairs(of: middle))
     #expect(keyspace.counts == middle.counts)
@@ -64,7 +64,7 @@ struct UndoTests {
     keyspace.rollBack()
     #expect(Self.pairs(of: keyspace) == Self.pairs(of: start))
     #expect(keyspace.counts == start.counts)
-    #expect(keyspace.history.count == start.history.count)
+    #expect(keyspace.history.remembered(from: 0) == start.history.remembered(from: 0))
     #expect(!keyspace.backend.undoLog.isOpen)
   }
 }
