@@ -14,7 +14,8 @@ trap 'rm -rf "$work"' EXIT
 root=$work/root
 
 link() {
-  swift build --scratch-path "$build" --configuration release --product raftnode --static-swift-stdlib
+  swift build --scratch-path "$build" --configuration release -debug-info-format none --product raftnode \
+    --static-swift-stdlib
   # The linker searches this folder first, so it uses these libraries instead of shared ones with the same name.
   mkdir "$work/static"
   local system name
