@@ -5,7 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 duration="${1:-60}"
 
-swift build --configuration release --product raftsim
+read -ra options <<<"--configuration release ${RELEASE_OPTIONS:-}"
+swift build "${options[@]}" --product raftsim
 raftsim=.build/release/raftsim
 
 # In every build, equal seeds give equal runs, event by event.
