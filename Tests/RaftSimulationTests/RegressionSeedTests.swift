@@ -40,6 +40,12 @@ struct RegressionSeedTests {
     Seed(
       seed: 1067, nodes: 5, ticks: 10_000,
       found: "the healed quorum was chosen without regard to a voter that was about to leave by itself"),
+    Seed(
+      seed: 1_798_265_901_506, nodes: 3, ticks: 10_000,
+      found: "the operator never removed a lost voter whose address a demoted host had taken"),
+    Seed(
+      seed: 1_798_265_901_858, nodes: 3, ticks: 10_000,
+      found: "a host without a log lost power, and the operator never trusted it with a vote"),
   ]
 
   @Test("no rule is broken any more", arguments: seeds)

@@ -174,6 +174,8 @@ extension SimulatedWorld {
         tell(slot) { $0.resumed(from: recovered) }
       } else {
         coverage.count(.startAsNewIncarnation)
+        // A node that was in no cluster had no entries to lose, and will never report that it has regained them.
+        if node.mayLackEntries, identity.cluster == nil { didRegainEntries(at: slot) }
         tell(slot) { $0.start() }
       }
       for other in nodes.indices where other != slot { scheduleDial(other, slot, at: now + 1) }

@@ -200,8 +200,10 @@ extension SimulatedWorld {
 
   private func steps(towardsWanted configuration: Configuration) -> [[ConfigurationChange]] {
     var steps = [exchange(towardsWanted: configuration)].filter { $0.count > 1 }
+    // Only a host that is still joining replaces the member at its address. Counter-example to waiting for any host
+    // there: it has become a learner on purpose, and the lost voter stays for ever.
     let gone = configuration.members.filter { member in
-      !nodes.contains { $0.id == member.id || $0.address == member.address && $0.isWanted }
+      !nodes.contains { $0.id == member.id || $0.address == member.address && $0.isWanted && $0.isJoining }
     }.map(\.id)
     for node in nodes {
       let isVoter = configuration.voters.contains(node.id)
