@@ -74,21 +74,28 @@ final class CommandCounts: @unchecked Sendable {
       note(current, calls: count, failed: failed, nanoseconds: nanoseconds)
       (count, failed) = (0, 0)
     }
-    for index in 0..<min(calls.count, replies?.count ?? .max) {
-      var hasFailed = replies == nil
-      if let replies, case .error = replies[index] {
-        // The connection sends these commands again.
-        if index > 0, replies[index].isOverBudget { break }
-        hasFailed = !replies[index].isWaiting
-      }
-      let request = calls[index].arguments
-      let info = CommandTable.command(of: request)?.part(for: request)
+    func add(_ info: CommandInfo?, _ reply: Reply?) {
       if info !== current {
         record()
         current = info
       }
       count += 1
-      if hasFailed { failed += 1 }
+      switch reply {
+      case nil: failed += 1
+      case .error? where reply?.isWaiting == false: failed += 1
+      default: break
+      }
+    }
+    for index in 0..<min(calls.count, replies?.count ?? .max) {
+      let (request, reply) = (calls[index].arguments, replies?[index])
+      // The connection sends these commands again.
+      if index > 0, case .error? = reply, reply?.isOverBudget == true { break }
+      guard let bundle = CallBundle(calls[index]) else {
+        add(CommandTable.command(of: request)?.part(for: request), reply)
+        continue
+      }
+      var rest = reply.map { CallBundle.replies(in: $0, count: bundle.count)[...] }
+      for info in bundle.commands { add(info, rest?.popFirst()) }
     }
     record()
   }

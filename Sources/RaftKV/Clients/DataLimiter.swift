@@ -93,13 +93,19 @@ final class DataLimiter: @unchecked Sendable {
   /// Notes the keys of commands, if the policy depends on their use.
   func noteUse(by calls: @autoclosure () -> [KeyValueCall]) {
     guard evictor.settings.policy.followsUse else { return }
-    for call in calls() {
-      // Other writes renew the version of their key.
-      guard let info = CommandTable.command(of: call.arguments), !info.isWrite || call.arguments.isScript
-      else { continue }
+    for call in calls() { noteUse(by: call) }
+  }
+
+  private func noteUse(by call: KeyValueCall) {
+    // Other writes renew the version of their key.
+    func isRead(_ info: CommandInfo?) -> Bool { info.map { !$0.isWrite || $0.isScript } ?? false }
+    guard used.count < Self.usedMax else { return }
+    if let info = CommandTable.command(of: call.arguments), isRead(info) {
       for position in info.keyIndices(of: call.arguments) {
         noteUse(of: call.arguments[position], in: call.namespace)
       }
+    } else if let bundle = CallBundle(call), bundle.commands.contains(where: isRead) {
+      for call in bundle.calls { noteUse(by: call) }
     }
   }
 

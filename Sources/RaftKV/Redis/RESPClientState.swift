@@ -52,7 +52,7 @@ struct RESPClientState: Sendable {
     }
     if let refusal = discarded ?? subscriptions.fault(of: info, version: session.version) { return refusal }
     if let denial = gate.denial(of: request, info, session) { return denial.text }
-    if isDataFull, info.name == "exec" ? transaction.mayGrowData : request.mayGrowData && !request.isScript {
+    if isDataFull, info.name == "exec" ? transaction.mayGrowData : info.addsData(with: request) {
       return Reply.dataFullText
     }
     let longest = request.longest
@@ -89,7 +89,7 @@ struct RESPClientState: Sendable {
     let comesAgain = name == "hello" && gate.credentials(inHello: request) != nil
     if !comesAgain { subscriptions.registry.monitors.note(request, info, in: session.namespace) }
     if transaction.isOpen, !Transaction.isImmediate(name) {
-      enqueue(request, info, name)
+      enqueue(request, info, name, facts)
       return nil
     }
     let counts = server.statistics.byCommand
@@ -201,7 +201,9 @@ struct RESPClientState: Sendable {
     writer.write(.ok)
   }
 
-  private mutating func enqueue(_ request: Words, _ info: CommandInfo, _ name: String) {
+  private mutating func enqueue(
+    _ request: Words, _ info: CommandInfo, _ name: String, _ facts: () -> ServerInfo
+  ) {
     if let fault = transaction.fault(adding: request, options) { return refuse(fault) }
     if let part = lastCommand, !part.accepts(argumentCount: request.count) {
       return refuse("ERR wrong number of arguments for '\(part.name)' command")
@@ -210,7 +212,7 @@ struct RESPClientState: Sendable {
     else {
       return refuse("ERR \(name.uppercased()) is not allowed in transactions")
     }
-    transaction.append(request, info, in: session.namespace)
+    transaction.append(request, info) { facts().level }
     writer.write(.status("QUEUED"))
   }
 
@@ -221,36 +223,30 @@ struct RESPClientState: Sendable {
   }
 
   private mutating func endTransaction(_ facts: () -> ServerInfo) -> Begun? {
-    guard let queued = transaction.queue else {
+    guard transaction.isOpen else {
       writer.write(.error("ERR EXEC without MULTI"))
       return nil
     }
     let (isAborted, watched) = (transaction.isAborted, transaction.watched.keys)
-    var unusual = transaction.unusual[...]
-    transaction = Transaction()
+    let parts = exchange(&transaction, with: Transaction()).finished()
     guard !isAborted else {
       writer.write(.error("EXECABORT Transaction discarded because of previous errors."))
       return nil
-    }
-    guard !unusual.isEmpty else {
-      let items = Array(repeating: Transaction.Queued.call(channel: nil), count: queued.count)
-      return (.transaction(queued, watched: watched), .transaction(items, session))
     }
     // Settings changed in the transaction apply to its later commands. They persist only if the transaction
     // runs.
     let before = session
     var (calls, items): ([KeyValueCall], [Transaction.Queued]) = ([], [])
     var meter = WorkMeter()
-    calls.reserveCapacity(queued.count)
-    items.reserveCapacity(queued.count)
-    for (position, call) in queued.enumerated() {
-      let request = call.arguments
-      guard position == unusual.first else {
+    calls.reserveCapacity(parts.count)
+    items.reserveCapacity(parts.count)
+    for part in parts {
+      let request = part.arguments
+      if let item = part.item {
         calls.append(KeyValueCall(namespace: session.namespace, arguments: request))
-        items.append(.call(channel: nil))
+        items.append(item)
         continue
       }
-      unusual.removeFirst()
       let isConnection = CommandTable.command(of: request)?.isConnection ?? true
       if isConnection, let change = ConfigChange(request, server.settings),
         facts().level >= FeatureLevel.ofReservedCalls
@@ -374,7 +370,7 @@ struct RESPClientState: Sendable {
       + "idle=\(facts.idleSeconds) flags=\(flags) "
       + "db=\(session.database) sub=\(subscriptions.count(of: .channel)) psub=\(subscriptions.count(of: .pattern)) "
       + "ssub=\(subscriptions.count(of: .shardChannel)) "
-      + "multi=\(transaction.queue?.count ?? -1) qbuf=0 qbuf-free=0 "
+      + "multi=\(transaction.count ?? -1) qbuf=0 qbuf-free=0 "
       + "argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=\(bytes) events=r cmd=\(lastCommand?.name ?? "NULL") "
       + "user=\(String(decoding: session.login.user, as: UTF8.self)) redir=-1 resp=\(session.version)"
   }

@@ -387,8 +387,9 @@ package struct RESPConnection: Sendable {
   private func counted(_ replies: [Reply], to queued: [Transaction.Queued]) -> [Reply] {
     guard !channels.isEmpty else { return replies }
     var (replies, position) = (replies, 0)
-    for case .call(let channel) in queued where position < replies.count {
-      if let channel, case .integer = replies[position] {
+    for item in queued where position < replies.count {
+      if case .answered = item { continue }
+      if case .call(let channel?) = item, case .integer = replies[position] {
         replies[position] = .integer(Int64(channels.receiverCount(of: channel)))
       }
       position += 1

@@ -310,7 +310,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
   private func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
     propose(login.marking(.run(calls, watched: watched, marks: .transaction))) { [self] result in
-      guard result == .failure(.notExecuted(.notSupportedYet)) else { return answered(result, 1, reads: 0) }
+      // A pipeline would run only the calls outside of bundles.
+      guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
+        return answered(result, 1, reads: 0)
+      }
       write(login.marking(.run(calls, watched: watched)), 1)
     }
   }

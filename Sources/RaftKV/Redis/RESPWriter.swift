@@ -115,7 +115,7 @@ struct RESPWriter: Sendable {
   /// the order of the commands.
   mutating func write(_ queued: [Transaction.Queued], _ replies: [Reply]) {
     guard isExpected else { return }
-    append(raw: Bytes("*\(queued.count)\r\n".utf8)[...])
+    append(raw: Bytes("*\(queued.reduce(0) { $0 + $1.count })\r\n".utf8)[...])
     begin(.transaction(queued[...], replies[...]))
     if hasRest { measure(.array(replies)) }
   }
@@ -209,6 +209,8 @@ struct RESPWriter: Sendable {
         self.version = version
         append(raw: reply[...])
       case .call: append(replies.popFirst()?.withoutWaiting ?? .null)
+      case .bundle(let count):
+        append(CallBundle.replies(in: replies.popFirst() ?? .null, count: count).map(\.withoutWaiting)[...])
       }
     }
   }

@@ -2,7 +2,7 @@
 final class CommandContext: Sendable {
   /// The cache of compiled scripts.
   let scripts: CompiledScripts
-  /// The rights for the commands that scripts call; nil for all rights.
+  /// The rights for the commands in scripts and in bundles; nil for all rights.
   let rights: Rights?
   /// The position of RANDOMKEY among the keys; nil for commands in the log.
   let walk: RandomWalk?

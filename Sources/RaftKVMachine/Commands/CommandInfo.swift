@@ -9,7 +9,7 @@ public final class CommandInfo: Sendable {
   /// The number of arguments, including the name. A negative value is the negated minimum.
   public let arity: Int
   /// The lowest ``FeatureLevel`` at which the log may contain the command.
-  let level: UInt8
+  package let level: UInt8
   /// The flags that clients see.
   public let flags: [String]
   /// The categories for rules of users, without the `@`.

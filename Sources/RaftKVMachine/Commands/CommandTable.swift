@@ -37,7 +37,7 @@ public enum CommandTable {
     request.isEmpty ? nil : find(request.slice(0))
   }
 
-  private static func find(_ name: ArraySlice<UInt8>) -> CommandInfo? {
+  static func find(_ name: ArraySlice<UInt8>) -> CommandInfo? {
     guard let name = PackedName(name) else { return nil }
     for known in buckets[name.hash] where known.name == name { return known.info }
     return nil

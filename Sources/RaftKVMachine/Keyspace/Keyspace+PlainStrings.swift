@@ -41,31 +41,35 @@ extension Keyspace {
       try meter.beginCommand(words: 3)
       try meter.charge(WorkMeter.changeUnits + key.count + payload.count)
       try meter.hold(WorkMeter.recordBytes + key.count + payload.count)
-      if backend.undoLog.isOpen { try chargeForUndo(namespace, Bytes(key)) }
       try meter.admit(.ok)
+      tally.keys += 1
+      command = ChangeHistory.packedCommand
+      let formerBytes = key.withUnsafeBytes { key in
+        payload.withUnsafeBytes { storePlainly($0, for: key, in: namespace) }
+      }
+      if let formerBytes {
+        // Only a transaction has the log open here, and a rejection undoes all of that. Charging first would take
+        // another lookup.
+        if backend.undoLog.isOpen { try chargeForUndo(ofBytes: formerBytes) }
+      } else {
+        try chargeForUndo(namespace, Bytes(key))
+        let record = StoredValue.encoded(.string, payload, expiry: nil, version: revision)
+        store(record, expiry: nil, namespace, Bytes(key))
+      }
+      return .ok
     } catch {
       meter.note(error)
       return .error(error.text)
     }
-    tally.keys += 1
-    command = ChangeHistory.packedCommand
-    let isStored = key.withUnsafeBytes { key in
-      payload.withUnsafeBytes { storePlainly($0, for: key, in: namespace) }
-    }
-    if !isStored {
-      let record = StoredValue.encoded(.string, payload, expiry: nil, version: revision)
-      store(record, expiry: nil, namespace, Bytes(key))
-    }
-    if backend.undoLog.isOpen { commit() }
-    return .ok
   }
 
-  /// Stores a string, unless the key has a value whose removal takes more than overwriting it.
+  /// Stores a string, and returns the size of the former record, which is 0 if there was none. Does nothing, and returns
+  /// nil, if the key has a value whose removal takes more than overwriting it.
   private mutating func storePlainly(_ payload: PlainPair.Raw, for key: PlainPair.Raw, in namespace: Bytes)
-    -> Bool
+    -> Int?
   {
     namespace.withUnsafeBytes { name in
-      PlainPair.with(.values, name, key: key, payloadBytes: payload.count) { pair in
+      PlainPair.with(.values, name, key: key, payloadBytes: payload.count) { pair -> Int? in
         pair.append(string: payload, version: revision)
         var formerBytes: Int?
         let isStored = backend.put(pair.record, for: pair.key) { former in
@@ -73,7 +77,7 @@ extension Keyspace {
           formerBytes = former.count
           return PlainPair.string(in: former).map { $0.expiry == nil } ?? false
         }
-        guard isStored else { return false }
+        guard isStored else { return nil }
         let isNew = formerBytes == nil
         counts.change(
           namespace, keys: isNew ? 1 : 0, bytes: pair.record.count - (formerBytes ?? -pair.keyBytes),
@@ -81,9 +85,9 @@ extension Keyspace {
         counts.changes &+= 1
         if isNew { countNewKey(in: namespace, named: name) }
         history.record(pair, at: revision, isNew: isNew)
-        return true
+        return formerBytes ?? 0
       }
-    } ?? false
+    } ?? nil
   }
 
   private mutating func countNewKey(in namespace: Bytes, named name: PlainPair.Raw) {

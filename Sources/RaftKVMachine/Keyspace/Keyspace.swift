@@ -45,7 +45,7 @@ package struct Keyspace: Sendable {
   var tally = Tally()
   /// Whether the current commands were sent to a node whose data was full.
   var isFull = false
-  /// The position after the last command of the running transaction; nil outside of one.
+  /// The position before the running command of a transaction; nil outside of one.
   private var transaction: UndoLog.Mark?
 
   /// The counts of a log entry that its results may depend on, unlike the units of its work.
@@ -60,6 +60,8 @@ package struct Keyspace: Sendable {
     case set(record: Bytes, expiry: UInt64?, namespace: Bytes, key: Bytes)
     case remove(namespace: Bytes, key: Bytes, keepsMembers: Bool = false)
     case clear(namespace: Bytes?)
+    /// The words after the first are keys and their strings.
+    indirect case setPairs(Words, namespace: Bytes)
   }
 
   /// Creates a view of the data in `backend` at one point in time.
@@ -203,12 +205,30 @@ extension Keyspace {
     namespace: Bytes,
     key: Bytes
   ) throws(CommandError) {
-    try meter.charge((isUpdate ? WorkMeter.updateUnits : WorkMeter.changeUnits) + key.count + payload.count)
-    try meter.hold(WorkMeter.recordBytes + key.count + payload.count)
-    if !isUpdate { try chargeForUndo(namespace, key) }
-    if !rules.limitsWork, expiry ?? .max > time { storedBytes &+= payload.count }
+    try charge(setting: payload.count, expiry: expiry, isUpdate: isUpdate, namespace, key)
     let record = StoredValue.encoded(kind, payload, expiry: expiry, version: revision)
     changes.append((.set(record: record, expiry: expiry, namespace: namespace, key: key), command))
+  }
+
+  /// Sets the keys and strings that alternate in a request, after its name. They stay in the request until they are
+  /// stored, because pending changes of their own would take six times its size.
+  mutating func set(pairsOf request: Words, namespace: Bytes) throws(CommandError) {
+    for index in stride(from: 2, to: request.count, by: 2) {
+      try charge(
+        setting: request.length(of: index), expiry: nil, isUpdate: false, namespace, request[index - 1])
+    }
+    changes.append((.setPairs(request, namespace: namespace), command))
+  }
+
+  private mutating func charge(
+    setting bytes: Int, expiry: UInt64?, isUpdate: Bool, _ namespace: Bytes, _ key: Bytes
+  )
+    throws(CommandError)
+  {
+    try meter.charge((isUpdate ? WorkMeter.updateUnits : WorkMeter.changeUnits) + key.count + bytes)
+    try meter.hold(WorkMeter.recordBytes + key.count + bytes)
+    if !isUpdate { try chargeForUndo(namespace, key) }
+    if !rules.limitsWork, expiry ?? .max > time { storedBytes &+= bytes }
   }
 
   /// Removes `key`.
@@ -244,11 +264,7 @@ extension Keyspace {
   /// Ends a command. Applies the pending changes, and makes those of a script permanent, unless it's part of a
   /// transaction.
   mutating func commit() {
-    guard transaction == nil else {
-      makeChanges()
-      transaction = mark
-      return
-    }
+    if case .some = transaction { return makeChanges() }
     // Nothing can fail from here on, so the pending changes needn't be recorded.
     if backend.undoLog.isOpen {
       backend.keepChanges()
@@ -285,6 +301,12 @@ extension Keyspace {
       erase(namespace, key, keepsMembers: keepsMembers)
     case .clear(let namespace?): empty(namespace)
     case .clear(nil): emptyAll()
+    case .setPairs(let request, let namespace):
+      tally.keys += request.count / 2 - 1
+      for index in stride(from: 2, to: request.count, by: 2) {
+        let record = StoredValue.encoded(.string, request.slice(index), expiry: nil, version: revision)
+        store(record, expiry: nil, namespace, request[index - 1])
+      }
     }
   }
 
@@ -367,6 +389,9 @@ extension Keyspace {
     transaction = mark
   }
 
+  /// Starts a command that can fail after it has changed something. In a transaction, that undoes only this command.
+  mutating func beginCommand() { if case .some = transaction { transaction = mark } }
+
   /// Makes all changes of the transaction permanent, or undoes them.
   mutating func endTransaction(isKept: Bool) {
     transaction = nil
@@ -374,7 +399,9 @@ extension Keyspace {
   }
 
   /// The current position among the changes that can be undone.
-  var mark: UndoLog.Mark { backend.undoLog.mark(in: surroundings) }
+  var mark: UndoLog.Mark {
+    mutating get { backend.undoLog.mark(in: surroundings) }
+  }
 
   private var surroundings: UndoLog.Surroundings {
     UndoLog.Surroundings(counts: counts, changes: history.end, messages: messages.end)
@@ -400,9 +427,13 @@ extension Keyspace {
     guard backend.undoLog.isOpen else { return }
     if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
-    guard let former = backend.part(Self.former, of: stored) else { return }
-    try meter.charge(former.total)
-    try meter.hold(former.total)
+    if let former = backend.part(Self.former, of: stored) { try chargeForUndo(ofBytes: former.total) }
+  }
+
+  /// Charges for an old value of a known size.
+  mutating func chargeForUndo(ofBytes count: Int) throws(CommandError) {
+    try meter.charge(count)
+    try meter.hold(count)
   }
 
   /// Removes keys one by one, because each removal may have to be undone.

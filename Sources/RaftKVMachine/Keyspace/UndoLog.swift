@@ -1,10 +1,12 @@
 import RaftCore
+import RaftStore
 
 /// The means to undo changes that are already in the backend: those of a transaction, a script, or a command that
 /// changes members. While the log is open, the backend notes the former value of each pair that changes. A ``Mark``
 /// allows undoing only the latest changes.
 ///
-/// Short pairs are packed. With two arrays for each, the log of a million SETs would take 200 MB.
+/// Short pairs are packed, and the beginning that a key shares with the previous one of its table is stored once.
+/// Otherwise, the log of a million new keys would be larger than their request.
 struct UndoLog: Sendable {
   /// The parts of a keyspace outside its backend that are undone too.
   struct Surroundings: Sendable {
@@ -29,33 +31,41 @@ struct UndoLog: Sendable {
 
   /// The place of a step.
   private enum Place {
-    /// A key and its former value are in ``packed``, with these sizes.
-    case packed(key: UInt16, former: UInt16?)
+    /// The key is that of a lane. The lane's previous key has its first `shared` bytes. The rest of the previous key,
+    /// and the former value, are in ``packed`` with these sizes.
+    case packed(lane: UInt8, shared: UInt8, rest: UInt16, former: UInt16?)
     /// The step is in ``unpacked``.
     case unpacked
   }
 
+  /// The key of a table's latest packed step, and the ``round`` in which it was noted.
+  private struct Lane {
+    var key: Bytes = []
+    var round = 0
+  }
+
   /// The maximum size of a packed pair in bytes. Longer ones share their memory with the backend.
   private static var packedBytesMax: Int { 1_024 }
+  private static let emptyLanes = [Lane](repeating: Lane(), count: StoredTable.allCases.count + 1)
 
-  /// Whether changes are being recorded.
-  private(set) var isOpen = false
   /// The position at which the log was opened; nil while it's closed.
   private(set) var start: Mark?
   private var places: [Place] = []
   private var packed: Bytes = []
   private var unpacked: [Step] = []
+  private var lanes = emptyLanes
+  /// A number that changes with each mark and each undo. Within a round, only the oldest value of a key matters.
+  private var round = 1
 
-  /// Starts to record changes, unless it has started already.
-  mutating func open(in surroundings: Surroundings) {
-    guard !isOpen else { return }
-    start = mark(in: surroundings)
-    isOpen = true
-  }
+  /// Whether changes are being recorded.
+  var isOpen: Bool { if case .some = start { true } else { false } }
 
-  /// Stops recording, and forgets everything.
+  /// Starts to record changes. The log must be closed.
+  mutating func open(in surroundings: Surroundings) { start = mark(in: surroundings) }
+
+  /// Stops recording, and forgets all steps.
   mutating func close() {
-    (isOpen, start) = (false, nil)
+    start = nil
     places.removeAll(keepingCapacity: places.capacity < 256)
     packed.removeAll(keepingCapacity: packed.capacity < 8 << 10)
     if !unpacked.isEmpty { unpacked = [] }
@@ -66,8 +76,16 @@ struct UndoLog: Sendable {
     guard key.count + (former?.count ?? 0) <= Self.packedBytesMax else {
       return add(.restore(key, former: former))
     }
-    places.append(.packed(key: UInt16(key.count), former: former.map { UInt16($0.count) }))
-    packed += key
+    let lane = StoredTable(of: key)?.rawValue ?? 0
+    let previous = exchange(&lanes[Int(lane)], with: Lane(key: key, round: round))
+    let shared = key.withUnsafeBytes { previous.key.withUnsafeBytes($0.sharedCount) }
+    // Every new key changes the count of its namespace.
+    if previous.round == round, shared == key.count, shared == previous.key.count { return }
+    let kept = UInt8(clamping: shared)
+    let rest = previous.key[Int(kept)...]
+    places.append(
+      .packed(lane: lane, shared: kept, rest: UInt16(rest.count), former: former.map { UInt16($0.count) }))
+    packed += rest
     if let former { packed += former }
   }
 
@@ -80,8 +98,9 @@ struct UndoLog: Sendable {
   }
 
   /// Returns the current position.
-  func mark(in surroundings: Surroundings) -> Mark {
-    Mark(stepCount: places.count, surroundings: surroundings)
+  mutating func mark(in surroundings: Surroundings) -> Mark {
+    round += 1
+    return Mark(stepCount: places.count, surroundings: surroundings)
   }
 
   /// Whether any pair has changed since a position.
@@ -90,9 +109,14 @@ struct UndoLog: Sendable {
   /// Forgets the latest change after a position, and returns the step that undoes it; nil if there is none.
   mutating func takeStep(after mark: Mark) -> Step? {
     guard hasChanges(since: mark) else { return nil }
-    guard case .packed(let keyBytes, let formerBytes) = places.removeLast() else { return unpacked.popLast() }
+    round += 1
+    guard case .packed(let lane, let shared, let restBytes, let formerBytes) = places.removeLast() else {
+      return unpacked.popLast()
+    }
     let former = formerBytes.map { takePacked(Int($0)) }
-    return .restore(takePacked(Int(keyBytes)), former: former)
+    let key = lanes[Int(lane)].key
+    lanes[Int(lane)].key = Bytes(key[..<Int(shared)]) + takePacked(Int(restBytes))
+    return .restore(key, former: former)
   }
 
   private mutating func takePacked(_ count: Int) -> Bytes {

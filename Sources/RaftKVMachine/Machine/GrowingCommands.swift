@@ -2,16 +2,25 @@ import RaftCore
 
 // The commands that can make the data grow. A node rejects them once its data has reached the limit.
 
-extension Words {
-  package var mayGrowData: Bool {
-    guard !isEmpty, let info = CommandTable.command(of: self) else { return false }
-    return info.mayGrowData || info.part(for: self).mayGrowData
+extension CommandInfo {
+  /// Whether it runs a script or a function. Only running it shows whether it adds data.
+  package var isScript: Bool { name == "eval" || name == "evalsha" || name == "fcall" }
+
+  /// Whether a full node rejects a request for this command without running it.
+  package func addsData(with request: Words) -> Bool {
+    (mayGrowData || part(for: request).mayGrowData) && !isScript
   }
 }
 
-extension Words {
-  /// Whether the request runs a script or a function. Only running it shows whether it adds data.
-  package var isScript: Bool { ["eval", "evalsha", "fcall"].contains(CommandTable.command(of: self)?.name) }
+extension KeyValueCall {
+  /// Whether it runs a command that can make the data grow, and that meets a condition.
+  fileprivate func mayGrowData(where isCounted: (CommandInfo) -> Bool) -> Bool {
+    guard let info = CommandTable.command(of: arguments) else {
+      return CallBundle(self)?.commands.contains { $0.map { $0.mayGrowData && isCounted($0) } ?? false }
+        ?? false
+    }
+    return (info.mayGrowData || info.part(for: arguments).mayGrowData) && isCounted(info)
+  }
 }
 
 extension KeyValueCommand {
@@ -21,7 +30,7 @@ extension KeyValueCommand {
   package var whileFull: KeyValueCommand? {
     if case .by(let login, let command) = self { return command.whileFull.map { .by(login, $0) } }
     guard case .run(let calls, let watched) = self,
-      calls.allSatisfy({ !$0.arguments.mayGrowData || $0.arguments.isScript })
+      !calls.contains(where: { $0.mayGrowData { !$0.isScript } })
     else { return nil }
     guard case .marks(let marks) = ReservedCall(firstOf: calls) else {
       return .run(calls, watched: watched, marks: .whileFull)
@@ -35,7 +44,7 @@ extension KeyValueCommand {
     case .delete, .tick, .users, .backup: false
     case .by(_, let command): command.mayGrowData
     case .run(let calls, _):
-      calls.contains { $0.arguments.mayGrowData }
+      calls.contains { $0.mayGrowData { _ in true } }
     case .change(let changes): changes.contains(where: \.mayGrowData)
     }
   }

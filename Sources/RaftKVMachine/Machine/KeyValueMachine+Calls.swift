@@ -3,7 +3,7 @@ import RaftCore
 // The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``ReservedCall``.
 
 extension KeyValueMachine {
-  /// Runs calls. Only scripts are checked against the user's rights.
+  /// Runs calls. Only the commands in scripts and in bundles are checked against the user's rights.
   mutating func perform(_ calls: [KeyValueCall], watched: [WatchedKey], with rights: Rights?)
     -> KeyValueOutcome
   {
@@ -51,6 +51,7 @@ extension KeyValueMachine {
     if call.arguments.isPlainSet {
       return keyspace.setPlainly(call.arguments.slice(2), for: call.arguments.slice(1), in: call.namespace)
     }
+    keyspace.beginCommand()
     if call.isReserved, case .set(let changes) = reservedCall(in: [call]) { return change(settings: changes) }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }
@@ -64,11 +65,24 @@ extension KeyValueMachine {
     replies.reserveCapacity(calls.count)
     let formerSettings = settings
     keyspace.beginTransaction()
-    for call in calls where keyspace.meter.refusal == nil { replies.append(execute(call, in: context)) }
+    for call in calls where keyspace.meter.refusal == nil {
+      replies.append(CallBundle(call).map { execute($0, in: context) } ?? execute(call, in: context))
+    }
     let refusal = keyspace.meter.refusal
     keyspace.endTransaction(isKept: refusal == nil)
     if refusal != nil { settings = formerSettings }
     return refusal.map { [.error($0.text)] } ?? replies
+  }
+
+  private mutating func execute(_ bundle: CallBundle, in context: CommandContext) -> Reply {
+    var replies: [Reply] = []
+    replies.reserveCapacity(bundle.count)
+    for call in bundle.calls {
+      guard keyspace.meter.refusal == nil else { break }
+      let denial = context.rights.flatMap { Self.denial(of: call, $0, &keyspace.meter) }
+      replies.append(denial.map { .error($0.text) } ?? execute(call, in: context))
+    }
+    return CallBundle.reply(from: replies)
   }
 
   /// Changes settings from the next entry on. This takes no budget, so that no limit can keep an operator from raising it.

@@ -54,7 +54,7 @@ extension KeyValueMachine {
   private mutating func perform(
     _ calls: ArraySlice<KeyValueCall>, watched: [WatchedKey], _ marks: RunMarks, by entry: UserTable.Entry?
   ) -> KeyValueOutcome {
-    let denials = calls.map { Self.denial(of: $0, entry, &keyspace.meter) }
+    let denials = calls.map { Self.denial(of: $0, entry?.rights, &keyspace.meter) }
     let allowed = zip(calls, denials).filter { $0.1 == nil }.map(\.0)
     let outcome = perform(allowed[...], watched: watched, marks, with: entry?.rights)
     let isUndone = marks.contains(.transaction) && keyspace.meter.refusal != nil
@@ -63,17 +63,16 @@ extension KeyValueMachine {
     return .replies(denials.map { $0.map { .error($0.text) } ?? rest.popFirst() ?? .null })
   }
 
-  private static func denial(
-    of call: KeyValueCall, _ entry: UserTable.Entry?, _ meter: inout WorkMeter
-  ) -> Denial? {
-    guard let entry else { return .loginRequired }
-    if call.isReserved, case .set = ReservedCall(firstOf: [call]), !entry.rights.allows("config|set") {
+  /// Returns the reason why a call must not run; nil if it may. The rights are nil without a login.
+  static func denial(of call: KeyValueCall, _ rights: Rights?, _ meter: inout WorkMeter) -> Denial? {
+    guard let rights else { return .loginRequired }
+    if call.isReserved, case .set = ReservedCall(firstOf: [call]), !rights.allows("config|set") {
       return .command("config|set")
     }
-    // Unknown commands get their own error when they run.
-    guard let info = call.arguments.first.flatMap(CommandTable.find) else { return nil }
+    // Unknown commands get their own error when they run, and the calls of a bundle are checked then.
+    guard let info = CommandTable.command(of: call.arguments) else { return nil }
     do throws(Denial) {
-      try entry.rights.check(call.arguments, info, in: call.namespace, &meter)
+      try rights.check(call.arguments, info, in: call.namespace, &meter)
       return nil
     } catch {
       return error
@@ -106,7 +105,7 @@ extension KeyValueMachine {
     // sends the rest again.
     var denials: [Reply] = []
     for (position, call) in calls.enumerated() {
-      let denial = Self.denial(of: call, entry, &meter)
+      let denial = Self.denial(of: call, entry?.rights, &meter)
       if let denial, position == denials.count {
         denials.append(.error(denial.text))
       } else if denial != nil {

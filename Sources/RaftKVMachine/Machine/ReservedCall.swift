@@ -4,7 +4,7 @@ import RaftCore
 /// enum can't grow. Clients can't send one, since no command has such a name.
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
-/// 5 victims), and the fields of that kind, with integers little-endian.
+/// 5 victims), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
   case marks(RunMarks)

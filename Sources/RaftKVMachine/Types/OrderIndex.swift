@@ -114,11 +114,7 @@ enum OrderIndex {
       try store.meter.note(loaded: value.count, at: key)
       return block
     }
-    var found: OrderBlock?
-    try store.visit(.blocks, of: set, from: place) { key, value in
-      found = OrderBlock(key: set.stored(.blocks, key), value: value, in: set)
-      return false
-    }
+    let found = try OrderReader(set).firstBlock(endingFrom: place, &store)
     if usesHints, let found { store.blockHints.note(found.key, for: sought) }
     return found
   }

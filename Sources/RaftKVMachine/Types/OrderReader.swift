@@ -154,6 +154,11 @@ struct OrderReader {
   private func block(containing place: Bytes?, _ store: inout Keyspace) throws(CommandError) -> OrderBlock? {
     let last = try block(endingAt: OrderBlock.lastEnd, &store)
     guard let place, last?.starts(before: place) == false else { return last }
+    return try firstBlock(endingFrom: place, &store)
+  }
+
+  /// Scans for the first block that doesn't end before a place.
+  func firstBlock(endingFrom place: Bytes, _ store: inout Keyspace) throws(CommandError) -> OrderBlock? {
     var found: OrderBlock?
     try store.visit(.blocks, of: collection, from: place) { end, value in
       found = OrderBlock(key: collection.stored(.blocks, end), value: value, in: collection)

@@ -92,7 +92,7 @@ extension UnsafeRawBufferPointer {
   }
 
   /// Returns the number of leading bytes that this shares with `other`.
-  func sharedCount(with other: UnsafeRawBufferPointer) -> Int {
+  package func sharedCount(with other: UnsafeRawBufferPointer) -> Int {
     let end = Swift.min(count, other.count)
     var shared = 0
     while shared < end {

@@ -17,12 +17,15 @@ extension RocksDatabase {
   private static let newFilesMax = 16
   /// The length from which a value gets a file whose format suits it.
   private static let longValueBytes = 4 << 20
+  /// The average size of pairs from which fetching them one by one costs no more than reading their whole file.
+  private static let longPairBytes = 64 << 10
 
   /// Applies the changes of a state atomically.
   func apply(_ changes: StateChanges) throws(StoreError) {
-    guard changes.bytes >= Self.tableBytesMin, isNumbered, newFiles < Self.newFilesMax else {
+    guard changes.bytes >= Self.tableBytesMin, newFiles < Self.newFilesMax else {
       return try apply(changes.batch)
     }
+    try beginNumbering()
     // The library would let the file overtake earlier changes to other keys, and a crash could then lose only those.
     try flushBuffer()
     let draft = "\(path)/\(Self.draftName)"
@@ -32,7 +35,7 @@ extension RocksDatabase {
     }
     defer { unlink(draft) }
     try writeTable(of: changes, to: draft)
-    try readDraft()
+    if changes.bytes < changes.count * Self.longPairBytes { try readDraft() }
     let manner = rocksdb_ingestexternalfileoptions_create()
     defer { rocksdb_ingestexternalfileoptions_destroy(manner) }
     rocksdb_ingestexternalfileoptions_set_move_files(manner, 1)
@@ -42,11 +45,17 @@ extension RocksDatabase {
     for range in changes.removed.all { noteRemoval(from: range.lower, to: range.upper) }
   }
 
-  /// Whether the library has given a write a sequence number. It gives none to a file that overlaps nothing.
+  /// Makes sure that the library has given a write a sequence number, by removing the empty key, which no state has.
+  /// It gives none to a file that overlaps nothing.
   ///
   /// Counter-example to starting with a file: its pairs have the number 0, and so does the next view. While that view
   /// exists, a compaction in RocksDB 7.8 takes those pairs for overwritten, and drops them.
-  private var isNumbered: Bool { rocksdb_get_latest_sequence_number(handle) > 0 }
+  private func beginNumbering() throws(StoreError) {
+    guard rocksdb_get_latest_sequence_number(handle) == 0 else { return }
+    var batch = WriteBatch()
+    batch.delete([])
+    try apply(batch)
+  }
 
   /// The number of files in the first level.
   private var newFiles: Int {

@@ -22,10 +22,10 @@ struct StateChanges: Sendable {
   private var arena = ByteArena()
   private var index = KeyIndex()
   /// The positions of unused pairs.
-  private var unused: [Int] = []
+  private var unused: [Int32] = []
   /// The positions of the pairs by key, and those that have been used since the keys were last sorted.
   private var order = OrderedTree()
-  private var unordered: [Int] = []
+  private var unordered: [Int32] = []
   /// Ranges that were removed as a whole, before the changes to their keys in ``pairs``. They contain no
   /// tombstones.
   private(set) var removed = KeyRanges()
@@ -36,14 +36,17 @@ struct StateChanges: Sendable {
   private static var rangeBytes: Int { 144 }
 
   /// The approximate memory used by the changes, in bytes.
-  var bytes: Int { arena.bytes + index.count * Self.pairBytes + order.bytes + removedBytes }
+  var bytes: Int { arena.bytes + count * Self.pairBytes + order.bytes + removedBytes }
 
   /// The length of the longest value.
   var longestValueCount: Int {
     pairs.reduce(0) { $1.hasValue ? max($0, arena.withBytes(at: $1.value) { $0.count }) : $0 }
   }
 
-  var isEmpty: Bool { index.count == 0 && removed.isEmpty }
+  /// The number of changes to single keys.
+  var count: Int { index.count }
+
+  var isEmpty: Bool { count == 0 && removed.isEmpty }
 
   // MARK: - Reading
 
@@ -103,9 +106,9 @@ struct StateChanges: Sendable {
 
   /// Records the first change to a key.
   mutating func insert(_ value: LentBytes?, for key: StateKey, isNew: Bool) {
-    let place = unused.popLast() ?? pairs.count
+    let place = unused.popLast().map { Int($0) } ?? pairs.count
     if place == pairs.count { pairs.append(Pair()) }
-    if !pairs[place].isUnordered { unordered.append(place) }
+    if !pairs[place].isUnordered { unordered.append(Int32(place)) }
     var pair = Pair(key: arena.add(key), hash: key.hash, isUsed: true, isNew: isNew, isUnordered: true)
     if let value { (pair.value, pair.hasValue) = (arena.add(value), true) }
     pairs[place] = pair
@@ -123,7 +126,7 @@ struct StateChanges: Sendable {
     arena.remove(at: pairs[place].key)
     if pairs[place].hasValue { arena.remove(at: pairs[place].value) }
     (pairs[place].isUsed, pairs[place].hasValue) = (false, false)
-    unused.append(place)
+    unused.append(Int32(place))
   }
 
   /// Whether so much of the arena is wasted that the changes since the last ``repack()`` pay for another.
@@ -173,7 +176,7 @@ struct StateChanges: Sendable {
   mutating func arrange() {
     guard !unordered.isEmpty else { return }
     let arena = arena
-    for place in unordered {
+    for place in unordered.lazy.map({ Int($0) }) {
       pairs[place].isUnordered = false
       guard pairs[place].isUsed else { continue }
       arena.withMemory(at: pairs[place].key) { key in
@@ -206,7 +209,9 @@ struct StateChanges: Sendable {
 
   /// Visits all changes to single keys in ascending order.
   func forEachInOrder(_ visit: (_ key: UnsafeRawBufferPointer, _ value: LentBytes?) -> Void) {
-    var sorted = pairs.indices.compactMap { pairs[$0].isUsed ? (word: UInt64(0), place: $0) : nil }
+    var sorted: [(word: UInt64, place: Int)] = []
+    sorted.reserveCapacity(count)
+    for place in pairs.indices where pairs[place].isUsed { sorted.append((0, place)) }
     sort(&sorted, sorted.indices, from: 0)
     for (_, place) in sorted {
       arena.withMemory(at: pairs[place].key) { key in withValue(at: place) { visit(key, $0) } }

@@ -94,16 +94,17 @@ enum SortedSetCommands {
 
   static func addScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let options = try AddingOptions(call)
-    var members: [ScoredMember] = []
+    var scores: [Double] = []
     for index in stride(from: options.first, to: call.count, by: 2) {
       guard let score = ScoreText.parse(call.arguments.slice(index)) else { throw .notFloat }
-      members.append(ScoredMember(call[index + 1], score))
+      scores.append(score)
     }
     let found = try sortedSet(call, &store)
     guard found != nil || !options.onlyPresent else { return options.increases ? .null : .integer(0) }
     var set = try found.orNew(call.key, in: call.namespace, &store)
     var (added, changed, last) = (0, 0, Double?.none)
-    for var member in members {
+    for (position, score) in scores.enumerated() {
+      var member = ScoredMember(call[options.first + 2 * position + 1], score)
       let old = try set.score(of: member.member, &store)
       if options.increases, let old { member.score += old }
       guard !member.score.isNaN else { throw noNumber }

@@ -161,10 +161,7 @@ enum StringCommands {
     for index in stride(from: 2, to: call.count, by: 2) {
       try StoredString.checkLength(call.arguments.length(of: index), store)
     }
-    for index in stride(from: 1, to: call.count, by: 2) {
-      try store.set(
-        .string, call.arguments.slice(index + 1), expiry: nil, namespace: call.namespace, key: call[index])
-    }
+    try store.set(pairsOf: call.arguments, namespace: call.namespace)
     return .ok
   }
 
