@@ -131,8 +131,8 @@ public struct ChangeHistory: Sendable {
   var commandEventsMax = 1 << 17
   /// The number of changes at ``hold()``; nil unless the later ones may still be undone.
   private var heldFrom: Int?
-  /// The number of held changes that are only counted, because their command has too many.
-  private var excess = 0
+  /// The revision of held changes that were dropped, because their command has too many; nil if there are none.
+  private var droppedIndex: UInt64?
   private(set) var bytes = 0
   /// The index of the state that the history started from.
   private var resumedAfter: UInt64 = 0
@@ -159,7 +159,7 @@ public struct ChangeHistory: Sendable {
   /// The number of changes in the history.
   public var count: Int { marks.count }
   /// The position after the latest held change.
-  var end: Int { marks.count + excess }
+  var end: Int { marks.count + (droppedIndex == nil ? 0 : 1) }
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {
@@ -203,10 +203,16 @@ public struct ChangeHistory: Sendable {
 
   /// Returns false if the change's command alone has made more changes than the history can hold.
   private mutating func admits(at index: UInt64) -> Bool {
-    guard index > forgottenThrough else { return false }
-    guard let heldFrom, count - heldFrom > max(eventsMax, commandEventsMax) else { return true }
-    excess += 1
-    return false
+    if let heldFrom { expect(count - heldFrom + 1, at: index) }
+    return index > forgottenThrough && droppedIndex == nil
+  }
+
+  /// Gives up on a command if it makes this many changes, so that they take no memory while it runs.
+  mutating func expect(_ changeCount: Int, at index: UInt64) {
+    guard changeCount > max(eventsMax, commandEventsMax) else { return }
+    guard let heldFrom else { return forgetAll(through: index) }
+    takeBack(to: heldFrom)
+    droppedIndex = index
   }
 
   private mutating func add(_ mark: Mark) {
@@ -230,17 +236,23 @@ public struct ChangeHistory: Sendable {
   mutating func hold() { heldFrom = count }
 
   mutating func release() {
-    (heldFrom, excess) = (nil, 0)
+    heldFrom = nil
+    if let index = droppedIndex.take() { forgetAll(through: index) }
     trim()
   }
 
   /// Removes the held changes after a former ``end``, because they were undone.
   mutating func takeBack(to former: Int) {
-    excess = min(excess, max(former - marks.count, 0))
-    while end > former, let mark = marks.popLast() {
+    if former == heldFrom { droppedIndex = nil }
+    while count > former, let mark = marks.popLast() {
       bytes -= mark.bytes
       if mark.packedBytes == 0 { events.removeLast() } else { packed.removeLast(Int(mark.packedBytes)) }
     }
+  }
+
+  private mutating func forgetAll(through index: UInt64) {
+    while count > 0 { forgetFirst() }
+    forgottenThrough = index
   }
 
   /// Forgets all changes at the first index, because an incomplete set of them is useless.

@@ -303,6 +303,7 @@ extension Keyspace {
     case .clear(nil): emptyAll()
     case .setPairs(let request, let namespace):
       tally.keys += request.count / 2 - 1
+      history.expect(request.count / 2, at: revision)
       for index in stride(from: 2, to: request.count, by: 2) {
         let record = StoredValue.encoded(.string, request.slice(index), expiry: nil, version: revision)
         store(record, expiry: nil, namespace, request[index - 1])

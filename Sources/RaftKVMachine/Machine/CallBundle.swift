@@ -92,8 +92,9 @@ package struct CallBundle: Sendable {
 
   /// Collects the calls of a bundle.
   package struct Packer: Sendable {
-    /// The size from which a bundle is full, in bytes.
-    private static let bytesMax = 32 << 10
+    /// The size from which a bundle is full, in bytes. The allocator returns blocks of this size to the system as soon
+    /// as they are freed.
+    private static let bytesMax = 256 << 10
 
     private var word = CallBundle.head
     /// The number of calls.

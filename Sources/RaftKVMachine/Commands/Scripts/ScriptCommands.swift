@@ -8,18 +8,12 @@ enum ScriptCommands {
       "eval", -3, "write denyoom noscript stale @scripting", keys: .counted,
       run: { call, store throws(CommandError) in try evaluate(call[1], call, &store) }),
     CommandInfo(
-      "evalsha", -3, "write denyoom noscript stale @scripting", keys: .counted,
-      run: { call, store throws(CommandError) in
-        try evaluate(try known(call, &store), isStored: true, call, &store)
-      }),
+      "evalsha", -3, "write denyoom noscript stale @scripting", keys: .counted, run: evaluateStored),
     CommandInfo(
       "eval_ro", -3, "readonly noscript stale @scripting", keys: .counted,
       run: { call, store throws(CommandError) in try evaluate(call[1], call, &store) }),
     CommandInfo(
-      "evalsha_ro", -3, "readonly noscript stale @scripting", keys: .counted,
-      run: { call, store throws(CommandError) in
-        try evaluate(try known(call, &store), isStored: true, call, &store)
-      }),
+      "evalsha_ro", -3, "readonly noscript stale @scripting", keys: .counted, run: evaluateStored),
     CommandInfo(
       "script", -2, "write noscript @scripting",
       subcommands: [
@@ -30,18 +24,43 @@ enum ScriptCommands {
       ], run: script),
   ]
 
-  /// Returns the text of the script with the digest in the request.
-  private static func known(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Bytes {
+  /// Runs the script with the digest in the request.
+  private static func evaluateStored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
+    -> Reply
+  {
     try store.meter.charge(WorkMeter.lookupUnits)
+    if let (head, script) = repeatedScript(call, store) {
+      return try evaluate(head, isStored: true, compiled: script, call, &store)
+    }
     guard let text = StoredScripts.text(named: call.arguments.slice(1), store) else {
       throw CommandError("NOSCRIPT No matching script. Please use EVAL.")
     }
     try store.meter.charge(text.count)
-    return text
+    return try evaluate(text, isStored: true, call, &store)
   }
 
+  /// Returns the script with the digest in the request, if it's one that this entry compiles for free. Whether it is
+  /// doesn't depend on the node's cache.
+  ///
+  /// Counter-example to reading its whole text each time: BullMQ calls a script of 23 KB for each job of a transaction,
+  /// which takes longer than running it.
+  private static func repeatedScript(_ call: CommandCall, _ store: borrowing Keyspace) -> (
+    head: Bytes, script: CompiledScripts.Script
+  )? {
+    guard !store.meter.knownScripts.isEmpty, call.arguments.length(of: 1) == 40 else { return nil }
+    let (digest, cache) = (call[1], call.context.scripts)
+    guard store.meter.knownScripts.contains(digest), let head = StoredScripts.head(named: digest, store)
+    else {
+      return nil
+    }
+    if let script = cache.script(named: digest) { return (head, script) }
+    return StoredScripts.text(named: digest[...], store).flatMap { try? (head, cache.script(for: $0)) }
+  }
+
+  /// Runs a script. If it's stored and `compiled`, the head of its text is enough.
   private static func evaluate(
-    _ text: Bytes, isStored: Bool = false, _ call: CommandCall, _ store: inout Keyspace
+    _ text: Bytes, isStored: Bool = false, compiled: CompiledScripts.Script? = nil, _ call: CommandCall,
+    _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let count = try call.integer(2)
     guard count <= Int64(call.count - 3) else {
@@ -50,7 +69,7 @@ enum ScriptCommands {
     guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
     let header = try ScriptHeader(text)
     if store.isFull, header.mayExceedLimit == false, !header.isReadOnly { throw .dataFull }
-    let compiled = try compile(text, isKnown: isStored, call, &store)
+    let compiled = if let compiled { compiled } else { try compile(text, isKnown: isStored, call, &store) }
     store.beginUndo()
     if call.info.isWrite { try StoredScripts.keep(text, named: compiled.digest, isStored: isStored, &store) }
     func values(_ range: Range<Int>) -> [LuaValue] { range.map { .string(call[$0]) } }

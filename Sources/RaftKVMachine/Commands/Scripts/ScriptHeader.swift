@@ -7,11 +7,16 @@ struct ScriptHeader {
   private(set) var mayExceedLimit: Bool?
   private static let flags = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"]
 
+  /// The number of bytes at the start of a script that matter for its header.
+  static let bytesMax = 1_026
+
   init(_ text: Bytes) throws(CommandError) {
     guard text.starts(with: "#!".utf8) else { return }
-    let words = text[2...].prefix { $0 != 0x0A }.prefix(1_024).split { $0 == 0x20 || $0 == 0x0D }
-      // Comparing long texts with combining characters takes quadratic time.
-      .map { String(decoding: $0.map { $0 < 0x80 ? $0 : 0x3F }, as: UTF8.self) }
+    let words = text.prefix(Self.bytesMax).dropFirst(2).prefix { $0 != 0x0A }.split {
+      $0 == 0x20 || $0 == 0x0D
+    }
+    // Comparing long texts with combining characters takes quadratic time.
+    .map { String(decoding: $0.map { $0 < 0x80 ? $0 : 0x3F }, as: UTF8.self) }
     guard words.first == "lua" else {
       throw CommandError("ERR Unexpected engine in script shebang: #!\(words.first ?? "")")
     }

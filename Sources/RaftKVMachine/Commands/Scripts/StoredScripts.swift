@@ -19,6 +19,11 @@ enum StoredScripts {
     return store.backend.get(scriptKey(digest))
   }
 
+  /// Returns enough of a script for its ``ScriptHeader``, or nil if it's unknown.
+  static func head(named digest: Bytes, _ store: borrowing Keyspace) -> Bytes? {
+    store.backend.part(0..<ScriptHeader.bytesMax, of: scriptKey(digest))?.bytes
+  }
+
   /// Stores a script, so that any node can run it by its digest.
   static func keep(
     _ text: Bytes, named digest: Bytes, isStored: Bool = false, _ store: inout Keyspace

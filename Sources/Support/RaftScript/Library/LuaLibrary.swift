@@ -9,7 +9,7 @@ package final class LuaLibrary: @unchecked Sendable {
   package enum Edition: Sendable {
     case first
     /// It is closer to Redis: it rounds correctly, recurses deeper, and has more names and formats. It also
-    /// charges less for calls and for joining strings.
+    /// charges less for instructions, calls, shared variables and joining strings.
     case second
   }
 

@@ -5,10 +5,11 @@ extension LuaRun {
   /// Runs a function whose arguments are in its registers. Its results become the open values.
   func interpret(_ frame: Frame) throws(LuaError) {
     var next = Step(startOf: frame.layout)
+    let shift = costShift
     while true {
       let step = next
       next = step.following
-      try charge(step.cost)
+      try charge(step.cost &>> shift)
       switch step.operation {
       case .pay: break
       case .mark: line = step.line

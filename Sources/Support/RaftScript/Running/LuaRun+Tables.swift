@@ -61,7 +61,7 @@ extension LuaRun {
   @inline(never) func makeTable(_ step: Step, _ frame: Frame) throws(LuaError) {
     line = step.line
     // The deposit of ``TableExpression``.
-    unitsLeft += Work.item * (step.right + step.detail)
+    unitsLeft += (Work.item &>> costShift) * (step.right + step.detail)
     let (pairs, items) = (frame.base + step.left, frame.base + step.left + 2 * step.right)
     let table = try makeTable(stack.take(items..<items + (step.flag ? open.count : step.detail)))
     for pair in stride(from: pairs, to: items, by: 2) {

@@ -14,6 +14,11 @@ enum Work {
   static let call = 4_096
   /// Calling a function of the script, since the second edition.
   static let closureCall = 1_024
+  /// Creating a variable that functions share, since the second edition.
+  static let cell = 512
+  /// Since the second edition, the costs of instructions are divided by 2 to this power. They were set for an
+  /// interpreter that walked the tree. Counter-example to keeping them: a limit of 5 s ends a loop after 60 ms.
+  static let instructionShift = 4
   /// Joining strings, and each of them, since the second edition.
   static let join = 512
   static let joinedPart = 256
@@ -61,6 +66,8 @@ package final class LuaRun {
   let library: LuaLibrary
   /// Whether the run has the results and charges of ``LuaLibrary/Edition/first``.
   package let isFirstEdition: Bool
+  /// The power of 2 by which the costs of instructions are divided.
+  let costShift: Int
   /// Named values that only this run can access.
   @exclusivity(unchecked) private var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
@@ -104,6 +111,7 @@ package final class LuaRun {
   ) {
     self.library = library
     isFirstEdition = library.edition == .first
+    costShift = isFirstEdition ? 0 : Work.instructionShift
     unitsLeft = units
     random = seed
     self.host = host
@@ -169,7 +177,7 @@ package final class LuaRun {
   }
 
   func makeCell(_ value: LuaValue) throws(LuaError) -> LuaCell {
-    try charge(Work.entry)
+    try charge(isFirstEdition ? Work.entry : Work.cell)
     try allocate(64)
     let cell = LuaCell(value)
     cells.append(cell)
