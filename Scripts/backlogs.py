@@ -58,9 +58,9 @@ def bullmq(backlog: Backlog) -> None:
 
         async def fill(name: str, **options: int) -> None:
             # A call is one transaction that runs a long script for each job. All of them at once exceed work-limit.
-            bulk = [{"name": "n", "data": {"n": number}, "opts": options} for number in range(COUNT // 50)]
-            with backlog.step(f"50 {name}"):
-                ids = {job.id for _ in range(50) for job in await queue.addBulk(bulk)}
+            bulk = [{"name": "n", "data": {"n": number}, "opts": options} for number in range(COUNT // 5)]
+            with backlog.step(f"5 {name}"):
+                ids = {job.id for _ in range(5) for job in await queue.addBulk(bulk)}
             backlog.check("distinct ids", len(ids), COUNT)
             backlog.check_count(COUNT, "KEYS", "bull:q:[0-9]*")
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks work of real size on three nodes: memory, growth, long reads, eviction, slow commands and failover.
 
-Each line begins with `ok` or `MISS`. After a miss, the status is 1.
+A line with a verdict begins with `ok` or `MISS`. After a miss, the status is 1.
 """
 
 import argparse
@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 
 from harness.bystanders import Bystanders, MemoryPeaks
 from harness.clients import Command, RedisClient, encoded
@@ -38,9 +39,9 @@ def short_writes(count: int) -> bytes:
     return b"".join(b"*3\r\n$3\r\nSET\r\n$11\r\nkey:%07d\r\n$7\r\n%07d\r\n" % (n, n) for n in range(count))
 
 
-def exchange(node: Node, request: bytes, ending: bytes) -> int:
+def exchange(node: Node | RedisServer, request: bytes, ending: bytes) -> int:
     """Sends a request, and discards replies until they end in certain bytes. Returns their size."""
-    with node.redis() as client, ThreadPoolExecutor(1) as pool:
+    with RedisClient(node.port) as client, ThreadPoolExecutor(1) as pool:
         sending = pool.submit(client.socket.sendall, request)
         buffer, tail, size = bytearray(MIB), b"", 0
         while not tail.endswith(ending):
@@ -53,7 +54,7 @@ def exchange(node: Node, request: bytes, ending: bytes) -> int:
     return size
 
 
-def call(node: Node, request: bytes) -> int:
+def call(node: Node | RedisServer, request: bytes) -> int:
     """Sends commands, and returns the size of their replies."""
     return exchange(node, request + wire(["ECHO", "the end"]), b"$7\r\nthe end\r\n")
 
@@ -151,6 +152,31 @@ class Bench:
                 found = int(client.insist("DBSIZE").text) - int(client.insist("EXISTS", "bystander").text)
             if found != count:
                 self.judge(False, "the number of keys", f"{found} at {node.address}, not {count}")
+
+    def records(self) -> None:
+        """Compares requests with Redis whose records take more memory than their bytes, so that no multiple holds."""
+        pairs = [word for n in range(500_000) for word in (f"key:{n:07}", f"{n:07}")]
+        jobs: list[Command] = []
+        for job in pairs[:300_000:2]:
+            jobs += [["HSET", job, "status", "queued", "data", "x" * 20], ["RPUSH", "queue", job]]
+            jobs.append(["SET", f"lock:{job}", 1, "EX", 1_000])
+        for what, request in {
+            "MSET of 500,000 keys": wire(["MSET", *pairs]),
+            "HSET of 500,000 fields": wire(["HSET", "key", *pairs]),
+            "RPUSH of a million elements": wire(["RPUSH", "key", *pairs]),
+            "ZADD of 200,000 members": wire(["ZADD", "key", *(n // 2 for n in range(400_000))]),
+            "transaction of 150,000 jobs": wire(["MULTI"], *jobs, ["EXEC"]),
+        }.items():
+            with RedisServer() as redis:
+                peaks = MemoryPeaks([redis])
+                call(redis, request)
+                theirs = peaks.growth()[0] / len(request)
+            with self.nodes() as nodes:
+                cost = self.measure(nodes, partial(call, nodes[0], request))
+            figures = f"memory x {max(cost.peaks) / len(request):.1f} ({max(cost.peaks) / MIB:.0f} MiB), Redis x {theirs:.1f}"
+            print(f"{'':4}  {self.store:8}  {what:34}  {figures}; {cost}", flush=True)
+            if not cost.is_harmless:
+                self.judge(False, what, "other clients have noticed it")
 
     def growth(self) -> None:
         members = [wire(["ZADD", "key", *(n // 2 for n in range(2 * count))]) for count in (20_000, 200_000)]
@@ -282,7 +308,7 @@ def exact_hits(trace: Sequence[Sequence[int]], room: int) -> Iterator[float]:
 
 
 def main() -> None:
-    parts = ["value", "transaction", "commands", "growth", "keys", "eviction", "slow", "failover"]
+    parts = ["value", "transaction", "commands", "records", "growth", "keys", "eviction", "slow", "failover"]
     stores = ["memory", "database"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("raftnode", help="the executable")

@@ -11,6 +11,7 @@ from typing import Self
 
 from .clients import RedisClient
 from .cluster import Node
+from .redis_server import RedisServer
 
 
 @dataclass(frozen=True)
@@ -72,9 +73,9 @@ class Bystanders:
 
 
 class MemoryPeaks:
-    """How far the resident memory of each node has risen since this object was made. It needs Linux."""
+    """How far the resident memory of each server has risen since this object was made. It needs Linux."""
 
-    def __init__(self, nodes: Sequence[Node]) -> None:
+    def __init__(self, nodes: Sequence[Node | RedisServer]) -> None:
         self.folders = [Path(f"/proc/{node.process.pid}") for node in nodes if node.process]
         for folder in self.folders:
             (folder / "clear_refs").write_text("5")

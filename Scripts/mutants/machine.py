@@ -1,12 +1,11 @@
 """Plants the bugs of machine.txt in a copy of the package, and lets the tests find them.
 
-One build holds all bugs behind a switch. Prints a table, and succeeds if each bug fails the suite that its entry names,
-and that suite passes without it. Arguments are the numbers of the bugs to try. By default, it tries all."""
+One build holds all bugs behind a switch. Prints a table, and succeeds if each bug fails the suites that its entry names,
+and those pass without it. Arguments are the numbers of the bugs to try. By default, it tries all."""
 
 import importlib
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 from typing import NamedTuple
@@ -23,23 +22,17 @@ SWITCH = """import RaftSystem
 
 let plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0
 """
-# Leaves only three targets of tests and the libraries in the copy's manifest.
-MANIFEST_END = """
-let tested = ["RaftKVTests", "RaftServerTests", "RaftTransportTests"]
-package.targets.removeAll { $0.type == .executable || $0.isTest && !tested.contains($0.name) }
-package.products.removeAll { $0 is Product.Executable }
-"""
 
 
 class Bug(NamedTuple):
-    """A change to a file, and the suite that must catch it."""
+    """A change to a file, and the suites or tests that must each catch it."""
 
     number: int
     title: str
     path: str
     old: str
     new: str
-    suite: str
+    suites: list[str]
 
 
 def read_bugs() -> list[Bug]:
@@ -54,28 +47,33 @@ def read_bugs() -> list[Bug]:
         )
         if not (old and new and suite):
             sys.exit(f"'{title}' needs a title, a file, lines to remove, lines to insert and a suite")
-        bugs.append(Bug(number, title, file, old, new, suite))
+        bugs.append(Bug(number, title, file, old, new, suite.split("\n")))
     return bugs
 
 
-def plant_all(module: pathlib.Path) -> None:
-    """Puts all bugs behind the switch, in a copy of the module and of those beside it."""
+def planted_files() -> dict[str, bytes]:
+    """Returns the files of the package by their paths, with all bugs behind the switch."""
+    listed = subprocess.check_output(["git", "ls-files", "-z", "-co", "--exclude-standard"], cwd=ROOT, text=True)
+    files = {name: (ROOT / name).read_bytes() for name in listed.split("\0") if (ROOT / name).is_file()}
     bugs = read_bugs()
-    for file in sorted({bug.path for bug in bugs}):
-        path = module / file
-        path.write_text(planting.plant(path.read_text(), [bug for bug in bugs if bug.path == file]))
-        planted = module / "/".join(file.split("/")[:2]) if file.startswith("../") else module
-        (planted / "PlantedBug.swift").write_text(SWITCH)
+    for file in {bug.path for bug in bugs}:
+        name = os.path.normpath(f"{MODULE}/{file}")
+        files[name] = planting.plant(files[name].decode(), [bug for bug in bugs if bug.path == file]).encode()
+        files["/".join([*name.split("/")[:2], "PlantedBug.swift"])] = SWITCH.encode()
+    return files
 
 
 def build() -> pathlib.Path:
-    """Builds the tests in a copy of the package, and returns their program. An earlier build folder stays."""
-    for folder in ["Sources", "Tests", "Testing", "Benchmarks", "Docs"]:
-        shutil.rmtree(COPY / folder, ignore_errors=True)
-        shutil.copytree(ROOT / folder, COPY / folder, ignore=shutil.ignore_patterns(".build"))
-    shutil.copy(ROOT / "Package.resolved", COPY)
-    (COPY / "Package.swift").write_text((ROOT / "Package.swift").read_text() + MANIFEST_END)
-    plant_all(COPY / MODULE)
+    """Builds the tests in a copy of the package, and returns their program. Unchanged files aren't compiled again."""
+    files = planted_files()
+    for path in COPY.glob("[!.]*/**/*.swift"):
+        if str(path.relative_to(COPY)) not in files:
+            path.unlink()
+    for name, content in files.items():
+        path = COPY / name
+        if not path.exists() or path.read_bytes() != content:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content)
     subprocess.run([ROOT / "Scripts/build.sh", "--build-tests"], cwd=COPY, stdout=sys.stderr, check=True)
     return next((COPY / ".build/debug").glob("*.xctest"))
 
@@ -84,7 +82,7 @@ def first_failure(program: pathlib.Path, suite: str, number: int) -> str | None:
     """Runs a suite with one bug, or with none for 0. Returns the first sign of a failure, or None if it passes."""
     try:
         done = subprocess.run(
-            [program, "--testing-library", "swift-testing", "--filter", rf"\.{suite}/"],
+            [program, "--testing-library", "swift-testing", "--filter", rf"[./]{suite}[/(]"],
             env={**os.environ, "PLANTED_BUG": str(number)},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -104,14 +102,15 @@ def first_failure(program: pathlib.Path, suite: str, number: int) -> str | None:
 def judge(program: pathlib.Path, numbers: set[int]) -> bool:
     """Tries the bugs one at a time, and returns whether all were caught."""
     bugs = [bug for bug in read_bugs() if not numbers or bug.number in numbers]
-    for suite in sorted({bug.suite for bug in bugs}):
+    for suite in sorted({suite for bug in bugs for suite in bug.suites}):
         if sign := first_failure(program, suite, 0):
             sys.exit(f"{suite} fails without any bug: {sign}")
     survivors = 0
     for bug in bugs:
-        sign = first_failure(program, bug.suite, bug.number)
-        survivors += sign is None
-        print(f"{bug.number:3}  {'caught' if sign else 'survived':8}  {bug.title:70}  {sign or bug.suite}", flush=True)
+        signs = {suite: first_failure(program, suite, bug.number) for suite in bug.suites}
+        survivors += None in signs.values()
+        for suite, sign in signs.items():
+            print(f"{bug.number:3}  {'caught' if sign else 'survived':8}  {bug.title:70}  {sign or suite}", flush=True)
     print(f"{len(bugs)} bugs, {survivors} not caught")
     return survivors == 0
 

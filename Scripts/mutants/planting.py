@@ -20,8 +20,9 @@ SWIFTC = ["swiftc", "-O", "-wmo", "-swift-version", "6", "-suppress-warnings", f
     f"-I{path.parent}" for path in sorted(ROOT.glob("Sources/Support/*/module.modulemap"))
 ]
 SWITCH = "nonisolated(unsafe) public var plantedBug = 0\n"
-# A function, initializer or computed property, up to the brace that opens its body.
-DECLARATION = re.compile(r"^( +)(?:[@\w]+ )*(?:(?:func |init\b)[^{]*|var \w+: [^={\n]*)\{", re.MULTILINE)
+# A function, initializer, computed property or getter, up to the brace that opens its body.
+DECLARATION = re.compile(
+    r"^( +)(?:[@\w]+ )*(?:(?:func |init\b)[^{]*|var \w+: [^={\n]*|get )\{(?!\s*(?:mutating )?get \{)", re.MULTILINE)
 
 Bug = collections.namedtuple("Bug", "number title path old new excuse")
 

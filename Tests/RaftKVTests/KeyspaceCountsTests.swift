@@ -1,6 +1,5 @@
 import RaftCore
 import RaftStore
-import Synchronization
 import Testing
 
 @testable import RaftKV
@@ -10,20 +9,6 @@ import Testing
 @Suite("A replica's data counters")
 struct KeyspaceCountsTests {
   private typealias Machine = KeyValueMachine
-
-  /// A node's store, in memory.
-  private final class Device: StateDevice {
-    private let content = Mutex(MemoryBackend())
-
-    func get(_ key: Bytes) -> Bytes? { content.withLock { $0.get(key) } }
-    func apply(_ batch: WriteBatch) { content.withLock { $0.apply(batch) } }
-    func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-      content.withLock { $0 }.scan(from: lower, to: upper, visit)
-    }
-    func flush() {}
-    func view() -> any OrderedView { content.withLock { $0 } }
-    var estimatedBytes: Int { content.withLock { $0.count == 0 ? 0 : 12_345 } }
-  }
 
   private static let words = [
     "SET", "SET", "SETEX", "GETEX", "PERSIST", "EXPIRE", "DEL", "APPEND", "RENAME", "COPY", "BF.ADD",
@@ -67,7 +52,7 @@ struct KeyspaceCountsTests {
   func followsCommands(seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     var machines = [Machine(), Machine()]
-    let state = MachineState(Device(), generation: 1)
+    let state = MachineState(MemoryDevice(), generation: 1)
     machines[1].keep(in: state)
     var time: UInt64 = 1_000
     for index in 1...1_500 {
@@ -144,7 +129,7 @@ struct KeyspaceCountsTests {
 
   @Test("data that an older version has changed since is counted again")
   func olderVersion() throws {
-    let state = MachineState(Device(), generation: 1)
+    let state = MachineState(MemoryDevice(), generation: 1)
     var machine = Machine()
     machine.keep(in: state)
     func put(_ key: UInt8, at time: UInt64) {

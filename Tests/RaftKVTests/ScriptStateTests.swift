@@ -40,7 +40,7 @@ struct ScriptStateTests {
     }
   }
 
-  private static let endless = "while true do end"
+  private static let endless = "while true do type(1) end"
 
   @Test(
     "a script that takes too much work changes nothing",
@@ -49,7 +49,7 @@ struct ScriptStateTests {
       "redis.call('set', 'a', '2', 'px', 5) redis.call('persist', 'c') redis.call('rename', 'a', 'c')",
       "redis.call('flushall') redis.call('set', 'a', '3')",
       "redis.call('flushdb') redis.call('select', 'shop')",
-      "pcall(function() redis.call('set', 'a', '4') while true do end end)",
+      "pcall(function() redis.call('set', 'a', '4') while true do type(1) end end)",
     ])
   func undo(_ script: String) throws {
     var log = Log()

@@ -1,27 +1,22 @@
+import Dispatch
 import RaftCore
 import RaftServer
 import Testing
 
 @testable import RaftKVMachine
 
-/// The machine and its copies share one `RandomWalk` and one `ScanBookmarks`. The compiler checks that these are
-/// locked, because they are `Sendable`. This suite checks the sharing.
+/// The machine and its copies share one `RandomWalk` and one `ScanBookmarks`.
 @Suite("The positions that long reads share with their machine")
 struct SharedReadContextTests {
-  private func call(_ words: String...) -> KeyValueCall {
-    KeyValueCall(namespace: Bytes("default".utf8), arguments: Words(words.map { Bytes($0.utf8) }))
-  }
-
   private func filledMachine() -> KeyValueMachine {
-    var machine = KeyValueMachine()
-    let calls = (0..<100).map { call("SET", "key \($0)", "1") }
-    _ = machine.apply(.run(calls), at: ApplyContext(revision: 1, time: 1))
-    return machine
+    var log = MachineLog()
+    log.run((0..<100).map { "SET key_\($0) 1" })
+    return log.machine
   }
 
   @Test("RANDOMKEY takes the same walk, whether the machine answers or a copy does")
   func walk() {
-    let query = KeyValueQuery.run([call("RANDOMKEY")])
+    let query = KeyValueQuery.run([MachineLog.call("RANDOMKEY")])
     let (alone, copied) = (filledMachine(), filledMachine())
     let expected = (0..<20).map { _ in alone.readBriefly(query) }
     let answers = (0..<20).map { turn -> KeyValueAnswer? in
@@ -29,5 +24,20 @@ struct SharedReadContextTests {
     }
     #expect(expected.contains { $0 != expected[0] })
     #expect(answers == expected)
+  }
+
+  @Test("no bookmark is lost if several threads add them at once")
+  func bookmarks() {
+    let landmarks = Landmarks(namespace: [], prefix: [])
+    let counts = (0..<200).map { _ in
+      let bookmarks = ScanBookmarks()
+      DispatchQueue.concurrentPerform(iterations: 4) { thread in
+        for number in 0..<64 as Range<UInt8> {
+          _ = bookmarks.cursor(to: [UInt8(thread), number], among: landmarks)
+        }
+      }
+      return bookmarks.searchUnits / WorkMeter.lookupUnits
+    }
+    #expect(Set(counts) == [256])
   }
 }

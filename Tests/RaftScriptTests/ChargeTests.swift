@@ -102,12 +102,18 @@ struct ChargeTests {
   }
 
   @Test(
-    "the second edition charges less for calls of the script's functions and for joining strings",
+    "the second edition charges less for instructions, calls, shared variables and joining strings",
     arguments: [
-      ("local function f() end f()", 3_072), ("return 'a' .. 'b' .. 1", 3_328), ("return type(1)", 0),
+      ("for i = 1, 100 do local a = i + 1 end", 154_368, 9_888), ("local function f() end f()", 8_320, 1_536),
+      ("local a = 1 return function() return a end", 8_448, 1_160), ("return 'a' .. 'b' .. 1", 5_318, 1_390),
+      ("return type(1)", 5_504, 4_432),
+      ("return {1, 2, a = 3}", 6_024, 5_424), ("return '1' + '1'", 1_168, 1_112),
+      ("return (-2) ^ 1e308", 1_792, 624),
+      ("return setmetatable({}, {}) == {}", 15_488, 14_328),
     ])
-  func discount(_ script: String, _ units: Int) throws {
-    #expect(try run(script, in: second).run.unitsLeft - run(script).run.unitsLeft == units)
+  func discount(_ script: String, _ firstUnits: Int, _ secondUnits: Int) throws {
+    let units = try [first, second].map { try 128 << 20 - run(script, in: $0).run.unitsLeft }
+    #expect(units == [firstUnits, secondUnits])
   }
 
   @Test(

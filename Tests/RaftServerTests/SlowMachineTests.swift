@@ -26,9 +26,15 @@ private final class Gate: Sendable {
   }
 }
 
+private enum SumQuery { case quick, slow, long, summarized }
+private enum WithShortcuts {}
+private typealias GatedSum = Gated<WithShortcuts>
+/// It has nothing that an embedder's machine lacks.
+private typealias PlainSum = Gated<Never>
+
 /// A sum. The command 0 and the query `.slow` or `.long` wait at a gate.
-private struct GatedSum: MachineWithShortcuts {
-  enum Query { case quick, slow, long, summarized }
+private struct Gated<Kind>: StateMachine {
+  typealias Query = SumQuery
 
   let gate = Gate()
   var value = 0
@@ -44,25 +50,18 @@ private struct GatedSum: MachineWithShortcuts {
     return value
   }
 
-  static var shortcuts: MachineShortcuts<Self> {
-    MachineShortcuts(
-      summarizeRarely: { _ in { _ in nil } },
-      summarize: { machine, _ in { [value = machine.value] in $0 == .summarized ? value : nil } },
-      readBriefly: { $1 == .long ? nil : $0.read($1) }, detach: { machine, _, _ in machine })
-  }
-
   func snapshot(into writer: inout SnapshotWriter) { writer.write(value) }
   mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
     value = try reader.read()
   }
 
   static func cluster(of count: Int, base: Int, options: ReplicaOptions = .init()) async throws
-    -> [(replica: Replica<GatedSum>, gate: Gate)]
+    -> [(replica: Replica<Self>, gate: Gate)]
   {
     let addresses = (0..<count).map { "127.0.0.1:\(base + $0)" }
-    var nodes: [(replica: Replica<GatedSum>, gate: Gate)] = []
+    var nodes: [(replica: Replica<Self>, gate: Gate)] = []
     for address in addresses {
-      let machine = GatedSum()
+      let machine = Self()
       nodes.append(
         (try await Replica.start(machine, at: address, peers: addresses, options: options), machine.gate))
     }
@@ -70,6 +69,15 @@ private struct GatedSum: MachineWithShortcuts {
     _ = try await nodes[0].replica.propose(1)
     for node in nodes { _ = try await node.replica.read(.quick) }
     return nodes
+  }
+}
+
+extension Gated: MachineWithShortcuts where Kind == WithShortcuts {
+  static var shortcuts: MachineShortcuts<Self> {
+    MachineShortcuts(
+      summarizeRarely: { _ in { _ in nil } },
+      summarize: { machine, _ in { [value = machine.value] in $0 == .summarized ? value : nil } },
+      readBriefly: { $1 == .long ? nil : $0.read($1) }, detach: { machine, _, _ in machine })
   }
 }
 
@@ -155,7 +163,7 @@ struct SlowMachineLongTests {
   func fiveSeconds(isCommand: Bool) async throws {
     var options = ReplicaOptions()
     (options.electionMilliseconds, options.requestMilliseconds) = (1_500, 4_500)
-    let nodes = try await GatedSum.cluster(of: 3, base: isCommand ? 27_420 : 27_430, options: options)
+    let nodes = try await PlainSum.cluster(of: 3, base: isCommand ? 27_420 : 27_430, options: options)
     let leader = try #require(nodes.first { $0.replica.isLeader })
     let term = await leader.replica.status().term
     let slow = Task { try await isCommand ? leader.replica.propose(0) : leader.replica.read(.slow) }

@@ -121,10 +121,14 @@ enum KeyValueWorkload {
       return .write(.run(calls(fill(write, &random)), watched: [absent], marks: .transaction))
     case 14: return .write(.run(calls(fill("SET v0 % PX %0", &random))))
     case 15: return .write(.set([SettingChange(.workLimit, to: pick([1, 2, 5]))]))
-    case 16, 17:
+    case 16...19:
       // Depending on the limit, the loop may end the transaction after its first half.
-      let transfer = "DECRBY a0 5; RPUSH l# %; EVAL for_i=1,1%000_do_end 0; INCRBY a1 5"
-      return .write(.run(calls(fill(transfer, &random)), marks: .transaction))
+      let transfer = "DECRBY a0 5; RPUSH l# %; EVAL for_i=1,1%00_do_type(i)_end 0; INCRBY a1 5"
+      let loose = calls(fill(transfer, &random))
+      var packer = CallBundle.Packer()
+      for call in loose.dropFirst() { packer.append(call.arguments) }
+      let bundled = [loose[0], KeyValueCall(namespace: namespace, arguments: packer.arguments)]
+      return .write(.run(pick([loose, bundled]), marks: .transaction))
     default: return .write(.run(calls(fill(write, &random)), marks: .transaction))
     }
   }

@@ -133,7 +133,7 @@ final class StateChangesTests {
     let value = Bytes(repeating: 1, count: 300_000)
     state.put(value, for: [1])
     try flush()
-    let table = try #require(try tables().first)
+    let table = try #require(try tables().last)
     try #require(link(table, "\(folder)/\(RocksDatabase.draftName)") == 0)
     state.put(value, for: [2])
     try flush()
@@ -203,7 +203,7 @@ final class StateChangesTests {
   func space() async throws {
     var random = RandomSource(seed: 1)
     let noise: Bytes = (0..<8_192).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }
-    // After this, the database takes table files, and has a last level.
+    // After this, the database has a last level.
     state.setOwn([1], for: [1])
     try flush()
     rocksdb_compact_range(database.handle, nil, 0, nil, 0)

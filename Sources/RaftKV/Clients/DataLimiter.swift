@@ -93,19 +93,24 @@ final class DataLimiter: @unchecked Sendable {
   /// Notes the keys of commands, if the policy depends on their use.
   func noteUse(by calls: @autoclosure () -> [KeyValueCall]) {
     guard evictor.settings.policy.followsUse else { return }
-    for call in calls() { noteUse(by: call) }
+    // A sample is enough, and all commands of a long transaction would hold up the loop.
+    var callsLeft = Self.usedMax
+    for call in calls() where callsLeft > 0 {
+      guard let bundle = CallBundle(call) else {
+        noteUse(by: call)
+        callsLeft -= 1
+        continue
+      }
+      for call in bundle.calls { noteUse(by: call) }
+      callsLeft -= bundle.count
+    }
   }
 
   private func noteUse(by call: KeyValueCall) {
     // Other writes renew the version of their key.
-    func isRead(_ info: CommandInfo?) -> Bool { info.map { !$0.isWrite || $0.isScript } ?? false }
-    guard used.count < Self.usedMax else { return }
-    if let info = CommandTable.command(of: call.arguments), isRead(info) {
-      for position in info.keyIndices(of: call.arguments) {
-        noteUse(of: call.arguments[position], in: call.namespace)
-      }
-    } else if let bundle = CallBundle(call), bundle.commands.contains(where: isRead) {
-      for call in bundle.calls { noteUse(by: call) }
+    guard let info = CommandTable.command(of: call.arguments), !info.isWrite || info.isScript else { return }
+    for position in info.keyIndices(of: call.arguments) {
+      noteUse(of: call.arguments[position], in: call.namespace)
     }
   }
 

@@ -358,7 +358,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   func noteSlow(_ calls: [KeyValueCall], microseconds: UInt64) {
     let settings = clients.settings
     guard settings.isSlow(microseconds: microseconds), client.waiting == nil,
-      let latest = calls.first(where: { !$0.isReserved })?.arguments
+      let latest = calls.first(where: { !$0.isReserved && !$0.isBundle })?.arguments
     else { return }
     settings.slow.note(
       latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,

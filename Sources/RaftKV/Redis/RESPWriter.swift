@@ -32,7 +32,7 @@ struct RESPWriter: Sendable {
   }
 
   /// The number of elements from which a list is long. Encoding them takes about half a millisecond.
-  private static let longCount = 2_048
+  static let longCount = 2_048
   /// The size of the pieces after the first. Other clients may have to wait for one of them.
   private static let laterPieceBytes = 32 << 10
 

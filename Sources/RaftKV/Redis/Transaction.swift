@@ -24,8 +24,8 @@ struct Transaction: Sendable {
     let item: Queued?
   }
 
-  /// The number of commands after which short ones go into bundles.
-  static let looseCount = 2_048
+  /// The number of commands after which short ones go into bundles. The answer then counts as a long list.
+  private static let looseCount = RESPWriter.longCount
 
   /// The number of commands since MULTI; nil before that.
   private(set) var count: Int?

@@ -46,6 +46,7 @@ struct UndoLog: Sendable {
 
   /// The maximum size of a packed pair in bytes. Longer ones share their memory with the backend.
   private static var packedBytesMax: Int { 1_024 }
+  /// All logs start with the same array, so that creating one allocates nothing.
   private static let emptyLanes = [Lane](repeating: Lane(), count: StoredTable.allCases.count + 1)
 
   /// The position at which the log was opened; nil while it's closed.

@@ -53,8 +53,8 @@ package struct WorkMeter: Hashable, Sendable {
   private var longValues = LongValueReads()
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
-  /// The digests of the stored scripts that this budget has run without paying to compile them, and their size.
-  var knownScripts: Set<Bytes> = []
+  /// The stored scripts that this budget has run without paying to compile them, by their digests, and their size.
+  var knownScripts: [Bytes: CompiledScripts.Script] = [:]
   var knownScriptBytes = 0
   /// The error that caused the first rejection. All later commands get the same one.
   package private(set) var refusal: CommandError?

@@ -61,6 +61,7 @@ extension EndToEnd {
       try await withNode(["--hold-level", "5"]) { node in
         let client = try RedisSocket(to: node.port.number)
         #expect(try client.transact(["SET a 1", "INCR a"]) == "*2\r\n+OK\r\n:2\r\n")
+        #expect(try client.transact(Array(repeating: "INCR a", count: 3_000)).hasSuffix(":3001\r\n:3002\r\n"))
         #expect(try client.ask("CONFIG", "SET", "notify-keyspace-events", "KEA") == "+OK\r\n")
         #expect(try client.ask("CONFIG", "GET", "notify-keyspace-events").hasSuffix("AKE\r\n"))
         #expect(try client.ask("CONFIG", "SET", "maxmemory", "1gb").contains("feature level 6"))

@@ -147,7 +147,7 @@ struct CollectionTests {
     let (before, bytes) = (pairs(), bench.keyspace.counts.bytes)
     #expect(run("SMOVE", "s", "l", "a") == .wrongType)
     let endless =
-      "redis.call('RPUSH','l','x') redis.call('DEL','s') redis.call('ZADD','z',1,'m') while true do end"
+      "redis.call('RPUSH','l','x') redis.call('DEL','s') redis.call('ZADD','z',1,'m') while true do type(1) end"
     #expect(run("EVAL", endless, "0").isOverBudget)
     #expect(run("LRANGE", "l", "0", "-1") == .bulks("a", "b", "c"))
     #expect(run("SMEMBERS", "s") == .set([.bulk("a")]))

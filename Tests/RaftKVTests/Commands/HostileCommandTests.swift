@@ -120,7 +120,9 @@ struct HostileCommandTests {
   @Test("Subcommands that add data count as growth")
   func growth() {
     let lines = ["XGROUP CREATE s g 0", "FUNCTION LOAD x", "XGROUP DESTROY s g", "FUNCTION FLUSH"]
-    let results: [Bool] = lines.map { Words(split($0)).mayGrowData }
+    let results: [Bool] = lines.map {
+      KeyValueCommand.run([KeyValueCall(namespace: [], arguments: split($0))]).mayGrowData
+    }
     #expect(results == [true, true, false, false])
   }
 

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftStore
+import Synchronization
 import Testing
 
 @testable import RaftKVMachine
@@ -89,6 +90,58 @@ struct ClusterSettingTests {
     #expect(outcome(limit: 50, before: "GET a") == outcome(limit: 5_000, before: "SMEMBERS e"))
   }
 
+  @Test("a command that is nearly rejected claims and removes the same as one that is far from it")
+  func unitsDoNotSteer() {
+    var log = MachineLog()
+    log.run(
+      ["XGROUP CREATE x g 0 MKSTREAM"] + (1...60).map { "XADD x \($0) f v" } + [
+        "XREADGROUP GROUP g a STREAMS x >"
+      ])
+    log.run("ZADD z " + (0..<1_200).map { "\($0) m\($0)" }.joined(separator: " "))
+    for line in ["XAUTOCLAIM x g b 0 0 JUSTID", "ZREMRANGEBYRANK z 0 1099"] {
+      var (generous, tight) = (log, log)
+      let reply = generous.run(line)
+      // The first command leaves just enough of the budget.
+      let limit = generous.machine.keyspace.meter.units * 50 / WorkMeter.unitsMax + 2
+      let spare = WorkMeter.unitsMax * limit / 50 - generous.machine.keyspace.meter.units
+      tight.machine.settings[.workLimit] = limit
+      let waste =
+        "EXISTS"
+        + String(repeating: " n", count: spare / (WorkMeter.lookupUnits + WorkMeter.wordUnits + 1) - 2)
+      #expect(tight.run([waste, line]) == [.integer(0), reply])
+      #expect(tight.snapshot == generous.snapshot)
+    }
+  }
+
+  @Test(
+    "in one entry, a further call of a stored script costs the same for any length, and sees its header and removal"
+  )
+  func repeatedScripts() throws {
+    let costs = try [2_000, 40_000].map { length in
+      var log = MachineLog()
+      let script =
+        "#!lua_flags=no-writes\nreturn_redis.pcall('set','a',1)_--" + String(repeating: "x", count: length)
+      guard case .bulk(let digest) = log.run("SCRIPT LOAD \(script)") else { throw CommandError("no digest") }
+      let line = "EVALSHA \(String(decoding: digest, as: UTF8.self)) 0"
+      let refusal = log.run(line)
+      let once = log.machine.keyspace.meter.units
+      #expect(log.run([line, line]) == [refusal, refusal] && "\(refusal)".contains("read-only"))
+      let cost = log.machine.keyspace.meter.units - once
+      #expect("\(log.run([line, "SCRIPT FLUSH", line])[2])".contains("NOSCRIPT"))
+      return cost
+    }
+    #expect(costs[0] == costs[1])
+  }
+
+  @Test("the default limit lets a script add a hundred million numbers")
+  func longLoop() {
+    var log = MachineLog()
+    log.run("EVAL local_s=0_for_i=1,10000_do_s=s+i_end 0")
+    let before = log.machine.keyspace.meter.units
+    log.run("EVAL local_s=0_for_i=1,20000_do_s=s+i_end 0")
+    #expect(10_000 * (log.machine.keyspace.meter.units - before) < WorkMeter(ClusterSettings()).unitsLeft)
+  }
+
   @Test("a stored script isn't charged for compiling, whether or not the node has compiled it")
   func knownScripts() throws {
     var log = MachineLog()
@@ -108,6 +161,7 @@ struct ClusterSettingTests {
     "a script's memory has a limit of its own, which pcall can't catch",
     arguments: [
       "local t = {} while true do t[#t + 1] = {} end", "local s = 'x' while true do s = s .. s end",
+      "for i = 1, 1e5 do local f = function() return s end end",
       "local t = {} for i = 1, 100 do t[i] = s end table.concat(t)", "string.gsub(('a'):rep(100), 'a', s)",
       "local t = {} for i = 1, 100 do t[i] = s:upper() end",
       "local t = {} for i = 1, 100 do t[i] = s end cmsgpack.pack(t)",
@@ -150,5 +204,20 @@ struct ClusterSettingTests {
     #expect(heads.part(0..<2_000, of: [1]) == nil)
     heads.note(written: [7], for: [1])
     #expect(heads.part(0..<64, of: [1]) == nil)
+  }
+
+  @Test("forty TTLs of a long value don't load it forty times")
+  func headersOfLongValues() throws {
+    let device = MemoryDevice()
+    let state = MachineState(device, generation: 1)
+    var log = MachineLog()
+    log.machine.keep(in: state)
+    log.run(["SETRANGE long 1000000 x", "EXPIRE long 100"])
+    try state.flush()
+    log.machine.keep(in: MachineState(device, generation: 1))
+    device.loadedBytes.store(0, ordering: .relaxed)
+    for _ in 0..<40 { #expect(log.run("TTL long") == .integer(100)) }
+    let loaded = device.loadedBytes.load(ordering: .relaxed)
+    #expect((1_000_000..<3_000_000).contains(loaded))
   }
 }

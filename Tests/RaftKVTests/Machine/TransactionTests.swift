@@ -71,6 +71,12 @@ struct TransactionTests {
     let keyspace = log.machine.keyspace
     #expect(keyspace.history.count == 0 && keyspace.history.events(from: keyspace.revision) == nil)
     #expect(keyspace.messages.count == 2)
+    log.run("MSET a 1 b 2 c 3 d 4")
+    #expect(log.events.map(\.command) == ["mset", "mset", "mset", "mset"])
+    log.run(["MSET a 1 b 2 c 3 d 4 e 5", Self.endless], marks: .transaction)
+    #expect(log.events.count == 4)
+    log.run("MSET a 1 b 2 c 3 d 4 e 5")
+    #expect(log.events == [] && log.machine.keyspace.history.forgottenThrough == log.revision)
   }
 
   @Test("errors that Redis reports for one command undo only that command")

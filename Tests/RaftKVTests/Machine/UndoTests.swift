@@ -67,4 +67,42 @@ struct UndoTests {
     #expect(keyspace.history.remembered(from: 0) == start.history.remembered(from: 0))
     #expect(!keyspace.backend.undoLog.isOpen)
   }
+
+  @Test(
+    "keys that repeat or share their beginning are restored, also if changes follow an undo",
+    arguments: 1...20 as ClosedRange<UInt64>)
+  func similarKeys(_ seed: UInt64) {
+    var random = RandomSource(seed: seed)
+    func draw(_ range: Range<Int>) -> Int { Int.random(in: range, using: &random) }
+    let starts = [[], StoredTable.values.prefix, StoredTable.removals.prefix]
+    let keys = starts.flatMap { start in
+      [0, 1, 250, 251, 300, 1_100].flatMap {
+        [start + Bytes(repeating: 7, count: $0), start + Bytes(repeating: 7, count: $0) + [1]]
+      }
+    }
+    var (keyspace, key) = (Keyspace(), keys[0])
+    for _ in 0..<3 {
+      keyspace.beginUndo()
+      var marks = [(keyspace.mark, Self.pairs(of: keyspace))]
+      for _ in 0..<150 {
+        if draw(0..<2) == 0 { key = keys[draw(0..<keys.count)] }
+        switch draw(0..<12) {
+        case 0: marks.append((keyspace.mark, Self.pairs(of: keyspace)))
+        case 1:
+          marks.removeLast(draw(0..<marks.count))
+          keyspace.goBack(to: marks[marks.count - 1].0)
+          #expect(Self.pairs(of: keyspace) == marks[marks.count - 1].1)
+        case 2: keyspace.backend.delete(from: key, to: key + [9])
+        case 3, 4: keyspace.backend.delete(key)
+        default:
+          keyspace.backend.put(
+            Bytes(repeating: UInt8(draw(0..<256)), count: [0, 3, 900][draw(0..<3)]), for: key)
+        }
+      }
+      var undone = keyspace
+      undone.rollBack()
+      #expect(Self.pairs(of: undone) == marks[0].1)
+      keyspace.commit()
+    }
+  }
 }

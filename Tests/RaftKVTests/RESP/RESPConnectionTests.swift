@@ -17,6 +17,7 @@ struct RESPConnectionTests {
     /// The time in milliseconds.
     var now: UInt64 = 1_000
     var steps: [RESPConnection.Step] = []
+    var facts = ServerInfo()
     /// The largest number of bytes sent at once.
     var largestPiece = 0
 
@@ -34,7 +35,7 @@ struct RESPConnectionTests {
       var output: Bytes = []
       while true {
         connection.users = machine.users.isOpen && connection.session.login.isAnonymous ? nil : machine.users
-        let step = connection.next { ServerInfo() }
+        let step = connection.next { [facts] in facts }
         let piece = connection.takeOutput()
         largestPiece = max(largestPiece, piece.count)
         output += piece
@@ -165,6 +166,43 @@ struct RESPConnectionTests {
       client.send("MULTI\nEXEC now\nEXEC\n").hasSuffix(
         "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command|"
           + "-ERR EXEC without MULTI|"))
+  }
+
+  @Test(
+    "a long transaction waits in bundles, unless the cluster is too old, and has the same replies and statistics"
+  )
+  func bundles() {
+    let mixed = (0..<1_500).map {
+      "INCR n\nLPUSH n wrong\nBLPOP none 0\nSET k\($0) \(String(repeating: "v", count: $0 % 300))x\n"
+    }
+    let unusual = "SELECT 1\nPUBLISH news 1\nOBJECT ENCODING n\nHELLO 3\nGET none\n"
+    let text = "MULTI\n" + mixed.joined() + unusual + String(repeating: "SET n 1\n", count: 3_000)
+    let results = [5, 6].map { (level: UInt8) in
+      var client = Client()
+      (client.facts.level, client.machine.settings) = (level, ClusterSettings())
+      _ = client.send(text)
+      let heldBytes = client.connection.heldBytes
+      let replies = client.send("EXEC\nDBSIZE\nSELECT 0\nDBSIZE\n")
+      guard case .transaction(let calls, _) = client.steps[0] else {
+        return (replies, heldBytes, false, [String]())
+      }
+      var machine = KeyValueMachine()
+      let counts = CommandCounts()
+      if case .replies(let replies) = machine.apply(
+        .run(calls, marks: .transaction), at: ApplyContext(revision: 1, time: 1))
+      {
+        counts.note(calls, replies, nanoseconds: 1)
+      }
+      return (
+        replies, heldBytes, calls.contains(where: \.isBundle),
+        counts.commands.map { "\($0.name) \($0.calls) \($0.failed)" }
+      )
+    }
+    let isSame = results[0].0 == results[1].0
+    #expect(isSame && results[1].0.hasPrefix("*9005|:1|") && results[1].0.hasSuffix("+OK|:1|+OK|:1501|"))
+    #expect(2 * results[1].1 < results[0].1)
+    #expect(results.map(\.2) == [false, true])
+    #expect(results[0].3 == results[1].3 && results[1].3.contains("lpush 1500 1500"))
   }
 
   @Test("an error that quotes the client's input is one reply")

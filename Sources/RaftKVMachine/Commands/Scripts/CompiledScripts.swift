@@ -6,13 +6,16 @@ import Synchronization
 
 /// A cache of the scripts that this node has compiled. It may drop scripts at any time.
 final class CompiledScripts: Sendable {
-  struct Script: Sendable {
+  struct Script: Hashable, Sendable {
     let script: LuaScript
     /// The SHA-1 digest of the script's text, in hexadecimal digits.
     let digest: Bytes
+
+    static func == (one: Self, other: Self) -> Bool { one.digest == other.digest }
+    func hash(into hasher: inout Hasher) { hasher.combine(digest) }
   }
 
-  /// The text or the digest of a script, which is hashed as a whole and not byte by byte.
+  /// The text of a script, which is hashed as a whole and not byte by byte.
   private struct Text: Hashable {
     let bytes: Bytes
 
@@ -21,7 +24,6 @@ final class CompiledScripts: Sendable {
 
   private struct Known {
     var scripts: [Text: Script] = [:]
-    var byDigest: [Text: Script] = [:]
     var bytes = 0
   }
 
@@ -39,13 +41,9 @@ final class CompiledScripts: Sendable {
     known.withLock { known in
       if known.scripts.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }
       if known.scripts.updateValue(script, forKey: Text(bytes: text)) == nil { known.bytes += text.count }
-      known.byDigest[Text(bytes: script.digest)] = script
     }
     return script
   }
-
-  /// Returns the script with a digest, or nil if it isn't in the cache.
-  func script(named digest: Bytes) -> Script? { known.withLock { $0.byDigest[Text(bytes: digest)] } }
 
   /// Returns the SHA-1 digest of some bytes, in hexadecimal digits.
   static func digest(of bytes: Bytes) -> Bytes { SHA1Digest.of(bytes).hexadecimal }

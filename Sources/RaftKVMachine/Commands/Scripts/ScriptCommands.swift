@@ -29,7 +29,10 @@ enum ScriptCommands {
     -> Reply
   {
     try store.meter.charge(WorkMeter.lookupUnits)
-    if let (head, script) = repeatedScript(call, store) {
+    // Counter-example to reading the whole text each time: BullMQ calls a script of 23 KB for each job of a transaction.
+    if call.arguments.length(of: 1) == 40, let script = store.meter.knownScripts[call[1]],
+      let head = StoredScripts.head(named: script.digest, store)
+    {
       return try evaluate(head, isStored: true, compiled: script, call, &store)
     }
     guard let text = StoredScripts.text(named: call.arguments.slice(1), store) else {
@@ -37,24 +40,6 @@ enum ScriptCommands {
     }
     try store.meter.charge(text.count)
     return try evaluate(text, isStored: true, call, &store)
-  }
-
-  /// Returns the script with the digest in the request, if it's one that this entry compiles for free. Whether it is
-  /// doesn't depend on the node's cache.
-  ///
-  /// Counter-example to reading its whole text each time: BullMQ calls a script of 23 KB for each job of a transaction,
-  /// which takes longer than running it.
-  private static func repeatedScript(_ call: CommandCall, _ store: borrowing Keyspace) -> (
-    head: Bytes, script: CompiledScripts.Script
-  )? {
-    guard !store.meter.knownScripts.isEmpty, call.arguments.length(of: 1) == 40 else { return nil }
-    let (digest, cache) = (call[1], call.context.scripts)
-    guard store.meter.knownScripts.contains(digest), let head = StoredScripts.head(named: digest, store)
-    else {
-      return nil
-    }
-    if let script = cache.script(named: digest) { return (head, script) }
-    return StoredScripts.text(named: digest[...], store).flatMap { try? (head, cache.script(for: $0)) }
   }
 
   /// Runs a script. If it's stored and `compiled`, the head of its text is enough.
@@ -116,12 +101,12 @@ enum ScriptCommands {
     guard store.rules.compilesKnownScriptsFree, text.count <= CompiledScripts.textBytesMax else { return nil }
     try store.meter.charge(WorkMeter.lookupUnits + 2 * text.count)
     guard let script = try? call.context.scripts.script(for: text) else { return nil }
-    guard !store.meter.knownScripts.contains(script.digest) else { return script }
+    guard store.meter.knownScripts[script.digest] == nil else { return script }
     guard store.meter.knownScripts.count < CompiledScripts.countMax / 2,
       store.meter.knownScriptBytes + text.count <= CompiledScripts.bytesMax / 2,
       isKnown || StoredScripts.text(named: script.digest[...], store) != nil
     else { return nil }
-    store.meter.knownScripts.insert(script.digest)
+    store.meter.knownScripts[script.digest] = script
     store.meter.knownScriptBytes += text.count
     return script
   }

@@ -74,6 +74,7 @@ enum RoundedMath {
   }
 
   static func power(_ base: Double, _ exponent: Double, _ run: LuaRun) throws(LuaError) -> Double {
+    try run.chargeForSlowCase()
     let isWhole = exponent == exponent.rounded()
     // These are the common cases, and plain products are exact for them.
     if isWhole, (0...64).contains(exponent), base == base.rounded() {
@@ -82,7 +83,9 @@ enum RoundedMath {
     }
     if exponent == 0 || base == 1 { return 1 }
     if base.isNaN || exponent.isNaN || base < 0 && base.isFinite && !isWhole { return .nan }
-    let sign: Double = base.sign == .minus && abs(exponent.truncatingRemainder(dividingBy: 2)) == 1 ? -1 : 1
+    // Larger numbers are even, and finding their remainder takes up to a thousand steps.
+    let isOdd = abs(exponent) < 0x1p53 && abs(exponent.truncatingRemainder(dividingBy: 2)) == 1
+    let sign: Double = base.sign == .minus && isOdd ? -1 : 1
     if base == -1 { return sign }
     // The bound keeps the product below finite. Any other base is out of range long before it.
     guard base != 0, base.isFinite, abs(exponent) < 0x1p70 else {

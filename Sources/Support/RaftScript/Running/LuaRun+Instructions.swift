@@ -37,7 +37,7 @@ extension LuaRun {
       case .payText: if let number = stack.number(step.left, frame) { try charge(LuaNumber.units(number)) }
       case .concatenate: try concatenate(step, frame)
       case .makeTable: try makeTable(step, frame)
-      case .makeClosure: makeClosure(step, frame)
+      case .makeClosure: try makeClosure(step, frame)
       case .jump: next = step.goal
       case .test: if stack[step.left, frame].isTrue == step.flag { next = step.goal }
       case .equal: if try compare(==, step, frame) == step.flag { next = step.goal }
@@ -97,8 +97,10 @@ extension LuaRun {
     frame.setOuter(step.detail, to: stack[step.left, frame])
   }
 
-  @inline(never) private func makeClosure(_ step: Step, _ frame: Frame) {
+  @inline(never) private func makeClosure(_ step: Step, _ frame: Frame) throws(LuaError) {
     let code = frame.closure.code.functions[step.detail]
+    try chargeForSlowCase(Work.item)
+    if !isFirstEdition { try allocate(128 + 8 * code.captures.count) }
     let cells = code.captures.map { capture -> LuaCell in
       switch capture {
       case .outer(let index): return frame.closure.upvalues[index]

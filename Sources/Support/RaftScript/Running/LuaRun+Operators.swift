@@ -66,6 +66,7 @@ extension LuaRun {
   /// Converts a value to a number. The cost grows with the length of its text.
   func number(_ value: LuaValue) throws(LuaError) -> Double? {
     try charge(8 * value.length)
+    if case .string = value { try chargeForSlowCase() }
     return value.double
   }
 
@@ -106,6 +107,7 @@ extension LuaRun {
     guard case .table(let first) = one, case .table(let second) = two, let metatable = first.metatable else {
       return false
     }
+    try chargeForSlowCase()
     let handler = metatable[Metamethod.equal]
     guard !handler.isNil, handler.isSame(as: second.metatable?[Metamethod.equal] ?? .nil) else {
       return false

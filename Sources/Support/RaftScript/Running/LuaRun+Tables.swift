@@ -72,6 +72,7 @@ extension LuaRun {
   }
 
   @inline(never) func loadGlobal(_ step: Step, _ frame: Frame) throws(LuaError) {
+    try chargeForSlowCase(Work.item)
     var value = global(stack[step.left, frame])
     if value.isNil { value = library.globals.value(at: guesses[step.guess], named: stack[step.left, frame]) }
     if value.isNil { value = search(stack[step.left, frame], in: library.globals, step) }

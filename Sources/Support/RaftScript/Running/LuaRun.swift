@@ -143,6 +143,12 @@ package final class LuaRun {
     unitsLeft &-= units
   }
 
+  /// Charges for a slow case of an instruction, which only the full cost of the first edition covers. Counter-example:
+  /// `"1" + "1"` parses two numbers, and takes twenty times as long as `1 + 1`.
+  @inline(__always) func chargeForSlowCase(_ units: Int = Work.node) throws(LuaError) {
+    if !isFirstEdition { try charge(units) }
+  }
+
   /// Accounts for memory that is about to be allocated.
   @inline(__always) package func allocate(_ bytes: Int) throws(LuaError) {
     guard bytes <= bytesLeft else {
