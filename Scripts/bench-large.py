@@ -182,21 +182,25 @@ class Bench:
         members = [wire(["ZADD", "key", *(n // 2 for n in range(2 * count))]) for count in (20_000, 200_000)]
         values = [wire(["SET", "key", self.noise[:size]]) for size in (64 * MIB // 10, 64 * MIB)]
         for what, requests in (("ZADD of 20,000 and 200,000", members), ("SET of 6.4 and 64 MiB", values)):
-            (short, little), (long, much) = map(self.time_and_peak, requests)
+            (short, little), (long, much) = map(self.time_and_peak, requests, (20, 4))
             figures = f"time x {long / short:.1f} ({long:.2f} s), memory x {much / little:.1f} ({much / MIB:.0f} MiB)"
             self.judge(long <= 12 * short and much <= 12 * little, what, figures)
 
-    def time_and_peak(self, request: bytes) -> tuple[float, int]:
-        """The median time of three requests, and the highest peak during the first, when no memory can be reused."""
+    def time_and_peak(self, request: bytes, count: int) -> tuple[float, int]:
+        """The mean time of some requests, and the highest peak during the first, when no memory can be reused.
+
+        With fewer processors than nodes, a short request either has one to itself or shares it. A median shows only one case.
+        """
         with self.nodes() as nodes:
             first = self.measure(nodes, lambda: call(nodes[0], request))
             times = [first.seconds]
-            for _ in range(2):
-                call(nodes[0], wire(["FLUSHALL"]))
+            for _ in range(count - 1):
+                for node in nodes:
+                    call(node, wire(["FLUSHALL"]))
                 start = time.monotonic()
                 call(nodes[0], request)
                 times.append(time.monotonic() - start)
-        return statistics.median(times), max(first.peaks)
+        return statistics.mean(times), max(first.peaks)
 
     def keys(self) -> None:
         with self.nodes() as nodes:

@@ -201,6 +201,24 @@ struct LargeCommandTests {
     #expect(options.largeCommandBytesMax == 1_000)
   }
 
+  @Test("their parts cause no flush, and stay in the store's log until there is one")
+  func unflushedParts() throws {
+    var options = DriverNetwork.tinyParts
+    (options.retainedEntries, options.snapshotBytes, options.stateBytes) = (0, 500, 500)
+    var (network, leader, origin) = try cluster(options)
+    let flushed = network.drivers[leader].appliedIndex
+    network.drivers[leader].core.disk.flushed = flushed
+    for bytes in [0, 2_000] { network.drivers[leader].core.disk.note(changes: bytes, parts: bytes) }
+    _ = network.addLarge(5, at: origin)
+    try network.deliver(batches: 7)
+    let base = network.drivers[leader].node.baseIndex
+    #expect(base > flushed && !network.drivers[leader].core.disk.isFlushing)
+    #expect(network.stores[leader].recover()?.base.index == flushed)
+    network.drivers[leader].core.didFlush(through: network.drivers[leader].appliedIndex)
+    try network.serve(leader)
+    #expect(network.stores[leader].recover()?.base.index == base)
+  }
+
   @Test("snapshots and stored states hold the parts")
   func snapshots() throws {
     var (network, leader, origin) = try cluster()

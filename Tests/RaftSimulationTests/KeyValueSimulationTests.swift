@@ -35,4 +35,13 @@ struct KeyValueSimulationLongTests {
       #expect(coverage.all.contains { $0.name == event && $0.count > 0 }, "\(event)")
     }
   }
+
+  @Test(
+    "commands that travel in parts survive faults in a stored state", arguments: 1...8 as ClosedRange<UInt64>)
+  func parts(seed: UInt64) {
+    var plan = SimulationPlan(seed: seed, profile: seed % 2 == 0 ? .rough : .hostile, nodes: 3, ticks: 2_000)
+    plan.partBytes = 20
+    let report = KeyValueWorkload.simulation(plan, noting: KeyValueWorkload.Sightings()).run()
+    #expect(report.violations == [] && report.acknowledged > 0)
+  }
 }

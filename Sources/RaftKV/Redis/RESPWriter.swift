@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// Writes answers in the client's version of the protocol, RESP2 or RESP3.
 ///
@@ -27,8 +28,14 @@ struct RESPWriter: Sendable {
   /// The output that isn't encoded yet, for another thread to encode its next piece.
   struct Loan: Sendable {
     fileprivate var writer = RESPWriter()
+    fileprivate let courtesy: Courtesy
 
-    mutating func encode() { writer.encodeRest() }
+    mutating func encode() {
+      for bytes in stride(from: 4 << 10, through: RESPWriter.laterPieceBytes, by: 4 << 10) {
+        writer.encodeRest(upTo: bytes)
+        courtesy.giveWay()
+      }
+    }
   }
 
   /// The number of elements from which a list is long. Encoding them takes about half a millisecond.
@@ -42,6 +49,8 @@ struct RESPWriter: Sendable {
   private var rest: [(item: Rest, version: Int)] = []
   /// Whether a ``Loan`` has the output before those items.
   private(set) var isLent = false
+  /// The same for all loans until the output is complete.
+  private var courtesy: Courtesy?
   /// The approximate size of the answers that those items belong to, and the answers that it doesn't include yet.
   private var restBytes = 0
   private var unmeasured: [Reply] = []
@@ -76,7 +85,7 @@ struct RESPWriter: Sendable {
   /// Hands out the further output if it has a long list. It continues after ``takeBack(_:)``.
   mutating func lend() -> Loan? {
     guard !isLent, rest.contains(where: \.item.isOfLongList) else { return nil }
-    var loan = Loan()
+    var loan = Loan(courtesy: courtesy.take() ?? Courtesy())
     (loan.writer.rest, loan.writer.unmeasured) = (exchange(&rest, with: []), exchange(&unmeasured, with: []))
     isLent = true
     return loan
@@ -87,14 +96,15 @@ struct RESPWriter: Sendable {
     if bytes.isEmpty { bytes = loan.writer.bytes } else { bytes += loan.writer.bytes }
     rest = loan.writer.rest + rest
     restBytes = rest.isEmpty ? 0 : restBytes + loan.writer.restBytes
+    if rest.contains(where: \.item.isOfLongList) { courtesy = loan.courtesy }
     for text in loan.writer.uncounted { counts?.note(error: text) }
   }
 
-  private mutating func encodeRest() {
+  private mutating func encodeRest(upTo bytesMax: Int = laterPieceBytes) {
     for reply in exchange(&unmeasured, with: []) { restBytes += reply.bytes }
     var waiting = exchange(&rest, with: [])[...]
     let current = (version, pieceBytes)
-    pieceBytes = min(pieceBytes, Self.laterPieceBytes)
+    pieceBytes = min(pieceBytes, bytesMax)
     while !isFull, let next = waiting.popFirst() {
       version = next.version
       append(next.item)

@@ -266,7 +266,7 @@ public struct NodeBackend: Sendable {
     var count = 0
     scanAtOnce(from: lower, to: upper, upTo: length) { key, value in
       count += 1
-      if count % 256 == 0 { pause() }
+      if count % 64 == 0 { pause() }
       return visit(key, value)
     }
   }

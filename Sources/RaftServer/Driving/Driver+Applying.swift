@@ -100,7 +100,9 @@ extension Driver {
     if !applier.isBetweenEntries { core.node.excuseApplier() }
     guard job.endedCount > 0 else { return true }
     if applier.last.index == core.applyingThrough { core.applyingThrough = nil }
-    if applier.isBetweenEntries { core.disk.recentBytes = applier.state?.recentBytes ?? 0 }
+    if applier.isBetweenEntries, let state = applier.state {
+      core.disk.note(changes: state.recentBytes, parts: applier.chains.bytes)
+    }
     core.didApply(through: applier.last, time: applier.time)
     return true
   }

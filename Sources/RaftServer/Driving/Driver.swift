@@ -392,8 +392,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
     core.disk.isWorksTurn = false
     while !core.isStateNext || isStorable, let work = core.takeWork() {
       if case .flush = work, let state = applier.state {
-        (core.disk.recentBytes, core.disk.applyMilliseconds, core.disk.isFlushUrgent) = (0, 0, false)
-        core.disk.unflushedSince = nil
+        core.disk.didSeal()
         return .flush(state, state.seal(), through: applier.last.index)
       }
       if case .lend = work {

@@ -36,8 +36,15 @@ struct DiskWork: Sendable {
   var writingSince: Ticks?
   /// Whether other work comes before the next write. They take turns.
   var isWorksTurn = false
-  /// The approximate memory used by state changes that aren't being written to disk yet.
+  /// The approximate memory used by state changes that aren't being written to disk yet, without ``partBytes``.
   var recentBytes = 0
+  /// The size of the parts of large commands that wait for their last part, and that no flush covers. They cause no
+  /// flush. Counter-example: a value of 64 MiB is written to the log, to the state as parts, and to the state again.
+  var partBytes = 0
+  /// At least the size of the other parts that wait.
+  var flushedPartBytes = Int.max
+  /// The entry after which the store's log begins; nil if the log in memory begins there too.
+  var storeBase: LogIndex?
   /// The last entry whose effect is durable in the state; nil if the node doesn't store its state and starts
   /// from snapshots.
   var flushed: LogIndex?
@@ -47,6 +54,23 @@ struct DiskWork: Sendable {
   var plannedIn: DiskSituation?
   /// Whether the log may only be compacted up to a saved snapshot.
   let keepsLogBehindSnapshot: Bool
+
+  static var flushMilliseconds: Int { 10_000 }
+  /// The time for which changes may wait for a flush. It's longer while a large command arrives.
+  var patienceMilliseconds: Int { (partBytes > 0 ? 2 : 1) * Self.flushMilliseconds }
+
+  /// Records the sizes of the state's recent changes, and of all parts that wait.
+  mutating func note(changes: Int, parts: Int) {
+    flushedPartBytes = min(flushedPartBytes, parts)
+    partBytes = parts - flushedPartBytes
+    recentBytes = max(changes - partBytes, 0)
+  }
+
+  /// Records that all changes are being written to disk.
+  mutating func didSeal() {
+    (flushedPartBytes, partBytes) = (flushedPartBytes + partBytes, 0)
+    (recentBytes, applyMilliseconds, isFlushUrgent, unflushedSince) = (0, 0, false, nil)
+  }
 }
 
 /// The inputs that determine whether a snapshot is due and how far the log can be compacted.
@@ -75,6 +99,7 @@ extension DriverCore {
       planSnapshot()
       planFlush()
       planCompaction()
+      planStoreCompaction()
     }
     return node.hasUnsavedChanges || !disk.waiting.isEmpty
   }
@@ -167,6 +192,7 @@ extension DriverCore {
     keepUp(with: time)
     if disk.flushed != nil { disk.flushed = snapshot.last.index }
     (disk.unflushedSince, disk.applyMilliseconds) = (nil, 0)
+    (disk.partBytes, disk.flushedPartBytes, disk.storeBase) = (0, .max, nil)
     (applyingThrough, isApplyingOwn) = (nil, false)
     didSkipEntries(through: snapshot.last)
     offer(snapshot)
@@ -227,8 +253,11 @@ extension DriverCore {
   /// Takes a snapshot if the log has grown enough since the last one, or if a peer is waiting for one.
   private mutating func planSnapshot() {
     guard !disk.isSaving, isSnapshotDue else { return }
-    // The files contain only flushed state. If the last snapshot already includes all of that, flush first.
-    if let flushed = disk.flushed, sendsFiles, flushed <= disk.newest?.last.index ?? .zero {
+    // The files contain only flushed state. Flush first if the last snapshot already includes all of that, or if the
+    // log doesn't continue it.
+    if let flushed = disk.flushed, sendsFiles,
+      flushed <= disk.newest?.last.index ?? .zero || flushed < node.baseIndex
+    {
       return beginFlush()
     }
     disk.isSaving = true
@@ -249,7 +278,8 @@ extension DriverCore {
   private mutating func planFlush() {
     guard let flushed = disk.flushed,
       flushed.distance(to: lastApplied.index) >= options.snapshotEntries
-        || disk.bytesSinceSnapshot >= options.snapshotBytes || disk.recentBytes >= options.stateBytes
+        || disk.bytesSinceSnapshot - disk.partBytes >= options.snapshotBytes
+        || disk.recentBytes >= options.stateBytes
         || isFlushOverdue(since: flushed) || hasOldChanges || hasCostlyChanges || isFollowUpDue
     else { return }
     beginFlush()
@@ -259,7 +289,7 @@ extension DriverCore {
   /// log can't be compacted, and a restart reads all of it.
   private func isFlushOverdue(since flushed: LogIndex) -> Bool {
     flushed.distance(to: lastApplied.index) >= max(options.retainedEntries, 1)
-      && now.ticks >= disk.flushingSince + Self.flushMilliseconds / options.tickMilliseconds
+      && now.ticks >= disk.flushingSince + disk.patienceMilliseconds / options.tickMilliseconds
   }
 
   /// Whether changes have waited so long that no more seem to come. Counter-example to waiting for more: all data is
@@ -269,7 +299,7 @@ extension DriverCore {
   private var hasOldChanges: Bool {
     mutating get {
       guard disk.flushed != nil, !disk.isFlushing, let since = disk.unflushedSince else { return false }
-      return now.ticks >= since + Self.flushMilliseconds / options.tickMilliseconds
+      return now.ticks >= since + disk.patienceMilliseconds / options.tickMilliseconds
     }
   }
 
@@ -277,15 +307,13 @@ extension DriverCore {
   private var isFollowUpDue: Bool {
     mutating get {
       guard disk.followUpsLeft > 0, disk.unflushedSince == nil, !disk.isFlushing else { return false }
-      return now.ticks >= disk.flushingSince + Self.flushMilliseconds / 2 / options.tickMilliseconds
+      return now.ticks >= disk.flushingSince + DiskWork.flushMilliseconds / 2 / options.tickMilliseconds
     }
   }
 
   /// Whether a restart would need a second to apply the changes again. Counter-example to counting only entries and
   /// bytes: after 3,000 scripts of 10 ms, a restart takes half a minute.
   private var hasCostlyChanges: Bool { disk.applyMilliseconds >= 1_000 }
-
-  private static var flushMilliseconds: Int { 10_000 }
 
   private mutating func beginFlush() {
     guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed || isFollowUpDue else {
@@ -339,7 +367,8 @@ extension DriverCore {
     // Keep the entries after a snapshot that is being taken. Without them, it couldn't be sent to any member.
     if let from = disk.savingFrom, node.appliedBytes <= options.logBytesMax { target = min(target, from) }
     if let flushed = disk.flushed {
-      target = min(target, flushed)
+      // Parts would otherwise be in memory twice. A snapshot needs the entries after the flushed state.
+      if disk.partBytes == 0 || node.wantsSnapshot || disk.isSaving { target = min(target, flushed) }
     } else if disk.keepsLogBehindSnapshot {
       target = min(target, disk.newest?.last.index ?? .zero)
     }
@@ -352,7 +381,16 @@ extension DriverCore {
       node.compactionIndex(
         keepingAppliedBytes: node.appliedBytes - min(node.appliedBytes, Self.compactedBytesMax)))
     guard target > base else { return }
-    let reached = node.compact(through: target)
-    if reached > base { disk.waiting.append(.compact(through: reached)) }
+    if node.compact(through: target) > base { disk.storeBase = disk.storeBase ?? base }
+  }
+
+  /// Lets the store's log follow the one in memory, but only as far as the state is flushed. Counter-example: the node
+  /// crashes while a large command arrives, and neither its state nor its log has the first parts.
+  private mutating func planStoreCompaction() {
+    guard let storeBase = disk.storeBase else { return }
+    let target = min(node.baseIndex, disk.flushed ?? node.baseIndex)
+    guard target > storeBase else { return }
+    disk.waiting.append(.compact(through: target))
+    disk.storeBase = target < node.baseIndex ? target : nil
   }
 }

@@ -51,6 +51,8 @@ struct ChainTable: Sendable {
   private var buffers: [Buffer] = []
 
   var isEmpty: Bool { buffers.isEmpty }
+  /// The size of all parts.
+  var bytes: Int { buffers.reduce(0) { $0 + $1.bytes } }
 
   /// Applies a part. One that doesn't continue its node's buffer changes nothing.
   ///

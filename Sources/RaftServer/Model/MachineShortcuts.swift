@@ -4,7 +4,7 @@ import RaftStore
 package struct MachineShortcuts<Machine: StateMachine>: Sendable {
   /// Answers to a few queries that were copied from the machine. Returns nil for any other query.
   package typealias Summary = @Sendable (Machine.Query) -> Machine.Answer?
-  /// Lets other threads run. A long query calls it every few hundred records.
+  /// Lets other threads run. A long query calls it every few dozen records.
   package typealias Pause = @Sendable () -> Void
 
   /// Copies the answers that are costly and may lag. It is called a few times per second while the machine changes.

@@ -140,7 +140,7 @@ struct TransactionTests {
   @Test(
     "clearing costs the same for any number of keys, and can be undone", arguments: ["FLUSHDB", "FLUSHALL"],
     [false, true])
-  func clearing(_ clear: String, hasOtherDatabase: Bool) {
+  func clearing(_ clear: String, hasOtherDatabase: Bool) throws {
     var log = MachineLog()
     log.run("MSET " + Self.members(3_000))
     log.run(["SET 7 old EX 100", "HSET h f v"] + (hasOtherDatabase ? ["@other SET k 1"] : []))
@@ -148,12 +148,14 @@ struct TransactionTests {
     let lines = ["SET 1 early", clear, "SET 7 new", "HSET h g w", "KEYS *", "HGETALL h", "GET 1"]
     let before = log.snapshot
     #expect(log.run(lines + [clear, Self.endless], marks: .transaction).count == 1)
-    #expect(log.snapshot == before)
+    let isUndone = log.snapshot == before
+    try #require(isUndone)
     var plain = log
     let replies = log.run(lines, marks: .transaction)
     #expect(replies == plain.run(lines))
     #expect(replies.contains(.array([.bulk("7"), .bulk("h")])))
-    #expect(log.snapshot == plain.snapshot)
+    let isSame = log.snapshot == plain.snapshot
+    #expect(isSame)
   }
 
   private static let templates = [
