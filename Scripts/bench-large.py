@@ -173,34 +173,36 @@ class Bench:
                 theirs = peaks.growth()[0] / len(request)
             with self.nodes() as nodes:
                 cost = self.measure(nodes, partial(call, nodes[0], request))
-            figures = f"memory x {max(cost.peaks) / len(request):.1f} ({max(cost.peaks) / MIB:.0f} MiB), Redis x {theirs:.1f}"
+            peak = max(cost.peaks)
+            figures = f"memory x {peak / len(request):.1f} ({peak / MIB:.0f} MiB), Redis x {theirs:.1f}"
             print(f"{'':4}  {self.store:8}  {what:34}  {figures}; {cost}", flush=True)
             if not cost.is_harmless:
                 self.judge(False, what, "other clients have noticed it")
 
     def growth(self) -> None:
-        members = [wire(["ZADD", "key", *(n // 2 for n in range(2 * count))]) for count in (20_000, 200_000)]
-        values = [wire(["SET", "key", self.noise[:size]]) for size in (64 * MIB // 10, 64 * MIB)]
-        for what, requests in (("ZADD of 20,000 and 200,000", members), ("SET of 6.4 and 64 MiB", values)):
-            (short, little), (long, much) = map(self.time_and_peak, requests, (20, 4))
+        kinds: dict[str, Callable[[int], Command]] = {
+            "ZADD of 20,000 and 200,000": lambda tenths: ["ZADD", "k00", *(n // 2 for n in range(40_000 * tenths))],
+            "SET of 6.4 and 64 MiB": lambda tenths: ["SET", "k00", self.noise[: 64 * MIB * tenths // 10]],
+        }
+        for what, command in kinds.items():
+            short, little = self.time_and_peak(wire(command(1)), 40)
+            long, much = self.time_and_peak(wire(command(10)), 4)
             figures = f"time x {long / short:.1f} ({long:.2f} s), memory x {much / little:.1f} ({much / MIB:.0f} MiB)"
             self.judge(long <= 12 * short and much <= 12 * little, what, figures)
 
     def time_and_peak(self, request: bytes, count: int) -> tuple[float, int]:
-        """The mean time of some requests, and the highest peak during the first, when no memory can be reused.
+        """The mean time of a request for several keys, and the highest peak for the first, when no memory is reused.
 
-        With fewer processors than nodes, a short request either has one to itself or shares it. A median shows only one case.
+        The keys stay. Otherwise, a database would drop small values before it has written them, but not large ones.
         """
         with self.nodes() as nodes:
             first = self.measure(nodes, lambda: call(nodes[0], request))
-            times = [first.seconds]
-            for _ in range(count - 1):
-                for node in nodes:
-                    call(node, wire(["FLUSHALL"]))
-                start = time.monotonic()
-                call(nodes[0], request)
-                times.append(time.monotonic() - start)
-        return statistics.mean(times), max(first.peaks)
+            seconds = first.seconds
+            for number in range(1, count):
+                other, start = request.replace(b"k00", b"k%02d" % number, 1), time.monotonic()
+                call(nodes[0], other)
+                seconds += time.monotonic() - start
+        return seconds / count, max(first.peaks)
 
     def keys(self) -> None:
         with self.nodes() as nodes:

@@ -1,6 +1,6 @@
 """Plants the bugs of machine.txt in a copy of the package, and lets the tests find them.
 
-One build holds all bugs behind a switch. Prints a table, and succeeds if each bug fails the suites that its entry names,
+One build holds all bugs behind a switch. Prints a table, and succeeds if each bug fails the suites that it names,
 and those pass without it. Arguments are the numbers of the bugs to try. By default, it tries all."""
 
 import importlib

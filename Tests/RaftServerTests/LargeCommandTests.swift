@@ -204,7 +204,7 @@ struct LargeCommandTests {
   @Test("their parts cause no flush, and stay in the store's log until there is one")
   func unflushedParts() throws {
     var options = DriverNetwork.tinyParts
-    (options.retainedEntries, options.snapshotBytes, options.stateBytes) = (0, 500, 500)
+    (options.logEntriesMax, options.snapshotBytes, options.stateBytes) = (2, 500, 500)
     var (network, leader, origin) = try cluster(options)
     let flushed = network.drivers[leader].appliedIndex
     network.drivers[leader].core.disk.flushed = flushed
