@@ -33,6 +33,7 @@ struct RESPWriter: Sendable {
     mutating func encode() {
       for bytes in stride(from: 4 << 10, through: RESPWriter.laterPieceBytes, by: 4 << 10) {
         writer.encodeRest(upTo: bytes)
+        guard writer.hasRest else { return }
         courtesy.giveWay()
       }
     }

@@ -50,7 +50,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// MiB.
   public var snapshotBytes = 64 << 20
   /// The approximate memory in bytes that unwritten state changes may take before a node that keeps its state
-  /// on disk writes them, 1 or more. The hard limit is six times as much. Default 16 MiB.
+  /// on disk writes them, 1 or more. The hard limit is six times as much, without the parts of large
+  /// commands. Default 16 MiB.
   public var stateBytes = 16 << 20
   /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
   /// default, nil, means no limit. See ``Replica/isDataFull``.
