@@ -80,7 +80,8 @@ package final class RedisSettings: @unchecked Sendable {
 
   /// Returns the reason why the node can't give a setting a value by itself; nil if it can.
   func fault(in value: Bytes, of name: String) -> String? {
-    if let setting = ClusterSetting(named: name), setting.isOfRedis {
+    if let setting = ClusterSetting(named: name) {
+      guard setting.isOfRedis else { return "it is changed with: raftnode config set \(setting.name) VALUE" }
       do throws(CommandError) { _ = try setting.number(of: value) } catch { return error.text }
       return setting == .notices ? nil : "it can be changed once the cluster is at feature level 6"
     }

@@ -53,6 +53,8 @@ extension EndToEnd {
         #expect(try clients[2].text().hasSuffix("$1\r\nk\r\n"))
         #expect(try clients[0].ask("CONFIG", "GET", "hz").hasSuffix("20\r\n"))
         #expect(try clients[0].ask("CONFIG", "SET", "maxmemory", "1gb", "nothing", "1").contains("'nothing'"))
+        #expect(
+          try clients[0].ask("CONFIG", "SET", "work-limit", "1s").contains("raftnode config set work-limit"))
       }
     }
 
