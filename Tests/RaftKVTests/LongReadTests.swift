@@ -43,7 +43,7 @@ struct LongReadTests {
     _ = machine.apply(.run([call("FLUSHALL")]), at: ApplyContext(revision: 21, time: 2))
     #expect(replies(copy.read(.run([long, short]))) == whole)
     let pauseCount = pauses.load(ordering: .relaxed)
-    #expect(pauseCount == 10_000 / 256)
+    #expect(pauseCount == 10_000 / 64)
     #expect(copy.read(.position) == .position(20) && summary(.position) == .position(20))
     #expect(summary(.users) == machine.read(.users) && summary(.clock) == nil)
   }

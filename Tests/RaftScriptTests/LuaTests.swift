@@ -233,8 +233,10 @@ struct ScriptBudgetTests {
   @Test("work is charged even if an error ends it, or if it only passes results on")
   func hiddenWork() {
     let fields = String(repeating: "1,", count: 2_000)
+    let failing = "local function f() return {\(fields) error()} end for i = 1, "
+    #expect(result(of: failing + "50 do pcall(f) end", units: 8 << 20, in: LuaLibrary(.first)) == "exhausted")
     for script in [
-      "local function f() return {\(fields) error()} end for i = 1, 50 do pcall(f) end",
+      failing + "16 * 50 do pcall(f) end",
       "local function f(n) if n == 0 then return ('x'):rep(7e3):byte(1, -1) end return 1, f(n - 1) end f(90)",
     ] { #expect(result(of: script, units: 8 << 20) == "exhausted") }
     #expect(

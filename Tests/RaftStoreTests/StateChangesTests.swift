@@ -116,9 +116,11 @@ final class StateChangesTests {
     #expect(kept.count * 900 <= database.writeBufferBytes * 3 / 2)
   }
 
-  @Test("a compaction keeps the first pairs of a database while a view shows only those")
-  func firstPairs() throws {
-    let value = Bytes(repeating: 1, count: 300_000)
+  @Test(
+    "a compaction keeps the first pairs of a database while a view shows only those",
+    arguments: [300_000, 600_000])
+  func firstPairs(bytes: Int) throws {
+    let value = Bytes(repeating: 1, count: bytes)
     state.put(value, for: [2])
     try state.flush()
     let view = try #require(state.view())

@@ -29,6 +29,7 @@ package enum CommandInterpreter {
     _ arguments: Words, _ info: CommandInfo?, namespace: Bytes, in context: CommandContext,
     on keyspace: inout Keyspace
   ) -> Reply {
+    keyspace.beginCommand()
     do throws(CommandError) {
       try keyspace.meter.beginCommand(words: arguments.count)
       guard let info, let body = info.body, keyspace.rules.knows(commandOf: info.level) else {

@@ -41,21 +41,24 @@ extension Keyspace {
       try meter.beginCommand(words: 3)
       try meter.charge(WorkMeter.changeUnits + key.count + payload.count)
       try meter.hold(WorkMeter.recordBytes + key.count + payload.count)
-      try meter.admit(.ok)
-      tally.keys += 1
       command = ChangeHistory.packedCommand
-      let formerBytes = key.withUnsafeBytes { key in
-        payload.withUnsafeBytes { storePlainly($0, for: key, in: namespace) }
+      // The charge for an undo depends on the former value. Storing finds that without another lookup, but must be
+      // certain that no rejection follows.
+      let room = backend.undoLog.isOpen ? min(meter.unitsLeft, meter.memoryBytesLeft) : .max
+      let formerBytes: Int? = key.withUnsafeBytes { key in
+        guard meter.fits(.ok) else { return nil }
+        return payload.withUnsafeBytes { storePlainly($0, for: key, in: namespace, formerBytesMax: room) }
       }
       if let formerBytes {
-        // Only a transaction has the log open here, and a rejection undoes all of that. Charging first would take
-        // another lookup.
         if backend.undoLog.isOpen { try chargeForUndo(ofBytes: formerBytes) }
+        try meter.admit(.ok)
       } else {
         try chargeForUndo(namespace, Bytes(key))
+        try meter.admit(.ok)
         let record = StoredValue.encoded(.string, payload, expiry: nil, version: revision)
         store(record, expiry: nil, namespace, Bytes(key))
       }
+      tally.keys += 1
       return .ok
     } catch {
       meter.note(error)
@@ -64,8 +67,10 @@ extension Keyspace {
   }
 
   /// Stores a string, and returns the size of the former record, which is 0 if there was none. Does nothing, and returns
-  /// nil, if the key has a value whose removal takes more than overwriting it.
-  private mutating func storePlainly(_ payload: PlainPair.Raw, for key: PlainPair.Raw, in namespace: Bytes)
+  /// nil, if the key has a longer one, or a value whose removal takes more than overwriting it.
+  private mutating func storePlainly(
+    _ payload: PlainPair.Raw, for key: PlainPair.Raw, in namespace: Bytes, formerBytesMax: Int
+  )
     -> Int?
   {
     namespace.withUnsafeBytes { name in
@@ -75,7 +80,8 @@ extension Keyspace {
         let isStored = backend.put(pair.record, for: pair.key) { former in
           guard let former else { return true }
           formerBytes = former.count
-          return PlainPair.string(in: former).map { $0.expiry == nil } ?? false
+          return former.count <= formerBytesMax
+            && PlainPair.string(in: former).map { $0.expiry == nil } ?? false
         }
         guard isStored else { return nil }
         let isNew = formerBytes == nil

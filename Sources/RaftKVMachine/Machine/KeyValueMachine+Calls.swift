@@ -51,7 +51,6 @@ extension KeyValueMachine {
     if call.arguments.isPlainSet {
       return keyspace.setPlainly(call.arguments.slice(2), for: call.arguments.slice(1), in: call.namespace)
     }
-    keyspace.beginCommand()
     if call.isReserved, case .set(let changes) = reservedCall(in: [call]) { return change(settings: changes) }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }

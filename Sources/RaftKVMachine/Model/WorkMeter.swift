@@ -54,7 +54,7 @@ package struct WorkMeter: Hashable, Sendable {
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
   /// The stored scripts that this budget has run without paying to compile them, by their digests, and their size.
-  var knownScripts: [Bytes: CompiledScripts.Script] = [:]
+  var knownScripts: [Bytes: CompiledScript] = [:]
   var knownScriptBytes = 0
   /// The error that caused the first rejection. All later commands get the same one.
   package private(set) var refusal: CommandError?
@@ -149,6 +149,9 @@ package struct WorkMeter: Hashable, Sendable {
     }
     answerBytesLeft -= bytes
   }
+
+  /// Whether ``admit(_:)`` would accept an answer.
+  func fits(_ answer: Reply) -> Bool { answer.bytes <= answerBytesLeft }
 
   /// Returns the answer, or the error if it doesn't fit.
   package mutating func admitted(_ answer: Reply) -> Reply {

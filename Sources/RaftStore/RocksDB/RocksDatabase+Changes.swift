@@ -22,10 +22,13 @@ extension RocksDatabase {
 
   /// Applies the changes of a state atomically.
   func apply(_ changes: StateChanges) throws(StoreError) {
-    guard changes.bytes >= Self.tableBytesMin, newFiles < Self.newFilesMax else {
+    // As a batch, the first changes need no file for numbering, but take several times their size in memory.
+    guard changes.bytes >= (isNumbered ? Self.tableBytesMin : 2 * writeBufferBytes),
+      newFiles < Self.newFilesMax
+    else {
       return try apply(changes.batch)
     }
-    try beginNumbering()
+    if !isNumbered { try beginNumbering() }
     // The library would let the file overtake earlier changes to other keys, and a crash could then lose only those.
     try flushBuffer()
     let draft = "\(path)/\(Self.draftName)"
@@ -45,13 +48,14 @@ extension RocksDatabase {
     for range in changes.removed.all { noteRemoval(from: range.lower, to: range.upper) }
   }
 
-  /// Makes sure that the library has given a write a sequence number, by removing the empty key, which no state has.
-  /// It gives none to a file that overlaps nothing.
+  /// Whether the library has given a write a sequence number. It gives none to a file that overlaps nothing.
   ///
   /// Counter-example to starting with a file: its pairs have the number 0, and so does the next view. While that view
   /// exists, a compaction in RocksDB 7.8 takes those pairs for overwritten, and drops them.
+  private var isNumbered: Bool { rocksdb_get_latest_sequence_number(handle) > 0 }
+
+  /// Removes the empty key, which no state has.
   private func beginNumbering() throws(StoreError) {
-    guard rocksdb_get_latest_sequence_number(handle) == 0 else { return }
     var batch = WriteBatch()
     batch.delete([])
     try apply(batch)

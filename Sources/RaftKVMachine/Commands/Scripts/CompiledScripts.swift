@@ -6,15 +6,6 @@ import Synchronization
 
 /// A cache of the scripts that this node has compiled. It may drop scripts at any time.
 final class CompiledScripts: Sendable {
-  struct Script: Hashable, Sendable {
-    let script: LuaScript
-    /// The SHA-1 digest of the script's text, in hexadecimal digits.
-    let digest: Bytes
-
-    static func == (one: Self, other: Self) -> Bool { one.digest == other.digest }
-    func hash(into hasher: inout Hasher) { hasher.combine(digest) }
-  }
-
   /// The text of a script, which is hashed as a whole and not byte by byte.
   private struct Text: Hashable {
     let bytes: Bytes
@@ -23,7 +14,7 @@ final class CompiledScripts: Sendable {
   }
 
   private struct Known {
-    var scripts: [Text: Script] = [:]
+    var scripts: [Text: CompiledScript] = [:]
     var bytes = 0
   }
 
@@ -34,9 +25,10 @@ final class CompiledScripts: Sendable {
   static let textBytesMax = bytesMax / 8
   private let known = Mutex(Known())
 
-  func script(for text: Bytes) throws(LuaSyntaxError) -> Script {
+  func script(for text: Bytes) throws(LuaSyntaxError) -> CompiledScript {
     if let script = known.withLock({ $0.scripts[Text(bytes: text)] }) { return script }
-    let script = Script(script: try LuaScript(ScriptHeader.body(of: text)), digest: Self.digest(of: text))
+    let script = CompiledScript(
+      script: try LuaScript(ScriptHeader.body(of: text)), digest: Self.digest(of: text))
     guard text.count <= Self.textBytesMax else { return script }
     known.withLock { known in
       if known.scripts.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }

@@ -44,7 +44,7 @@ enum ScriptCommands {
 
   /// Runs a script. If it's stored and `compiled`, the head of its text is enough.
   private static func evaluate(
-    _ text: Bytes, isStored: Bool = false, compiled: CompiledScripts.Script? = nil, _ call: CommandCall,
+    _ text: Bytes, isStored: Bool = false, compiled: CompiledScript? = nil, _ call: CommandCall,
     _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     let count = try call.integer(2)
@@ -74,7 +74,7 @@ enum ScriptCommands {
   /// exceeds the budget after 33 of them.
   static func compile(
     _ text: Bytes, isKnown: Bool = false, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) -> CompiledScripts.Script {
+  ) throws(CommandError) -> CompiledScript {
     if let script = try compileFree(text, isKnown: isKnown, call, &store) { return script }
     try store.meter.memoryLimit.check(LuaScript.bytes(of: text))
     let isPaid = text.count <= CompiledScripts.textBytesMax && store.meter.compiledScripts.contains(text)
@@ -97,7 +97,7 @@ enum ScriptCommands {
   /// scripts in turn, and every call compiles one without paying.
   private static func compileFree(
     _ text: Bytes, isKnown: Bool, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) -> CompiledScripts.Script? {
+  ) throws(CommandError) -> CompiledScript? {
     guard store.rules.compilesKnownScriptsFree, text.count <= CompiledScripts.textBytesMax else { return nil }
     try store.meter.charge(WorkMeter.lookupUnits + 2 * text.count)
     guard let script = try? call.context.scripts.script(for: text) else { return nil }

@@ -46,7 +46,7 @@ final class ScriptHost {
   ///
   /// - Throws: An error if the script takes too much work. Its changes are undone in that case.
   func run(
-    _ compiled: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue]
+    _ compiled: CompiledScript, keys: [LuaValue], arguments: [LuaValue]
   ) throws(CommandError) -> Reply {
     try run(named: "\(String(decoding: compiled.digest, as: UTF8.self)), on @user_script") {
       (run, version) throws(LuaError) in
@@ -60,7 +60,7 @@ final class ScriptHost {
 
   /// Runs a function of a library.
   func run(
-    _ function: Bytes, of library: CompiledScripts.Script, keys: [LuaValue], arguments: [LuaValue]
+    _ function: Bytes, of library: CompiledScript, keys: [LuaValue], arguments: [LuaValue]
   ) throws(CommandError) -> Reply {
     try run(named: "\(String(decoding: function, as: UTF8.self)), on @user_function") {
       (run, version) throws(LuaError) in
@@ -73,14 +73,14 @@ final class ScriptHost {
   }
 
   /// Loads a library to collect the functions that it registers.
-  func load(_ library: CompiledScripts.Script) throws(CommandError) -> Reply {
+  func load(_ library: CompiledScript) throws(CommandError) -> Reply {
     try run(named: "library, on @user_function") { (run, _) throws(LuaError) in
       try load(library, run)
       return .ok
     }
   }
 
-  private func load(_ library: CompiledScripts.Script, _ run: LuaRun) throws(LuaError) {
+  private func load(_ library: CompiledScript, _ run: LuaRun) throws(LuaError) {
     isLoading = true
     defer { isLoading = false }
     _ = try run.execute(library.script)
