@@ -174,6 +174,6 @@ bench-import: release ## Compare importing 1 GiB with redis-cli --pipe, and meas
 	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
 	@Scripts/bench-import.py .build/release/raftnode $(ARGUMENTS)
 
-bench-large: release ## Check the time and memory of large requests, long reads and eviction, in two minutes for each store; ARGUMENTS: --only PART, --store NAME
+bench-large: release ## Check the time and memory of large requests, long reads and eviction, in under three minutes for each store; ARGUMENTS: --only PART, --store NAME
 	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
 	@Scripts/bench-large.py .build/release/raftnode $(ARGUMENTS)
