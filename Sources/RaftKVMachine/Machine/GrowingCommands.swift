@@ -6,10 +6,11 @@ extension CommandInfo {
   /// Whether it runs a script or a function. Only running it shows whether it adds data.
   package var isScript: Bool { name == "eval" || name == "evalsha" || name == "fcall" }
 
+  /// Whether the command, or the subcommand in a request, can make the data grow.
+  func mayGrowData(with request: Words) -> Bool { mayGrowData || part(for: request).mayGrowData }
+
   /// Whether a full node rejects a request for this command without running it.
-  package func addsData(with request: Words) -> Bool {
-    (mayGrowData || part(for: request).mayGrowData) && !isScript
-  }
+  package func addsData(with request: Words) -> Bool { mayGrowData(with: request) && !isScript }
 }
 
 extension KeyValueCall {
@@ -19,7 +20,7 @@ extension KeyValueCall {
       return CallBundle(self)?.commands.contains { $0.map { $0.mayGrowData && isCounted($0) } ?? false }
         ?? false
     }
-    return (info.mayGrowData || info.part(for: arguments).mayGrowData) && isCounted(info)
+    return info.mayGrowData(with: arguments) && isCounted(info)
   }
 }
 

@@ -174,7 +174,7 @@ final class ScriptHost {
     guard !info.isWrite || !isReadOnly else {
       return .error("ERR Write commands are not allowed from read-only scripts.")
     }
-    guard mayAddData || !info.mayGrowData && !info.part(for: words).mayGrowData else {
+    guard mayAddData || !info.mayGrowData(with: words) else {
       return .error(CommandError.dataFull.text)
     }
     if !mayAddData, info.flags.contains("write") { mayAddData = true }

@@ -144,7 +144,7 @@ package final class LuaRun {
   }
 
   /// Charges for a slow case of an instruction, which only the full cost of the first edition covers. Counter-example:
-  /// `"1" + "1"` parses two numbers, and takes twenty times as long as `1 + 1`.
+  /// `"1" + "1"` parses two numbers, but its instruction costs the same as that of `1 + 1`.
   @inline(__always) func chargeForSlowCase(_ units: Int = Work.node) throws(LuaError) {
     if !isFirstEdition { try charge(units) }
   }
