@@ -69,7 +69,7 @@ def record(version: str, release: Checkout) -> None:
     folder = LISTS / version
     if folder.exists():
         raise SystemExit(f"{folder} exists; the lists of a release never change")
-    lists = {module: release.own_lines(module) for module in release.products("library")}
+    lists = {module: release.promised_lines(module) for module in release.products("library")}
     lists["programs"] = program.promised(release.build)
     commit = examples.git(release, "rev-parse", "HEAD")
     folder.mkdir(parents=True)

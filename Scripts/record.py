@@ -11,16 +11,18 @@ from functools import partial
 from pathlib import Path
 
 from harness.cluster import Cluster
-from recording import cases, files, level5, limits
+from recording import cases, files, level5, level6, limits
 from recording.recorder import Recorder
 
 # The commit of each release.
-RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903"}
+RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903", "0.4.0": "11ef28f1"}
+SCENES = {"0.2.0": limits.SCENES, "0.3.0": limits.SCENES + level5.SCENES, "0.4.0": level6.SCENES}
+# The scenes that need a node below its highest level.
+ENVIRONMENTS = {level5.level_4: {"RAFTNODE_FEATURE_LEVEL": "4"}, level6.held_level: {"RAFTNODE_HOLD_LEVEL": "5"}}
 
 
 def record_log(executable: Path, scene: Callable[[Recorder], None], path: Path) -> None:
-    environment = {"RAFTNODE_FEATURE_LEVEL": "4"} if scene is level5.level_4 else {}
-    with Cluster(executable, 1, environment=environment) as cluster:
+    with Cluster(executable, 1, environment=ENVIRONMENTS.get(scene)) as cluster:
         recorder = Recorder(cluster.nodes[0])
         scene(recorder)
         recorder.save(path)
@@ -40,7 +42,7 @@ def main() -> None:
     jobs: dict[str, Callable[[Path], None]] = {}
     for name, text in cases.files(RELEASES[options.version]):
         jobs[f"redis-{name}.entries.gz"] = partial(record_log, executable, partial(cases.record, text=text))
-    for scene in limits.SCENES + ([] if is_first else level5.SCENES):
+    for scene in SCENES[options.version]:
         jobs[scene.__name__.replace("_", "-") + ".entries.gz"] = partial(record_log, executable, scene)
     for kind in ["volume", "snapshot"] + ([] if is_first else ["backup"]):
         jobs[f"{kind}.tar.gz"] = partial(files.record, executable, kind)

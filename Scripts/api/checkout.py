@@ -45,6 +45,11 @@ class Checkout:
             self.extracted[module] = lines
         return self.extracted[module]
 
+    def promised_lines(self, product: str) -> set[str]:
+        """The lines of a product, and of the modules that it re-exports and that have no list of their own."""
+        inner = [name for name in self.reexports(product) if name not in self.products("library")]
+        return self.own_lines(product).union(*(self.promised_lines(name) for name in inner))
+
     def visible_lines(self, module: str) -> set[str]:
         """Everything that a program gets by importing a module, so that a declaration can move to a re-exported one."""
         return self.own_lines(module).union(*(self.visible_lines(name) for name in self.reexports(module)))

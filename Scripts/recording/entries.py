@@ -11,6 +11,12 @@ FULL, LAST = 1, 4
 DELETE, PUT, DELETE_RANGE = 0, 1, 15
 SEGMENT_HEAD_BYTES, FRAME_HEADER_BYTES, MARK = 36, 38, 0xA5
 ENTRY_TABLE = b"\0\0\0\0\x12"
+# The operations of the key-value machine. OWN stands for all that no client gets a reply to.
+PUT_KEY, DELETE_KEY, RUN, TICK, BACKUP, OWN = 1, 2, 3, 4, 8, -1
+PART = 4
+# A command of one call that has no namespace and one word, up to the length of that word.
+RESERVED_CALL = struct.pack("<BIIII", RUN, 0, 1, 0, 1)
+EVICT, USED = b"\0\3", b"\0\4"
 
 
 class WriteAheadFile:
@@ -121,10 +127,20 @@ def operations(entry: bytes) -> list[int]:
     while offset < len(batch):
         length, kind = struct.unpack_from("<IB", batch, offset)
         end = offset + 4 + length
-        found.append(operation(batch[offset + (37 if kind & 0x80 else 5) : end]))
+        body = batch[offset + (37 if kind & 0x80 else 5) : end]
+        found.append(operation_of_part(body) if kind & 0x7F == PART else operation(body))
         offset = end
     return found
 
 
 def operation(command: bytes) -> int:
-    return command[1] if command else 0
+    if not command:
+        return 0
+    is_own = command[1] in (TICK, BACKUP) or command[1:18] == RESERVED_CALL and command[22:24] in (EVICT, USED)
+    return OWN if is_own else command[1]
+
+
+def operation_of_part(part: bytes) -> int:
+    """Only the last part of a large command has a reply."""
+    total, offset = struct.unpack_from("<II", part, 8)
+    return RUN if offset + len(part) - 16 == total else OWN

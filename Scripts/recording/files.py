@@ -13,6 +13,7 @@ from harness.state import data_digest
 
 from .level5 import LIBRARY, back_up
 from .limits import many_keys
+from .recorder import config_requests
 
 # Version 0.2 doesn't know the later ones of these commands, so they are not asked of its files.
 WRITES = """SET text# value; INCRBY count 7; SET timed# v EXAT 7258118400; PFADD visitors a b #; BF.MADD filter a #
@@ -21,6 +22,12 @@ WRITES = """SET text# value; INCRBY count 7; SET timed# v EXAT 7258118400; PFADD
 READS = """DBSIZE; MGET text1 text2 count json1 json2 after k19999; EXPIRETIME timed1; EXPIRETIME timed2
     PFCOUNT visitors; BF.MEXISTS filter 1 2 3; BITCOUNT bits; HGETALL hash; SMEMBERS set; ZRANGE zset 0 -1 WITHSCORES
     LRANGE list 0 -1; XRANGE stream - +; XPENDING stream g2; FCALL_RO look 1 count; AUTH app secret; ACL WHOAMI"""
+
+# What version 0.4 has added to a state, and the questions about it.
+LEVEL_6_WRITES = "GEOADD places 13.4 52.5 a; HPEXPIREAT hash 7258118400000 FIELDS 1 f1; SET gone 1; DEL gone"
+LEVEL_6_SETTINGS = "work-limit=2s maxmemory=1gb maxmemory-policy=volatile-ttl notify-keyspace-events=KEg"
+LEVEL_6_READS = """GEOPOS places a; HPEXPIRETIME hash FIELDS 2 f1 f2; STRLEN large; CONFIG GET work-limit
+    CONFIG GET maxmemory; CONFIG GET maxmemory-policy; CONFIG GET notify-keyspace-events"""
 
 
 def commands(text: str) -> list[str]:
@@ -79,6 +86,15 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 client.insist("FUNCTION", "LOAD", LIBRARY)
             else:
                 questions = questions[: questions.index("HGETALL hash")]
+            if node.status().get("level", 0) >= 6:
+                for command in commands(LEVEL_6_WRITES):
+                    client.insist(*command.split())
+                with administrator(node) as operator:
+                    for request in config_requests(LEVEL_6_SETTINGS):
+                        operator.insist(request)
+                # It travels in parts.
+                client.insist("SET", "large", "x" * (3 << 20))
+                questions += commands(LEVEL_6_READS)
             if kind == "volume":
                 client.call(*many_keys(20_000))
             client.insist("SET", "after", 1)

@@ -20,12 +20,12 @@ from harness.clients import JSON, Command, Reply, Word
 from harness.cluster import Cluster, Node
 from harness.state import header_length
 
-from .entries import LogFollower, operations
+from .entries import DELETE_KEY, OWN, PUT_KEY, LogFollower, operations
 
-PUT, DELETE, TICK, BACKUP = 1, 2, 4, 8
+UNDONE = b"EXECABORT Transaction discarded because of: "
 
-# SRANDMEMBER is seeded by the work that its entry has been charged so far. After a command, its 16 random bits
-# therefore pin the command's charges to the unit.
+# Up to level 5, SRANDMEMBER is seeded by the work that its entry has been charged so far. After a command, its 16
+# random bits therefore pin the command's charges to the unit.
 WORK_PROBE: list[Command] = [["SELECT", "probe"], ["SADD", "p", 0, 1], ["SRANDMEMBER", "p", -16]]
 # A write, so that reads go through the log too.
 LOG_PROBE: list[Command] = [["SELECT", "probe"], ["DEL", "none"]]
@@ -48,6 +48,8 @@ class Recorder:
         self.copies = 0
         self.connect()
         self.has_collections = not self.client.call("SCARD", "none").is_error
+        self.level: int = node.status().get("level", 0)
+        self.settings: list[JSON] = []
 
     def connect(self) -> None:
         self.client, self.json = self.node.redis(), self.node.json()
@@ -70,18 +72,33 @@ class Recorder:
     def together(self, commands: Iterable[Command], probe: Sequence[Command] | None = None) -> list[Reply]:
         """Runs commands in one entry, and returns their replies, or the reason why they weren't proposed."""
         if probe is None:
-            probe = WORK_PROBE if self.has_collections and self.protocol == 3 else LOG_PROBE
+            probe = WORK_PROBE if self.has_collections and self.protocol == 3 and self.level < 6 else LOG_PROBE
         sent: list[Command] = [["SELECT", self.namespace], *commands, *probe]
         reply = self.client.transaction(sent)
         if not reply.items:
             if reply.is_error and not reply.text.startswith(b"EXECABORT"):
                 raise RuntimeError(f"{sent[1]!r:.200} got {reply.text!r}")
-            self.collect(lambda _: (b"O", b"changed"))
+            undone = b"%d" % self.protocol, b"-ERR %s\r\n" % reply.text.removeprefix(UNDONE)
+            self.collect(lambda _: undone if reply.text.startswith(UNDONE) else (b"O", b"changed"))
             return [reply]
         replies = [item for item, command in zip(reply.items, sent, strict=True) if command[0] != "SELECT"]
         if not self.collect(lambda _: (b"%d" % self.protocol, b"".join(item.raw for item in replies))):
             raise RuntimeError(f"no entry holds {sent[1]!r:.200}")
         return replies
+
+    def alone(self, *words: Word) -> Reply:
+        """Runs one command outside of a transaction, where it has other charges. A read leaves no entry."""
+        self.client.insist("SELECT", self.namespace)
+        reply = self.client.call(*words)
+        self.collect(lambda _: (b"%d" % self.protocol, reply.raw))
+        return reply
+
+    def configure(self, settings: str) -> None:
+        """Changes settings of the cluster, given as `NAME=VALUE` and separated by spaces."""
+        for request in config_requests(settings):
+            self.settings.append(request)
+            self.json.insist(request)
+            self.collect(lambda _: (b"2", b"+OK\r\n"))
 
     def change_users(self, *words: Word) -> None:
         self.client.insist("ACL", *words)
@@ -101,7 +118,7 @@ class Recorder:
                 raise RuntimeError(f"entry {index} follows entry {len(self.entries)}")
             self.entries.append(entry := Entry(content))
             for operation in operations(content):
-                if operation in (TICK, BACKUP):
+                if operation == OWN:
                     entry.records.append((b"-", b""))
                 elif describe is None or is_found:
                     raise RuntimeError(f"entry {index} has a request without a reply")
@@ -134,11 +151,15 @@ class Recorder:
         The commands must set up what they need, and the last one must be the one that the limit refuses.
         """
         with Cluster(self.node.executable, 1, store="memory") as scratch, scratch.nodes[0].redis() as client:
+            with scratch.nodes[0].json() as operator:
+                for request in self.settings:
+                    operator.insist(request)
             while refused - accepted > 1:
                 middle = (accepted + refused) // 2
                 client.insist("FLUSHALL")
                 client.insist("SELECT", self.namespace)
-                is_refused = client.transaction(commands(middle)).items[-1].is_error
+                reply = client.transaction(commands(middle))
+                is_refused = (reply.items or [reply])[-1].is_error
                 accepted, refused = (accepted, middle) if is_refused else (middle, refused)
         for number in (accepted, refused):
             self.run("FLUSHALL")
@@ -156,6 +177,11 @@ class Recorder:
         path.write_bytes(gzip.compress(content, mtime=0))
 
 
+def config_requests(settings: str) -> list[JSON]:
+    pairs = (setting.split("=") for setting in settings.split())
+    return [{"type": "config", "name": name, "value": value} for name, value in pairs]
+
+
 def outcome(reply: JSON, operation: int) -> str:
     """Describes the outcome behind a JSON reply in the words of the replay test."""
     if error := reply.get("error"):
@@ -164,7 +190,7 @@ def outcome(reply: JSON, operation: int) -> str:
         words = ["refused", error["code"], error.get("operation", 0), error.get("version")]
     elif reply["type"] == "session":
         words = ["opened", reply["session"]] if "session" in reply else ["closed"]
-    elif operation in (PUT, DELETE):
+    elif operation in (PUT_KEY, DELETE_KEY):
         words = ["done"]
     else:
         numbers = [result["value"] for result in reply.get("results", [reply]) if result["type"] == "incr"]
