@@ -137,9 +137,11 @@ let package = Package(
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     program("Testing/raftsim", "RaftCore RaftServer RaftSystem RaftSimulation RaftExplorer ArgumentParser"),
+    library("Testing/RaftTwin", "RaftCore RaftStore RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem"),
     program(
       "Testing/raftfuzz",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem ArgumentParser"),
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem RaftTwin ArgumentParser"
+    ),
 
     library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
     program("Benchmarks/bench-counter", "RaftCore RaftStore RaftServer"),
@@ -162,7 +164,7 @@ let package = Package(
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest RaftTwin"
     ),
     tests(
       "RaftNodeTests",

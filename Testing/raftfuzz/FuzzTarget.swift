@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTwin
 
 /// A component that receives bytes from untrusted peers.
 protocol FuzzTarget {
@@ -12,11 +13,6 @@ protocol FuzzTarget {
   ///
   /// - Throws: ``FuzzFailure`` if the input breaks a rule.
   mutating func take(_ pieces: [Bytes]) throws(FuzzFailure)
-}
-
-/// An error that reports a rule broken by an input.
-struct FuzzFailure: Error {
-  var reason: String
 }
 
 /// The maximum number of steps for one input. A parser that takes more is in an endless loop.

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKV
 import RaftServer
+import RaftTwin
 
 /// The connection of a JSON client, with puts, gets and deletes behind it.
 struct JSONTarget: FuzzTarget {

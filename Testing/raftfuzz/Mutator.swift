@@ -1,21 +1,5 @@
 import RaftCore
-
-/// A source of random numbers that are the same in every run.
-struct FuzzRandom: RandomNumberGenerator {
-  private var source: RandomSource
-
-  init(seed: UInt64) { source = RandomSource(seed: seed) }
-
-  mutating func next() -> UInt64 { source.next() }
-
-  mutating func below(_ limit: Int) -> Int { limit <= 1 ? 0 : Int(next() % UInt64(limit)) }
-
-  mutating func isOne(in count: Int) -> Bool { below(count) == 0 }
-
-  mutating func element<Element>(of list: [Element]) -> Element? {
-    list.isEmpty ? nil : list[below(list.count)]
-  }
-}
+import RaftTwin
 
 /// Derives inputs from existing ones. Most inputs that challenge a parser are valid ones with a small error.
 struct Mutator {

@@ -2,6 +2,7 @@ import RaftCore
 import RaftKV
 import RaftServer
 import RaftTransport
+import RaftTwin
 
 /// Both ends of a link between nodes, and the parsers of the frames' contents.
 ///

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftTwin
 
 /// The reader of Redis's files and dumps. The result must not depend on how the bytes arrive.
 struct RDBTarget: FuzzTarget {

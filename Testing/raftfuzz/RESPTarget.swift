@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKV
 import RaftServer
+import RaftTwin
 
 /// The connection of a Redis client, with the commands behind it.
 struct RESPTarget: FuzzTarget {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import RaftCore
 import RaftSystem
+import RaftTwin
 
 /// The `raftfuzz` tool, which tests the node with input from untrusted peers and worse.
 @main

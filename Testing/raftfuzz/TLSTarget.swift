@@ -1,5 +1,6 @@
 import RaftCore
 import RaftTransport
+import RaftTwin
 
 /// The encryption of a connection. It tests the input from clients that connect to a node, and the answers to
 /// a node that dials.

@@ -6,7 +6,10 @@ extension EndToEnd {
   struct RecordedFileTests {
     @Test(
       "open with all of their data, also that of entries that are only in the log",
-      arguments: ["0.2.0/volume", "0.2.0/snapshot", "0.3.0/volume", "0.3.0/snapshot", "0.3.0/backup"])
+      arguments: [
+        "0.2.0/volume", "0.2.0/snapshot", "0.3.0/volume", "0.3.0/snapshot", "0.3.0/backup", "0.4.0/volume",
+        "0.4.0/snapshot", "0.4.0/backup",
+      ])
     func reopen(_ name: String) throws {
       let root = BuiltProduct.packageFolder.path
       let script = try ChildProcess(

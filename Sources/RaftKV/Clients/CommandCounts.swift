@@ -67,7 +67,7 @@ final class CommandCounts: @unchecked Sendable {
   /// Counts commands that ran together. A run of the same command is recorded at once, so a pipeline costs little.
   ///
   /// - Parameter replies: Their replies; nil if all of them failed.
-  func note(_ calls: [KeyValueCall], _ replies: [Reply]?, nanoseconds: UInt64) {
+  func note(_ calls: [KeyValueCall], _ replies: [Reply]?, proposedAt level: UInt8, nanoseconds: UInt64) {
     var (current, count, failed) = (CommandInfo?.none, UInt64(0), UInt64(0))
     func record() {
       guard let current else { return }
@@ -89,7 +89,7 @@ final class CommandCounts: @unchecked Sendable {
     for index in 0..<min(calls.count, replies?.count ?? .max) {
       let (request, reply) = (calls[index].arguments, replies?[index])
       // The connection sends these commands again.
-      if index > 0, case .error? = reply, reply?.isOverBudget == true { break }
+      if index > 0, case .error? = reply, reply?.isOverBudget(proposedAt: level) == true { break }
       guard let bundle = CallBundle(calls[index]) else {
         add(CommandTable.command(of: request)?.part(for: request), reply)
         continue

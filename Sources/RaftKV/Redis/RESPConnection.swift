@@ -311,12 +311,17 @@ package struct RESPConnection: Sendable {
   // MARK: - Answers
 
   /// Handles the result of a ``Step/write(_:)``, ``Step/read(_:)``, or ``Step/transaction(_:watched:)``.
-  package mutating func answer(_ result: Result<KeyValueOutcome, ReplicaError>, count: Int) {
+  ///
+  /// - Parameter level: The feature level that was committed when a write was proposed.
+  package mutating func answer(
+    _ result: Result<KeyValueOutcome, ReplicaError>, count: Int,
+    proposedAt level: UInt8 = FeatureLevel.highest
+  ) {
     guard let ended = underway.take() else { return }
     defer { if remainder.isEmpty, waiting == nil { stepBytes = 0 } }
     if case .config(let change) = ended { return state.take(result, of: change) }
     switch result {
-    case .success(.replies(let replies)): answer(ended, replies, count)
+    case .success(.replies(let replies)): answer(ended, replies, count, level)
     case .success(.changed):
       if case .transaction = ended { state.writer.write(.nullArray) } else { answerUnreadable(count) }
     case .success: answerUnreadable(count)
@@ -338,7 +343,7 @@ package struct RESPConnection: Sendable {
     }
   }
 
-  private mutating func answer(_ ended: Underway, _ replies: [Reply], _ count: Int) {
+  private mutating func answer(_ ended: Underway, _ replies: [Reply], _ count: Int, _ level: UInt8) {
     switch ended {
     case .group(let calls, let isWrite):
       if !isWrite {
@@ -357,13 +362,15 @@ package struct RESPConnection: Sendable {
       waiting = nil
       // From the first rejection on, no command has run. A rejected command may succeed if it runs on its
       // own.
-      let refused = isWrite ? replies.firstIndex(where: \.isOverBudget) : nil
+      let refused = isWrite ? replies.firstIndex { $0.isOverBudget(proposedAt: level) } : nil
       let done = refused.map { max($0, 1) } ?? (isWrite ? calls.count : replies.count)
       for (call, reply) in zip(calls, replies).prefix(done) { state.writer.write(counted(reply, to: call)) }
       guard done < calls.count else { return }
       let rest = calls.dropFirst(done)
       if isWrite { remainder.prepend(writes: rest, portion: done) } else { remainder.prepend(reads: rest) }
-    case .transaction where replies.first?.isOverSetting == true:
+    // Only a transaction with its mark is undone.
+    case .transaction
+    where level >= FeatureLevel.ofReservedCalls && replies.first?.isOverBudget(proposedAt: level) == true:
       guard case .error(let text) = replies[0] else { return }
       state.writer.write(.error("EXECABORT Transaction discarded because of: \(CommandError(text).message)"))
     case .transaction(let queued, let session):

@@ -273,7 +273,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       replica.read(login.marking(.run(calls)), .linearizable, within: nil) { answer in
         self.answered(
           answer.map { if case .replies(let replies) = $0 { .replies(replies) } else { .done } }, count,
-          reads: count)
+          reads: count, proposedAt: FeatureLevel.highest)
       }
     case .watch(var keys):
       if replica.currentStatus.level >= WatchedKey.levelOfAbsence {
@@ -304,7 +304,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Proposes a command that has `count` answers.
   private func write(_ command: KeyValueCommand, _ count: Int, reads: Int = 0) {
-    propose(command) { [self] in answered($0, count, reads: reads) }
+    let level = replica.committedLevel
+    propose(command) { [self] in answered($0, count, reads: reads, proposedAt: level) }
   }
 
   /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
@@ -312,13 +313,17 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     propose(login.marking(.run(calls, watched: watched, marks: .transaction))) { [self] result in
       // A pipeline would run only the calls outside of bundles.
       guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
-        return answered(result, 1, reads: 0)
+        return answered(result, 1, reads: 0, proposedAt: FeatureLevel.ofReservedCalls)
       }
-      write(login.marking(.run(calls, watched: watched)), 1)
+      propose(login.marking(.run(calls, watched: watched))) { [self] in
+        answered($0, 1, reads: 0, proposedAt: FeatureLevel.lowest)
+      }
     }
   }
 
-  private func answered(_ result: Result<KeyValueOutcome, ReplicaError>, _ count: Int, reads: Int) {
+  private func answered(
+    _ result: Result<KeyValueOutcome, ReplicaError>, _ count: Int, reads: Int, proposedAt level: UInt8
+  ) {
     guard !isOver else { return }
     let (outcome, nanoseconds) = (RequestOutcome(result), connection.loop.nanoseconds &- arrival)
     context.statistics.requests.note(.resp, .read, outcome, times: reads, nanoseconds: nanoseconds)
@@ -326,7 +331,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(latest, microseconds: nanoseconds / 1_000)
     // A command that waits counts only the first time that it runs.
-    if waiter == nil { countCommands(result, nanoseconds) }
+    if waiter == nil { countCommands(result, nanoseconds, level) }
     // A CONFIG SET must apply to the client's next command.
     if latest.contains(where: \.isReserved) { context.limiter.currentSettings() }
     // The request may be large, and no longer counts as memory of the client.
@@ -341,15 +346,17 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
     }
     endAsking()
-    client.answer(result, count: count)
+    client.answer(result, count: count, proposedAt: level)
     pump()
   }
 
-  private func countCommands(_ result: Result<KeyValueOutcome, ReplicaError>, _ nanoseconds: UInt64) {
+  private func countCommands(
+    _ result: Result<KeyValueOutcome, ReplicaError>, _ nanoseconds: UInt64, _ level: UInt8
+  ) {
     switch result {
     case .success(.replies(let replies)):
-      context.statistics.byCommand.note(latest, replies, nanoseconds: nanoseconds)
-    case .failure: context.statistics.byCommand.note(latest, nil, nanoseconds: nanoseconds)
+      context.statistics.byCommand.note(latest, replies, proposedAt: level, nanoseconds: nanoseconds)
+    case .failure: context.statistics.byCommand.note(latest, nil, proposedAt: level, nanoseconds: nanoseconds)
     case .success: break
     }
   }
@@ -426,7 +433,7 @@ extension RESPHandler: InPlaceHandler {
     client.takeOver(calls, isWrite: step.isWrite, hasResult: result != nil)
     (latest, arrival, laterArrival) = (calls, step.arrival, nil)
     guard let result else { return pump() }
-    answered(result, calls.count, reads: step.isWrite ? 0 : calls.count)
+    answered(result, calls.count, reads: step.isWrite ? 0 : calls.count, proposedAt: step.committedLevel)
   }
 
   /// Tells the connection of the latest command in a shared step.

@@ -1,9 +1,6 @@
 import RaftServer
 
 extension FeatureLevel {
-  /// The level from which a log may contain a ``ReservedCall``.
-  package static var ofReservedCalls: UInt8 { 6 }
-
   /// The commands that a log may contain below the highest level, by the level that they need. When you raise
   /// ``highest``, add the commands of the level before it.
   private static let commands: [String: UInt8] = {

@@ -27,7 +27,7 @@ package struct Keyspace: Sendable {
   /// 20 MiB, and the history forgets a message before it's delivered.
   var messages = ChangeHistory.forMessages
   /// The work done so far for the current log entry or batch of reads.
-  var meter = WorkMeter()
+  package internal(set) var meter = WorkMeter()
   /// The size of the stored payloads, which ``ByteBudget`` reads and resets.
   var storedBytes = 0
   /// The statistics about the data.
@@ -39,8 +39,8 @@ package struct Keyspace: Sendable {
   var garbage = CollectionGarbage()
   /// The pending changes of the running command.
   private var changes: [(change: Change, command: String)] = []
-  /// The keys of blocks that were found recently.
-  var blockHints = BlockHints()
+  /// The finder of blocks, with its cache.
+  var blocks = BlockFinder()
   /// The changes of the current log entry so far.
   var tally = Tally()
   /// Whether the current commands were sent to a node whose data was full.

@@ -58,7 +58,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.revision = context.revision
     keyspace.rules = Rules(context)
     keyspace.history.begin(context.revision)
-    keyspace.tally = Keyspace.Tally()
+    (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
     keyspace.meter =
       keyspace.rules.takesLimitsFromSettings
       ? WorkMeter(settings) : keyspace.rules.limitsWork ? WorkMeter() : .unlimited

@@ -11,8 +11,8 @@ struct LongValueReads: Hashable, Sendable {
   private static let cachedBytes = 24 << 20
 
   private var keys: Set<Bytes> = []
-  private var loadedBytes = 0
-  private var reloadedBytes = 0
+  private(set) var loadedBytes = 0
+  private(set) var reloadedBytes = 0
 
   /// Counts a read, and returns whether it's within the limit. The first read of a key is free, so that a command
   /// can list or delete many long values.

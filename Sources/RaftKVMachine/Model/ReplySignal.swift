@@ -1,14 +1,15 @@
 import RaftCore
+import RaftServer
 
 /// An error reply that tells a connection what to do next.
 ///
 /// Outcomes are stored in sessions, and are the same in all versions, so a signal travels as a ``Reply/error(_:)``.
 /// The spellings in this file are therefore a format, not messages, and must never change. All other code creates
 /// and inspects signals through this type, and can reword its errors freely.
+///
+/// A script can return any error, so a connection only acts on a signal that no script can have written. Only commands
+/// that wait are checked for these cases. ``Reply/isOverBudget(proposedAt:)`` finds the signal of a limit.
 package enum ReplySignal: Hashable, Sendable {
-  /// The command did not run because of a limit for work or answers, and neither did those after it. It may succeed
-  /// if it runs on its own.
-  case overBudget
   /// A stream has no entries yet. The client waits for those after these IDs, and never sees this reply.
   case waiting(after: [Bytes])
   /// The key holds a value of another kind.
@@ -23,19 +24,19 @@ package enum ReplySignal: Hashable, Sendable {
 }
 
 extension CommandError {
-  /// The error for ``ReplySignal/overBudget`` because of work.
+  /// The error for the limit on work.
   package static var tooMuchWork: Self {
     Self("ERR not executed: this command and those sent together with it take too much work at once")
   }
 
-  /// The error for ``ReplySignal/overBudget`` because of answers.
+  /// The error for the limit on answers.
   static var answersTooLong: Self {
     Self(
       "ERR not executed: this command and those sent together with it answer more than "
         + "\(AnswerLimit.entryBytes) bytes")
   }
 
-  /// Returns the error for ``ReplySignal/overBudget`` from feature level 6 on, which names the setting.
+  /// Returns the error for a limit from feature level 6 on, which names the setting.
   static func over(_ setting: ClusterSetting, of settings: ClusterSettings) -> Self {
     let what =
       switch setting {
@@ -78,15 +79,23 @@ extension Reply {
       return .waiting(after: text.split(separator: 0x20).dropFirst().map { Bytes($0) })
     }
     if text.starts(with: ReplySignal.wrongTypeCode.utf8) { return .wrongType }
-    if text.starts(with: ReplySignal.noGroupCode.utf8) { return .noGroup }
-    return isOverBudget ? .overBudget : nil
+    return text.starts(with: ReplySignal.noGroupCode.utf8) ? .noGroup : nil
   }
 
-  /// Whether the signal is ``ReplySignal/overBudget``.
-  package var isOverBudget: Bool { isOverSetting || isOverFixedLimit }
+  /// Whether the command did not run because of a limit, and neither did those after it. It may succeed if it runs on
+  /// its own.
+  ///
+  /// Counter-example to accepting both spellings at every level: at level 5, a script returns the one of level 6. The
+  /// connection runs the commands after it a second time.
+  ///
+  /// - Parameter level: The level that was committed when the command was proposed, or the highest one for a read. If
+  ///   the entry has run at a higher one, the client merely gets the errors of all commands that did not run.
+  package func isOverBudget(proposedAt level: UInt8) -> Bool {
+    isOverFixedLimit || level >= FeatureLevel.ofReservedCalls && isOverSetting
+  }
 
-  /// Whether the signal is ``ReplySignal/overBudget`` in its spelling from feature level 6 on.
-  package var isOverSetting: Bool {
+  /// Whether it has the spelling of a limit from feature level 6 on.
+  var isOverSetting: Bool {
     if case .error(let text) = self {
       text.utf8.starts(with: ReplySignal.overSettingCode.utf8)
     } else {
@@ -94,7 +103,7 @@ extension Reply {
     }
   }
 
-  /// Whether the signal is ``ReplySignal/overBudget`` in one of its earlier spellings.
+  /// Whether it has one of the earlier spellings of a limit.
   var isOverFixedLimit: Bool {
     guard case .error(let text) = self else { return false }
     return text.utf8.elementsEqual(CommandError.tooMuchWork.text.utf8)

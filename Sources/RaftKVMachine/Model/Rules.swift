@@ -1,5 +1,10 @@
 import RaftServer
 
+extension FeatureLevel {
+  /// The level from which a log may contain reserved calls, such as settings and the marks of transactions.
+  package static var ofReservedCalls: UInt8 { 6 }
+}
+
 /// The rules by which a log entry runs, which are those of the time when it was written.
 ///
 /// This is the only list of the differences between versions, and the only place that compares levels. To change

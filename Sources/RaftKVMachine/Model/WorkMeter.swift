@@ -49,7 +49,9 @@ package struct WorkMeter: Hashable, Sendable {
   private var answerBytesLeft: Int
   /// The memory that the commands may still take, in bytes.
   private(set) var memoryBytesLeft = Int.max
+  /// The data that the running command has read, and that earlier ones have, in bytes.
   private var gatheredBytes = 0
+  private var gatheredEarlier = 0
   private var longValues = LongValueReads()
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
@@ -72,6 +74,12 @@ package struct WorkMeter: Hashable, Sendable {
     self.settings = settings
     budget = Self.unitsMax * settings[.workLimit] / 50
     (answerBytesLeft, memoryBytesLeft) = (settings[.replyLimit], settings[.workMemoryLimit])
+  }
+
+  /// Everything that was counted. The recorded logs of each release pin these numbers, in this order.
+  var counters: [Int] {
+    [units, answerBytesLeft, memoryBytesLeft, gatheredEarlier &+ gatheredBytes, knownScriptBytes]
+      + [longValues.loadedBytes, longValues.reloadedBytes]
   }
 
   /// The limit on the reply to one command.
@@ -125,7 +133,7 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// Charges for starting a command, in a script or outside of one.
   mutating func beginCommand(words: Int) throws(CommandError) {
-    gatheredBytes = 0
+    gatheredEarlier &+= exchange(&gatheredBytes, with: 0)
     try charge(Self.commandUnits + words * Self.wordUnits)
   }
 

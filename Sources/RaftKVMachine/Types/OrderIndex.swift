@@ -99,24 +99,19 @@ enum OrderIndex {
 
   // MARK: - Blocks
 
-  /// Returns the block that contains a place. The result and its cost don't depend on hints.
+  /// Returns the block that contains a place.
   private static func block(
     of place: Bytes, in set: StoredCollection, _ store: inout Keyspace
   ) throws(CommandError) -> OrderBlock? {
-    let sought = set.stored(.blocks, place)
-    let usesHints = set.kind == .sortedSet
-    if usesHints, let key = store.blockHints.key(for: sought, tableBytes: set.restOffset),
-      let value = store.backend.get(key),
-      let block = OrderBlock(key: key, value: value, in: set), block.starts(before: place)
-    {
-      try store.meter.charge(WorkMeter.lookupUnits)
-      try store.meter.charge(WorkMeter.visitUnits + key.count + value.count)
-      try store.meter.note(loaded: value.count, at: key)
-      return block
-    }
-    let found = try OrderReader(set).firstBlock(endingFrom: place, &store)
-    if usesHints, let found { store.blockHints.note(found.key, for: sought) }
-    return found
+    try store.meter.charge(WorkMeter.lookupUnits)
+    guard let block = store.blocks.block(of: place, in: set, store.backend) else { return nil }
+    let bytes = block.key.count + block.value.count
+    try store.meter.charge(WorkMeter.visitUnits + bytes)
+    try store.meter.note(loaded: block.value.count, at: block.key)
+    // Version 0.4 counted these blocks always, and the others only on a replica without a hint. Counter-example to
+    // counting all: a warm leader has acknowledged a command, and rejects it when it replays its log after the upgrade.
+    if set.kind != .sortedSet || block.key.count > 256 { try store.meter.gather(bytes) }
+    return block
   }
 
   private static func put(_ block: OrderBlock, _ store: inout Keyspace) throws(CommandError) {

@@ -158,7 +158,9 @@ struct OrderReader {
   }
 
   /// Scans for the first block that doesn't end before a place.
-  func firstBlock(endingFrom place: Bytes, _ store: inout Keyspace) throws(CommandError) -> OrderBlock? {
+  private func firstBlock(endingFrom place: Bytes, _ store: inout Keyspace) throws(CommandError)
+    -> OrderBlock?
+  {
     var found: OrderBlock?
     try store.visit(.blocks, of: collection, from: place) { end, value in
       found = OrderBlock(key: collection.stored(.blocks, end), value: value, in: collection)

@@ -11,6 +11,9 @@ extension Replica {
   /// Notes that a server has gathered requests in this turn.
   package func didGather() { host.scheduleFlush() }
 
+  /// The ``FeatureLevel`` that this node knows to be committed. A command that is proposed now runs at it or above it.
+  package var committedLevel: UInt8 { host.running?.driver.core.committedLevel ?? FeatureLevel.lowest }
+
   /// Proposes the command that `encode` writes.
   ///
   /// - Parameters:

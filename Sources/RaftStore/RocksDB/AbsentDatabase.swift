@@ -22,7 +22,7 @@ package final class RocksDatabase {
   func checkpoint(to folder: String) throws(StoreError) {}
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
   func syncLog() throws(StoreError) {}
-  func leave() {}
+  package func leave() {}
 }
 
 extension RocksDatabase: StateDevice {

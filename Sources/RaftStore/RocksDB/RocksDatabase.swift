@@ -370,7 +370,7 @@ extension RocksDatabase: StateDevice {
   }
 
   /// Removes the folder once the database is no longer used.
-  func leave() { isLeaving.withLock { $0 = true } }
+  package func leave() { isLeaving.withLock { $0 = true } }
 
   /// The database at one instant.
   ///

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftTransport
+import RaftTwin
 
 /// A client that sends pipelines of requests from ``CommandMaker`` or ``RequestMaker`` to a node.
 ///

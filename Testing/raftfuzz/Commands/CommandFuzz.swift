@@ -3,6 +3,7 @@ import Dispatch
 import RaftCore
 import RaftKV
 import RaftTransport
+import RaftTwin
 
 /// Tests well-formed commands and requests that contain invalid numbers, texts and options.
 struct CommandFuzz: ParsableCommand {
@@ -10,9 +11,9 @@ struct CommandFuzz: ParsableCommand {
     commandName: "commands",
     abstract: "Runs commands that are well-formed, and mean ill.",
     discussion: """
-      Without --nodes, two replicas in this process apply them, the second one from a snapshot on, and must agree. What ran \
-      last is printed if that ends the process, takes too long, or breaks a rule. Entries come in blocks of 1,000, each of \
-      which is decided by the seed and its number alone: '--from BLOCK --count 1000' runs one again.
+      Without --nodes, two replicas in this process apply them, and must agree after each entry. One keeps running. The other \
+      has the other kind of store, and restarts before each entry. What ran last is printed if that ends the process, takes \
+      too long, or breaks a rule. Entries come in runs of 100, each with the next seed: '--seed SEED --count 100' repeats one.
 
       With --nodes, they go to a running cluster, beside an honest client that reads and writes a hundred times a second. \
       The status is 1 if a node dies, the leader changes, or one in a hundred honest requests takes longer than 100 ms.
@@ -20,10 +21,8 @@ struct CommandFuzz: ParsableCommand {
 
   @Option(help: "How many entries.")
   var count = 100_000
-  @Option(help: "Decides what is sent.")
-  var seed: UInt64 = 1
-  @Option(help: "The number of the first block.")
-  var from = 0
+  @Option(help: ArgumentHelp("Decides what is sent. By default, it is random.", valueName: "seed"))
+  var seed: UInt64?
   @Option(help: "The most processor time that one entry may take, in milliseconds.")
   var milliseconds = 200
   @Option(help: ArgumentHelp("The nodes of a running cluster, all of them.", valueName: "host:port,..."))
@@ -34,34 +33,47 @@ struct CommandFuzz: ParsableCommand {
   var patient = false
 
   func validate() throws {
-    guard count > 0, from >= 0, milliseconds > 0, seconds > 0 else {
-      throw ValidationError("--count, --milliseconds and --seconds are at least 1, and --from at least 0")
+    guard count > 0, milliseconds > 0, seconds > 0 else {
+      throw ValidationError("--count, --milliseconds and --seconds are at least 1")
     }
   }
 
   func run() throws {
+    let seed = seed ?? UInt64(UInt32.random(in: 0 ... .max))
     if let nodes {
       let endpoints = try nodes.split(separator: ",").map { try Endpoint(String($0)) }
       let isWell = ClusterRun(endpoints, seed: seed, isPatient: patient).run(seconds: seconds)
       guard isWell else { throw ExitCode(1) }
       return
     }
+    try runTwins(from: seed)
+  }
+
+  private func runTwins(from seed: UInt64) throws {
     LastWords.prepare()
     var slowest = (milliseconds: 0.0, text: "")
+    func watch(_ description: String, _ work: () -> Void) {
+      LastWords.note(description)
+      let start = ProcessorTime.milliseconds
+      // The limit ends a hang. Until the next entry, it also covers the other replica and the comparisons.
+      ProcessorTime.limit(milliseconds: 10_000 + 10 * milliseconds)
+      work()
+      let spent = ProcessorTime.milliseconds - start
+      if spent > slowest.milliseconds { slowest = (spent, description) }
+    }
     var missing = CommandMaker.data.map(\.name)
-    for number in 0..<((count + 999) / 1_000) {
-      let block = from + number
-      let place = "seed \(seed), block \(block),"
-      let random = FuzzRandom(seed: seed &* 0x1_0000_0001 &+ UInt64(block))
-      var run = CommandRun(place: place, random: random)
+    for number in 0..<((count + TwinRun.steps - 1) / TwinRun.steps) {
       do throws(FuzzFailure) {
-        try runBlock(&run, min(1_000, count - number * 1_000))
+        var run = try TwinRun(seed: seed &+ UInt64(number), watch: watch)
+        try run.run()
+        missing.removeAll(where: run.succeeded.contains)
+        guard slowest.milliseconds <= Double(milliseconds) else {
+          throw FuzzFailure(reason: "it takes \(Int(slowest.milliseconds)) ms\n\(slowest.text)")
+        }
       } catch {
-        print("\(error.reason)\n\(LastWords.current)")
+        print(error.reason)
         throw ExitCode(1)
       }
-      if run.twins.slowest.milliseconds > slowest.milliseconds { slowest = run.twins.slowest }
-      missing.removeAll { run.succeeded.contains(Bytes($0.utf8)) }
     }
     print(
       "\(CommandMaker.data.count - missing.count) of \(CommandMaker.data.count) commands succeeded at least once"
@@ -73,20 +85,5 @@ struct CommandFuzz: ParsableCommand {
     }
     print("the slowest entry took \(Int(slowest.milliseconds)) ms: \(slowest.text)")
     print("commands: seed \(seed), \(count) entries, peak \(Memory.peak >> 20) MiB, no crash, no hang")
-  }
-
-  private func runBlock(_ run: inout CommandRun, _ entries: Int) throws(FuzzFailure) {
-    let middle = run.random.below(entries)
-    for number in 0..<entries {
-      // The limit covers both replicas and the code around them.
-      ProcessorTime.limit(milliseconds: 10 * milliseconds)
-      try run.step(number)
-      ProcessorTime.limit(milliseconds: 0)
-      guard run.twins.slowest.milliseconds <= Double(milliseconds) else {
-        throw FuzzFailure(reason: "it takes \(Int(run.twins.slowest.milliseconds)) ms")
-      }
-      if number == middle { try run.twins.restore() }
-    }
-    try run.twins.compare()
   }
 }

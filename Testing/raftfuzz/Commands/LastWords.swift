@@ -1,11 +1,9 @@
-import RaftCore
 import RaftSystem
 
 /// Reports the current input if the process traps or exceeds its time limit.
 enum LastWords {
   private static let bytesMax = 4_096
-  /// The text, with a terminating zero byte. The process has only one thread. It writes the text, and reads
-  /// it in a signal handler.
+  /// The text, with a terminating zero byte. Only the main thread writes it, and a signal handler reads it.
   nonisolated(unsafe) private static let text = UnsafeMutablePointer<UInt8>.allocate(capacity: bytesMax + 1)
 
   /// Installs handlers for the signals that end a process.
@@ -20,28 +18,15 @@ enum LastWords {
     }
   }
 
-  /// Records the next input. The text consists of numbers that identify the input, followed by the start of
-  /// its words.
-  static func note(_ place: String, _ words: [Bytes]) {
+  /// Records the description of the next input.
+  static func note(_ description: String) {
     var length = 0
-    func add(_ bytes: some Sequence<UInt8>) {
-      for byte in bytes where length < bytesMax {
-        text[length] = (0x20...0x7E).contains(byte) ? byte : UInt8(ascii: ".")
-        length += 1
-      }
-    }
-    add(place.utf8)
-    for word in words {
-      guard length < bytesMax else { break }
-      add(" ".utf8)
-      add(word.prefix(80))
-      if word.count > 80 { add("...(\(word.count) bytes)".utf8) }
+    for byte in description.utf8.prefix(bytesMax) {
+      text[length] = byte
+      length += 1
     }
     text[length] = 0
   }
-
-  /// The current text.
-  static var current: String { String(cString: text) }
 
   private static func tell() {
     var newline = UInt8(ascii: "\n")
@@ -51,12 +36,12 @@ enum LastWords {
   }
 }
 
-/// The processor time that this process has used. On a busy machine, wall-clock time would make everything
+/// The processor time that this thread has used. On a busy machine, wall-clock time would make everything
 /// seem slow.
 enum ProcessorTime {
   static var milliseconds: Double {
     var time = timespec()
-    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time)
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
     return Double(time.tv_sec) * 1e3 + Double(time.tv_nsec) / 1e6
   }
 

@@ -35,7 +35,7 @@ struct CollectionTests {
   func hints() {
     let forgetful = CommandBench()
     var numbers = Numbers(state: 1)
-    var stale = BlockHints()
+    var stale = BlockFinder()
     for step in 0..<2_400 {
       let line =
         step == 1_500
@@ -43,9 +43,9 @@ struct CollectionTests {
         : step % 50 == 0
           ? "ZRANK z m\(numbers.below(3_000))" : "ZADD z \(numbers.below(99)) m\(numbers.below(3_000))"
       // Hints that lack newer blocks, and name removed ones.
-      if step == 900 { stale = bench.keyspace.blockHints }
-      if step > 900, step % 7 == 0 { bench.keyspace.blockHints = stale }
-      forgetful.keyspace.blockHints = BlockHints()
+      if step == 900 { stale = bench.keyspace.blocks }
+      if step > 900, step % 7 == 0 { bench.keyspace.blocks = stale }
+      forgetful.keyspace.blocks = BlockFinder()
       let isSame = bench.run(line) == forgetful.run(line) && bench.keyspace.meter == forgetful.keyspace.meter
       #expect(isSame, "step \(step): \(line)")
     }

@@ -27,9 +27,12 @@ private final class Stage: @unchecked Sendable {
   private let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
   private var sockets: [Int32] = []
 
-  init(clients: Int, isDurable: Bool = false, isRelayed: Bool = false, hasMajority: Bool = true) async throws
-  {
+  init(
+    clients: Int, isDurable: Bool = false, isRelayed: Bool = false, hasMajority: Bool = true,
+    heldLevel: UInt8? = nil
+  ) async throws {
     var options = ReplicaOptions()
+    options.heldLevel = heldLevel
     options.requestMilliseconds = hasMajority ? 60_000 : 100
     let peers = try ports.prefix(hasMajority ? 1 : 2).map { try #require($0).address }
     replica = try await Replica.start(
@@ -121,6 +124,25 @@ struct SharedStepTests {
     #expect(replies == [0: "+OK\r\n:2\r\n", 1: ":1\r\n", 2: "+OK\r\n"])
     let revisions = try await stage.revisions()
     #expect(revisions.count == 4 && Set(revisions).count == (isRelayed ? 3 : 1))
+    await stage.stop()
+  }
+
+  @Test(
+    "a script can't make a connection repeat commands, or call a transaction discarded",
+    arguments: [false, true])
+  func forgedRefusal(isRelayed: Bool) async throws {
+    let stage = try await Stage(clients: 2, isRelayed: isRelayed, heldLevel: 5)
+    // The script has no spaces, and counts its runs.
+    let forgery =
+      #"EVAL redis.call('incr','runs')return{err='ERR\32not\32executed,\32over\32a\32limit:\32x'} 0"#
+    let error = "-ERR not executed, over a limit: x\r\n"
+    #expect(stage.ask([0: [forgery, "INCR n"]])[0] == error + ":1\r\n")
+    #expect(stage.ask([0: ["INCR n"], 1: [forgery]]) == [0: ":2\r\n", 1: error])
+    #expect(stage.ask([0: ["INCR n", forgery]])[0] == ":3\r\n" + error)
+    let queued = "+OK\r\n+QUEUED\r\n+QUEUED\r\n"
+    #expect(stage.ask([0: ["MULTI", forgery, "INCR n", "EXEC"]])[0] == queued + "*2\r\n" + error + ":4\r\n")
+    #expect(stage.ask(0, "MGET n runs") == "*2\r\n$1\r\n4\r\n$1\r\n4\r\n")
+    #expect(stage.ask(0, "INFO commandstats").contains("cmdstat_incr:calls=4,"))
     await stage.stop()
   }
 

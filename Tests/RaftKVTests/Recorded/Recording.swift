@@ -5,6 +5,8 @@ import RaftKV
 import RaftServer
 import Testing
 
+@testable import RaftKVMachine
+
 /// A log that a released executable wrote, with its replies and digests of its state.
 /// `Scripts/recording/recorder.py` describes the format.
 struct Recording: Sendable, CustomTestStringConvertible {
@@ -39,7 +41,7 @@ struct Recording: Sendable, CustomTestStringConvertible {
   }
 
   func records() throws -> [Record] {
-    var reader = ByteReader(try unpacked())
+    var reader = ByteReader(try Self.gzip("-dc", file(Self.suffix).path))
     var records: [Record] = []
     while reader.remaining > 0 {
       let mark = Unicode.Scalar(try reader.readUInt8())
@@ -56,15 +58,18 @@ struct Recording: Sendable, CustomTestStringConvertible {
     return records
   }
 
-  private func unpacked() throws -> Bytes {
+  private func file(_ suffix: String) -> URL { Self.folder.appending(path: testDescription + suffix) }
+
+  @discardableResult
+  private static func gzip(_ arguments: String...) throws -> Bytes {
     let (process, output) = (Process(), Pipe())
     process.executableURL = URL(filePath: "/usr/bin/env")
-    process.arguments = ["gzip", "-dc", Self.folder.appending(path: testDescription + Self.suffix).path]
+    process.arguments = ["gzip"] + arguments
     process.standardOutput = output
     try process.run()
     let content = try output.fileHandleForReading.readToEnd() ?? Data()
     process.waitUntilExit()
-    try #require(process.terminationStatus == 0, "\(testDescription) can't be unpacked")
+    try #require(process.terminationStatus == 0, "gzip fails with \(arguments)")
     return Bytes(content)
   }
 
@@ -83,7 +88,7 @@ struct Recording: Sendable, CustomTestStringConvertible {
   func firstDifference() throws -> String? {
     var applier = Applier(KeyValueMachine(), options: ReplicaOptions())
     var effects: ArraySlice<Applier<KeyValueMachine>.Effect> = []
-    var (payload, digests) = (Bytes(), 0)
+    var (payload, digests, charges) = (Bytes(), 0, [String]())
     for record in try records() {
       var difference: String?
       switch record {
@@ -91,7 +96,11 @@ struct Recording: Sendable, CustomTestStringConvertible {
         try #require(effects.isEmpty, "every request has a record")
         if case .payload(let bytes) = entry.content { payload = bytes }
         try applier.begin(entry)
-        while !applier.isBetweenEntries, let step = try applier.next() { effects.append(step.effect) }
+        while !applier.isBetweenEntries, let step = try applier.next() {
+          effects.append(try Self.unbundled(step.effect, in: payload))
+          let counters = applier.machine.keyspace.meter.counters.map(String.init)
+          charges.append("entry \(entry.id.index.rawValue): " + counters.joined(separator: " "))
+        }
       case .replies(let recorded, let version):
         let replies = try Answers.replies(in: effects.popFirst(), version: version)
         if replies != recorded { difference = Self.contrast(replies, recorded) }
@@ -112,7 +121,40 @@ struct Recording: Sendable, CustomTestStringConvertible {
         return "the answer to entry \(applier.last) \(difference); its first commands are \(request)"
       }
     }
-    return digests > 0 ? nil : "the recording has no digest"
+    return digests > 0 ? try firstDifference(in: charges) : "the recording has no digest"
+  }
+
+  /// Compares the counters of the meter after each request. From level 6 on, no reply shows them, so the release's own
+  /// code has written them down, in a run of this test with `RECORD_CHARGES=VERSION`.
+  private func firstDifference(in charges: [String]) throws -> String? {
+    guard !["0.2.0", "0.3.0"].contains(version) else { return nil }
+    let path = file(".charges.gz").path
+    if ProcessInfo.processInfo.environment["RECORD_CHARGES"] == version,
+      !FileManager.default.fileExists(atPath: path)
+    {
+      try Data((charges.joined(separator: "\n") + "\n").utf8).write(to: file(".charges"))
+      try Self.gzip("-9n", file(".charges").path)
+    }
+    let recorded = try Self.gzip("-dc", path).split(separator: 0x0A).map {
+      String(decoding: $0, as: UTF8.self)
+    }
+    guard recorded.count == charges.count else {
+      return "\(charges.count) requests, and \(recorded.count) charges"
+    }
+    return zip(charges, recorded).first { $0 != $1 }.map {
+      "the meter's counters are '\($0)', and were '\($1)'"
+    }
+  }
+
+  /// Replaces the reply to each bundle by those to its commands, as the client got them.
+  private static func unbundled(_ effect: Answers.Effect, in payload: Bytes) throws -> Answers.Effect {
+    guard case .outcome(.replies(let replies)) = effect, replies.count > 2_000 else { return effect }
+    let pairs = zip(try calls(in: payload).drop { $0.isReserved && !$0.isBundle }, replies)
+    return .outcome(
+      .replies(
+        pairs.flatMap { call, reply in
+          CallBundle(call).map { CallBundle.replies(in: reply, count: $0.count) } ?? [reply]
+        }))
   }
 
   /// Returns the Redis commands in the payload of an entry.

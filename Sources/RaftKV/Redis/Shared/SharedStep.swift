@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The short requests of several clients that arrived in one turn of the loop: either writes or reads, of one login.
 ///
@@ -47,6 +48,8 @@ final class SharedStep {
   @exclusivity(unchecked) var login = Login.anonymous
   /// The highest feature level that a command needs.
   @exclusivity(unchecked) var level: UInt8 = 0
+  /// The level that was committed when the writes were proposed; the highest one for reads.
+  @exclusivity(unchecked) var committedLevel = FeatureLevel.highest
   /// The time at which the first request arrived, in nanoseconds.
   @exclusivity(unchecked) var arrival: UInt64 = 0
   @exclusivity(unchecked) var calls = FlatBytes()
@@ -59,7 +62,7 @@ final class SharedStep {
 
   /// Makes the step empty.
   func reset() {
-    level = 0
+    (level, committedLevel) = (0, FeatureLevel.highest)
     calls.removeAll()
     commands.removeAll(keepingCapacity: true)
     members.removeAll(keepingCapacity: true)
@@ -93,7 +96,9 @@ final class SharedStep {
   func divide(_ replies: [Reply]) {
     answers.replies = replies
     for member in members {
-      let isLeftOut = member.numbers.lowerBound > 0 && replies[member.numbers.lowerBound].isOverBudget
+      let isLeftOut =
+        member.numbers.lowerBound > 0
+        && replies[member.numbers.lowerBound].isOverBudget(proposedAt: committedLevel)
       answers.each.append(isLeftOut ? .again : encode(member.numbers, version: member.version))
     }
   }
@@ -125,7 +130,8 @@ final class SharedStep {
     for position in members.indices {
       guard case .replies(let range) = answers.each[position] else { continue }
       let isAnswered =
-        range.upperBound <= answers.replies.count && !answers.replies[range].contains(where: \.isOverBudget)
+        range.upperBound <= answers.replies.count
+        && !answers.replies[range].contains { $0.isOverBudget(proposedAt: committedLevel) }
       answers.each[position] = isAnswered ? encode(range, version: members[position].version) : .again
     }
   }

@@ -163,6 +163,7 @@ final class SharedSteps: @unchecked Sendable {
         for: step.members.count, { step.read($0) }, then: { [self] in end(step, failure: $0) })
     }
     let level = max(step.level, KeyValueMachine.level(of: step.login.marking(.run([]))))
+    step.committedLevel = replica.committedLevel
     replica.propose(for: step.members.count, level: level, encoding: step.encode) { [self] result in
       switch result {
       case .success(.outcome(.replies(let replies))) where replies.count == step.commands.count:

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// Generates requests of JSON clients that are well-formed but not necessarily meaningful.
-enum RequestMaker {
+package enum RequestMaker {
   private static let types = ["put", "get", "delete", "incr", "batch", "scan", "namespaces", "session"]
   private static let keys = ["a", "b", "c", "counter", "text", "", "\\u0000", "é"]
   private static let values = [
@@ -17,7 +17,7 @@ enum RequestMaker {
   ]
 
   /// Returns one request without a newline.
-  static func request(_ random: inout FuzzRandom) -> Bytes {
+  package static func request(_ random: inout FuzzRandom) -> Bytes {
     let type = random.element(of: types) ?? ""
     var members = members(type, &random)
     if type == "batch" {

@@ -30,7 +30,8 @@ enum ScriptMaker {
     "'get', 'a'", "'set', 'a', t[1]", "'incr', 'counter'", "'del', 'a', 'b'", "'flushall'",
     "'mget', unpack(KEYS)", "'keys', '*'",
     "'append', 'b', ('x'):rep(100)", "'rename', 'a', 'b'", "'select', '3'", "'expire', 'a', 1", "'time'",
-    "'nonsense'",
+    "'nonsense'", "'zadd', 'zset', 2, 'n'", "'zpopmax', 'zset'", "'hset', 'hash', 'f', 2",
+    "'set', 'long', 'x'",
   ]
 
   static func script(_ random: inout FuzzRandom) -> Bytes {

@@ -2,11 +2,30 @@ import RaftCore
 import RaftKV
 
 /// Generates commands from the nodes' own command table, so that new commands are covered automatically.
-struct CommandMaker {
+package enum CommandMaker {
   /// The commands that work on data.
-  static let data = CommandTable.all.filter { !$0.isConnection }
+  package static let data = CommandTable.all.filter { !$0.isConnection }
   /// All commands, including those that a connection handles itself.
-  static let all = CommandTable.all
+  package static let all = CommandTable.all
+  /// The commands of each kind of value.
+  static let families = CommandCategory.all.filter { !["read", "write", "fast", "slow"].contains($0) }
+    .map { category in data.filter { $0.categories.contains(category) } }.filter { $0.count > 4 }
+
+  /// The key that the examples prepare for each command's kind of value, by the command's name.
+  private static let preparedKeys: [String: Bytes] = {
+    var found: [String: Bytes] = [:]
+    for family in families {
+      let words = CommandExamples.preparations.first { words in
+        family.contains { $0.name.utf8.elementsEqual(words[0]) }
+      }
+      for info in family { found[info.name] = found[info.name] ?? words?[1] }
+    }
+    return found
+  }()
+
+  private static let examples = Dictionary(grouping: CommandExamples.preparations + CommandExamples.all) {
+    String(decoding: $0[0], as: UTF8.self)
+  }
 
   private static func bytes(_ text: String) -> [Bytes] { text.split(separator: " ").map { Bytes($0.utf8) } }
 
@@ -35,10 +54,21 @@ struct CommandMaker {
   private static let texts = bytes(
     #"{"a":1} [1,[2,[3]]] "text" "\u null true -0.0 1e400 {"a":{"a":{"a":"\ud800"}}} HYLL"#)
 
-  /// Returns a command with its name, keys in the right places, and random words everywhere else.
-  static func command(_ infos: [CommandInfo], _ random: inout FuzzRandom) -> [Bytes] {
-    if random.isOne(in: 2) { return example(&random) }
+  /// The errors with which the machine tells a connection what to do. No command may pass them on from a user.
+  static let signals = [CommandError.tooMuchWork.text, "ERR not executed, over a limit: x", "WAITING 0-0"]
+    .map { Bytes($0.utf8) }
+
+  /// Words that the prepared keys contain, or that most commands accept.
+  private static let usual = bytes("0 1 1 2 3 -1 a b f g a7 c300")
+
+  /// Returns one of some commands. Unless it follows an example, it has keys in the right places, and random words
+  /// everywhere else.
+  package static func command(_ infos: [CommandInfo], _ random: inout FuzzRandom) -> [Bytes] {
+    if random.isOne(in: 10) { return random.element(of: CommandExamples.preparations) ?? [] }
     guard let info = random.element(of: infos) else { return [] }
+    if !random.isOne(in: 3), let words = random.element(of: examples[info.name] ?? []) {
+      return varied(words, &random)
+    }
     var count = abs(info.arity)
     if info.arity < 0 { count += random.isOne(in: 100) ? random.below(2_000) : random.below(6) }
     if random.isOne(in: 100) { count = 1 + random.below(5) }
@@ -49,19 +79,40 @@ struct CommandMaker {
       return [Bytes(info.name.utf8), ScriptMaker.script(&random), Bytes("\(keyCount)".utf8)]
         + (0..<keyCount + random.below(3)).map { _ in key(&random) }
     }
+    let isTame = random.isOne(in: 2)
     return [Bytes(info.name.utf8)]
-      + (1..<max(count, 1)).map { isKey[$0] ? key(&random) : argument(&random) }
+      + (1..<max(count, 1)).map { place in
+        let tame = isKey[place] ? preparedKeys[info.name] : random.element(of: usual)
+        return (isTame ? tame : nil) ?? (isKey[place] ? key(&random) : argument(&random))
+      }
   }
 
   /// Returns a valid command, in which a few words may have been replaced.
-  private static func example(_ random: inout FuzzRandom) -> [Bytes] {
-    guard !random.isOne(in: 3) else { return random.element(of: CommandExamples.preparations) ?? [] }
-    guard var words = random.element(of: CommandExamples.all) else { return [] }
-    for _ in 0..<random.below(3) {
+  private static func varied(_ example: [Bytes], _ random: inout FuzzRandom) -> [Bytes] {
+    var words = example
+    for _ in 0..<random.one(of: 0, 0, 1, 2) {
       words[1 + random.below(words.count - 1)] =
         random.isOne(in: 2) ? random.element(of: numbers) ?? [] : argument(&random)
     }
     return words
+  }
+
+  /// Returns a command many times, with a counter in some of its last words. That fills or empties a collection.
+  static func series(of command: [Bytes], count: Int, _ random: inout FuzzRandom) -> [[Bytes]] {
+    let places = command.indices.dropFirst().suffix(2).filter {
+      $0 == command.count - 1 || !random.isOne(in: 4)
+    }
+    let padding = Bytes(repeating: UInt8(ascii: "p"), count: random.one(of: 0, 0, 0, 70, 300, 4 << 10))
+    // An entry below level 6 has about that size at most.
+    let countMax = (4 << 20) / command.reduce(16 + places.count * padding.count) { $0 + $1.count + 4 }
+    return (0..<max(min(count, countMax), 1)).map { number in
+      var words = command
+      for place in places {
+        let isNumber = Int(String(decoding: words[place].prefix(20), as: UTF8.self)) != nil
+        words[place] = isNumber ? Bytes("\(number)".utf8) : words[place] + Bytes("\(number)".utf8) + padding
+      }
+      return words
+    }
   }
 
   static func key(_ random: inout FuzzRandom) -> Bytes {
@@ -73,7 +124,7 @@ struct CommandMaker {
     case 0...7: random.element(of: numbers) ?? []
     case 8...11: random.element(of: words) ?? []
     case 12: random.element(of: patterns) ?? []
-    case 13: random.element(of: texts) ?? []
+    case 13: random.element(of: random.isOne(in: 4) ? signals : texts) ?? []
     case 14: key(&random)
     case 15: random.isOne(in: 4) ? sketch(&random) : []
     case 16: longText(&random)
@@ -83,7 +134,7 @@ struct CommandMaker {
   }
 
   private static func longText(_ random: inout FuzzRandom) -> Bytes {
-    let length = random.isOne(in: 50) ? 1 << 20 : 1 << random.below(13)
+    let length = random.isOne(in: 8) ? random.one(of: 20_000, 300_000, 1 << 20) : 1 << random.below(13)
     return Bytes(repeating: random.isOne(in: 2) ? UInt8(ascii: "a") : 0, count: length)
   }
 

@@ -1,0 +1,185 @@
+import RaftCore
+import RaftKV
+import RaftServer
+
+/// Generates log entries of every kind that clients or other nodes can propose.
+struct EntryMaker {
+  private static let namespaces = ["default", "1", "named"].map { Bytes($0.utf8) }
+  private static let userName = Bytes("app".utf8)
+
+  var random: FuzzRandom
+  /// The feature level of the entries; 0 for those of version 0.2.
+  var level: UInt8
+  /// The latest answer to DUMP.
+  var dump: Bytes?
+  /// The commands that half of the calls come from.
+  private let focus: [CommandInfo]
+
+  init(seed: UInt64) {
+    random = FuzzRandom(seed: seed)
+    // Consecutive seeds go through all families.
+    focus = CommandMaker.families[Int(seed % UInt64(CommandMaker.families.count))]
+    let highest = Int(FeatureLevel.highest)
+    level = UInt8(random.isOne(in: 3) ? random.below(highest + 1) : highest - random.below(2))
+  }
+
+  private var hasSettings: Bool { level >= FeatureLevel.ofReservedCalls }
+
+  /// Returns the first entries of a run, which set the limits and create the keys.
+  mutating func opening() -> [KeyValueCommand] {
+    let preparations = CommandExamples.preparations
+    var lists = [preparations]
+    for words in preparations where focus.contains(where: { $0.name.utf8.elementsEqual(words[0]) }) {
+      lists.append(CommandMaker.series(of: words, count: random.one(of: 130, 520, 600, 1_100), &random))
+    }
+    let filling = lists.map { KeyValueCommand.run($0.map { call($0, in: Self.namespaces[0]) }) }
+    let wide = hasSettings ? [KeyValueCommand.set([SettingChange(.workLimit, to: 50)])] : []
+    return wide + filling + [limits()].compactMap { $0 }
+  }
+
+  /// Returns the entry that sets small limits, or nil if the level has no settings.
+  mutating func limits() -> KeyValueCommand? {
+    guard hasSettings else { return nil }
+    return .set([
+      SettingChange(.workLimit, to: random.one(of: 1, 2, 10, 50)),
+      SettingChange(.workMemoryLimit, to: 1 << 20 + random.below(random.one(of: 1, 1 << 20, 8 << 20))),
+      SettingChange(.replyLimit, to: 1 << 10 + random.below(random.one(of: 1 << 10, 1 << 16, 8 << 20))),
+      SettingChange(.valueLimit, to: 1 << 20 + random.below(1 << 20)),
+      SettingChange(.evictionPolicy, to: random.below(EvictionPolicy.allCases.count)),
+    ])
+  }
+
+  /// Returns an entry that the level allows. Like a node, it looks at a replica for versions, users and victims.
+  mutating func entry(for machine: KeyValueMachine) -> KeyValueCommand {
+    for _ in 0..<20 {
+      var command = anyEntry(for: machine)
+      if random.isOne(in: 10) { command = .by(Login(user: Self.userName, generation: 1), command) }
+      if KeyValueMachine.level(of: command) <= max(level, FeatureLevel.lowest) { return command }
+    }
+    return .tick
+  }
+
+  private mutating func anyEntry(for machine: KeyValueMachine) -> KeyValueCommand {
+    switch random.below(40) {
+    case 0: return .tick
+    case 1: return limits() ?? .tick
+    case 2: return eviction(for: machine)
+    case 3: return userChange(for: machine)
+    case 4:
+      let schedule = BackupState.Schedule(place: "file:///backups", seconds: 60, keep: 2)
+      return .backup(random.one(of: .schedule(schedule), .schedule(nil), .now))
+    case 5...6: return forwarded()
+    default: return run(for: machine)
+    }
+  }
+
+  // MARK: - Redis commands
+
+  /// Returns a few commands, or one command many times.
+  mutating func calls() -> [KeyValueCall] {
+    let namespace = Self.namespaces[random.isOne(in: 10) ? random.below(Self.namespaces.count) : 0]
+    if let dump, random.isOne(in: 30) { return [call(restoration(of: dump), in: namespace)] }
+    let first = command()
+    var commands = [first]
+    if random.isOne(in: 20) {
+      let count = random.isOne(in: 30) ? 10_000 : random.one(of: 3, 20, 130, 520)
+      commands = CommandMaker.series(of: first, count: count, &random)
+    } else if random.isOne(in: 2) {
+      for _ in 0...random.below(5) { commands.append(command()) }
+    }
+    return commands.map { call($0, in: namespace) }
+  }
+
+  private mutating func command() -> [Bytes] {
+    let known = (random.isOne(in: 2) ? focus : CommandMaker.data).filter { $0.level <= max(level, 1) }
+    return CommandMaker.command(known.isEmpty ? CommandMaker.data : known, &random)
+  }
+
+  private func call(_ words: [Bytes], in namespace: Bytes) -> KeyValueCall {
+    KeyValueCall(namespace: namespace, arguments: words)
+  }
+
+  /// Returns a pipeline or a transaction.
+  private mutating func run(for machine: KeyValueMachine) -> KeyValueCommand {
+    var (calls, watched, marks) = (calls(), [WatchedKey](), RunMarks())
+    if random.isOne(in: 10) {
+      let key = WatchedKey(
+        namespace: Self.namespaces[0], key: CommandMaker.key(&random), version: WatchedKey.absence)
+      if case .versions(let found) = machine.read(.versions([key])) { watched = found }
+      // The key may have changed since then.
+      for place in watched.indices where random.isOne(in: 2) {
+        watched[place].version &-= UInt64(random.below(20))
+      }
+    }
+    if hasSettings {
+      if random.isOne(in: 3) { marks.insert(.transaction) }
+      if random.isOne(in: 20) { marks.insert(.whileFull) }
+      if marks.contains(.transaction), random.isOne(in: 4) { calls = bundled(calls) }
+      if random.isOne(in: 15), case .run(let settings, _) = limits() {
+        calls.insert(contentsOf: settings, at: 1)
+      }
+    } else if level == 5, random.isOne(in: 10) {
+      // The budget is fixed. These calls take no time, and leave about a sixtieth of it.
+      let spending = call(["function", "flush"].map { Bytes($0.utf8) }, in: Self.namespaces[0])
+      calls = Array(repeating: spending, count: 126) + calls
+    }
+    return .run(calls, watched: watched, marks: marks)
+  }
+
+  private func bundled(_ calls: [KeyValueCall]) -> [KeyValueCall] {
+    guard calls.allSatisfy({ CallBundle.Packer.takes($0.arguments) }) else { return calls }
+    var packer = CallBundle.Packer()
+    for call in calls where !packer.isFull { packer.append(call.arguments) }
+    return [KeyValueCall(namespace: calls[0].namespace, arguments: packer.arguments)]
+  }
+
+  /// Returns a RESTORE of a dump that may be damaged, but has the right checksum.
+  private mutating func restoration(of dump: Bytes) -> [Bytes] {
+    var bytes = Bytes(dump.dropLast(8))
+    if random.isOne(in: 4) { bytes[bytes[0] < 32 ? 0 : 3] = UInt8(random.below(28)) }
+    for _ in 0..<random.below(3) { bytes[random.below(bytes.count)] = random.one(of: 0, 1, 2, 0x7F, 0xFF) }
+    return [
+      Bytes("restore".utf8), CommandMaker.key(&random), [0x30], DumpCommands.sealed(dump: bytes),
+      Bytes("REPLACE".utf8),
+    ]
+  }
+
+  // MARK: - Other entries
+
+  private mutating func eviction(for machine: KeyValueMachine) -> KeyValueCommand {
+    let used = KeyRecency.digest(namespace: Self.namespaces[0], key: CommandMaker.key(&random))
+    let query = KeyValueQuery.run([ReservedCall.victims(bytesMax: machine.dataBytes / 10 * 9).call])
+    guard !random.isOne(in: 3), case .replies(let replies) = machine.read(query),
+      case .bulk(let word) = replies.first
+    else { return .run([ReservedCall.used([used]).call]) }
+    return .run([call([word], in: [])])
+  }
+
+  private mutating func userChange(for machine: KeyValueMachine) -> KeyValueCommand {
+    guard case .users(let users) = machine.read(.users) else { return .tick }
+    var user = User(name: Self.userName)
+    user.flags.formUnion([.on, .noPassword])
+    user.commands = ["+@all", random.one(of: "-@dangerous", "-@write", "-set")]
+    user.keys = [User.KeyRule(access: .all, pattern: Bytes(random.one(of: "*", "*s*", "[a-l]*").utf8))]
+    let expected = users.expectedGeneration(of: user.name)
+    return .users([UserChange(name: user.name, expected: expected, user: random.isOne(in: 8) ? nil : user)])
+  }
+
+  /// Returns an entry that no client can send, but another node can.
+  private mutating func forwarded() -> KeyValueCommand {
+    let (namespace, key, text) = (
+      Self.namespaces[0], CommandMaker.key(&random), CommandMaker.argument(&random)
+    )
+    let value = random.isOne(in: 2) ? [0x22] + text + (random.isOne(in: 2) ? [0x22] : []) : text
+    if random.isOne(in: 3) { return .put(namespace: namespace, key: key, value: value) }
+    if random.isOne(in: 5) { return .delete(namespace: namespace, key: key) }
+    var condition = KeyCondition()
+    if random.isOne(in: 3) { condition.value = value }
+    let put = KeyChange.Action.put(value, milliseconds: random.one(of: nil, 1, 1_000, .max))
+    return .change(
+      (0...random.below(3)).map { _ in
+        let action = random.one(of: put, .delete, .add(.max), .add(.min))
+        return KeyChange(namespace: namespace, key: key, action: action, condition: condition)
+      })
+  }
+}
