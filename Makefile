@@ -67,7 +67,7 @@ test-sanitized: ## Run the tests of code that works with pointers, optimized and
 	@Scripts/prerequisites.sh
 	Scripts/test-sanitized.sh
 
-test-upgrade: ## Upgrade clusters under load from the last release, which it builds once, and take them back; OLD=PATH names its executable
+test-upgrade: ## Upgrade clusters under load from earlier releases, which it builds once, and take them back; OLD=PATH names the executable of one
 	@Scripts/prerequisites.sh python3
 	Scripts/build.sh --product raftnode
 	@Scripts/test-upgrade.py .build/debug/raftnode $(if $(OLD),--old "$(OLD)")

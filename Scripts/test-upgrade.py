@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades clusters from the last release while clients write, and takes them back.
+"""Upgrades clusters from earlier releases while clients write, and takes them back.
 
 No acknowledged write may be lost, and all replicas must end with the same data.
 """
@@ -21,21 +21,37 @@ from harness.cluster import Cluster, NeverHappened, Node, eventually
 from harness.load import Load, Violation
 
 ROOT = Path(__file__).resolve().parent.parent
-# The last release, and its highest feature level.
-COMMIT, LEVEL = "cb5f903", 5
-HOLD = ["--hold-level", str(LEVEL)]
-STORE_FAILED, REFUSAL = 74, "is of format 2, and this version reads format 1"
 ROLES = ("leader", "follower 1", "follower 2")
 
 
-def build_release() -> Path:
-    """Builds the release from the history, unless an earlier run has."""
-    folder = ROOT / ".build" / f"release-{COMMIT}"
+@dataclass(frozen=True)
+class Release:
+    """A release whose nodes can work beside today's."""
+
+    commit: str
+    level: int
+    # How its node ends once the level has risen: the exit status, and words of its log.
+    refusal: tuple[int, str]
+
+    @property
+    def hold(self) -> list[str]:
+        return ["--hold-level", str(self.level)]
+
+
+RELEASES = {
+    "0.4.0": Release("11ef28f1", 6, (76, "and this version reads level 6")),
+    "0.3.0": Release("cb5f903", 5, (74, "is of format 2, and this version reads format 1")),
+}
+
+
+def build_release(commit: str) -> Path:
+    """Builds a release from the history, unless an earlier run has."""
+    folder = ROOT / ".build" / f"release-{commit}"
     executable = folder / ".build/debug/raftnode"
     if not executable.exists():
-        sources = subprocess.run(["git", "archive", COMMIT], cwd=ROOT, stdout=subprocess.PIPE, check=False)
+        sources = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=False)
         if sources.returncode:
-            sys.exit(f"the history lacks commit {COMMIT}: run 'git fetch --unshallow', or name its executable as OLD")
+            sys.exit(f"the history lacks commit {commit}: run 'git fetch --unshallow', or name its executable as OLD")
         folder.mkdir(parents=True, exist_ok=True)
         subprocess.run(["tar", "-x"], cwd=folder, input=sources.stdout, check=True)
         # CI makes warnings errors, and a release can't follow newer compilers.
@@ -50,6 +66,7 @@ class Trial:
 
     cluster: Cluster
     load: Load
+    release: Release
     old: Path
     new: Path
 
@@ -70,11 +87,12 @@ class Trial:
         return voters == {node.status()["id"] for node in self.cluster.nodes}
 
     def expect_old_level(self) -> None:
-        if (levels := {node.status()["level"] for node in self.cluster.nodes}) != {LEVEL}:
-            raise Violation(f"the nodes are at the levels {levels}, and should be at {LEVEL}")
+        if (levels := {node.status()["level"] for node in self.cluster.nodes}) != {self.release.level}:
+            raise Violation(f"the nodes are at the levels {levels}, and should be at {self.release.level}")
 
     def await_new_level(self) -> None:
-        eventually("the level rises", lambda: all(node.status()["level"] > LEVEL for node in self.cluster.nodes))
+        level = self.release.level
+        eventually("the level rises", lambda: all(node.status()["level"] > level for node in self.cluster.nodes))
         self.load.await_writes()
 
     def one_by_one(self, order: Sequence[int]) -> None:
@@ -95,7 +113,7 @@ class Trial:
         self.await_new_level()
 
     def there_and_back(self) -> None:
-        for executable, extra in ((self.new, HOLD), (self.old, [])):
+        for executable, extra in ((self.new, self.release.hold), (self.old, [])):
             for node in self.cluster.nodes:
                 self.replace(node, executable, extra)
                 self.expect_old_level()
@@ -104,7 +122,7 @@ class Trial:
 
     def too_late(self) -> None:
         self.cluster.kill()
-        self.cluster.start(self.new, HOLD)
+        self.cluster.start(self.new, self.release.hold)
         for node in self.cluster.nodes:
             self.expect_old_level()
             self.replace(node, self.new)
@@ -113,18 +131,19 @@ class Trial:
         eventually("the log moves into segments", lambda: "format 2" in (node.volume / "VOLUME").read_text())
         node.stop()
         node.start(self.old)
-        if (status := node.await_end()) != STORE_FAILED or REFUSAL not in node.log:
+        expected, words = self.release.refusal
+        if (status := node.await_end()) != expected or words not in node.log:
             raise Violation(f"the old version has ended with status {status} after the level has risen")
         node.start(self.new)
 
 
-def run(old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], None]) -> bool:
+def run(release: Release, old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], None]) -> bool:
     start = time.monotonic()
     try:
         with Cluster(old, store=store) as cluster:
             with Load(cluster) as load:
                 load.await_writes(10)
-                steps(Trial(cluster, load, old, new))
+                steps(Trial(cluster, load, release, old, new))
             count = load.check()
     except (Violation, NeverHappened) as error:
         print(f"FAILED {name}: {error}", flush=True)
@@ -133,14 +152,22 @@ def run(old: Path, new: Path, name: str, store: str, steps: Callable[[Trial], No
     return True
 
 
+def version_of(executable: Path) -> str:
+    return subprocess.check_output([executable, "--version"], text=True).split()[-1]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=Path, help="the executable to upgrade to")
-    parser.add_argument("--old", type=Path, help=f"the executable of {COMMIT}; by default, it is built below .build")
+    parser.add_argument("--old", type=Path, help="the executable of one release; by default, all are built")
     parser.add_argument("--only", default="", help="run the trials whose names contain this text")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    old, new = (options.old or build_release()).resolve(), options.new.resolve()
+    new = options.new.resolve()
+    if options.old and version_of(options.old) not in RELEASES:
+        parser.error(f"{options.old} is none of the versions {', '.join(RELEASES)}")
+    executables = [options.old] if options.old else [build_release(release.commit) for release in RELEASES.values()]
+    olds = {version_of(path): path.resolve() for path in executables}
 
     trials: list[tuple[str, str, Callable[[Trial], None]]] = [
         ("there and back while the level is held, in memory", "memory", Trial.there_and_back),
@@ -157,7 +184,12 @@ def main() -> None:
     # The trials mostly wait for elections, so two of them share the processors.
     pool = ThreadPoolExecutor(2)
     try:
-        results = list(pool.map(lambda trial: run(old, new, *trial), trials))
+        runs = [
+            pool.submit(run, RELEASES[version], old, new, f"from {version}, {name}", store, steps)
+            for version, old in olds.items()
+            for name, store, steps in trials
+        ]
+        results = [started.result() for started in runs]
     finally:
         pool.shutdown(cancel_futures=True)
     print(f"{sum(results)} passed, {results.count(False)} failed")

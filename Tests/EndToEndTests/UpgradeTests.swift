@@ -1,11 +1,13 @@
 import Foundation
+import RaftServer
 import Testing
 
 extension EndToEnd {
   @Suite("Node upgrades")
   struct UpgradeTests {
+    private static let level = Int(FeatureLevel.highest)
     /// The environment for a version that reads one level more.
-    private static let next = ["RAFTNODE_FEATURE_LEVEL": "7"]
+    private static let next = ["RAFTNODE_FEATURE_LEVEL": "\(level + 1)"]
 
     @Test(
       "lose nothing, one by one under load; after a downgrade, a node stops and names the level it needs"
@@ -19,13 +21,13 @@ extension EndToEnd {
             try workload.awaitWrites(50)
             // A read waits until this node has caught up.
             try node.insist(on: Request.get("key-0"))
-            #expect(try level(of: node) == 6)
+            #expect(try level(of: node) == Self.level)
             try node.end(by: SIGTERM)
             try node.startAgain(with: Self.next)
             try cluster.awaitLeader()
           }
-          try eventually("the cluster is at level 7") {
-            try cluster.nodes.allSatisfy { try level(of: $0) == 7 } ? () : nil
+          try eventually("the cluster is at the next level") {
+            try cluster.nodes.allSatisfy { try level(of: $0) == Self.level + 1 } ? () : nil
           }
           try workload.awaitWrites(50)
           try checkDowngrade(of: cluster.nodes[0])
@@ -48,7 +50,9 @@ extension EndToEnd {
       try node.startAgain()
       #expect(try node.process.awaitEnd() == .exited(76))
       #expect(
-        node.log.contains("the cluster is at feature level 7, and this version reads level 6"), "\(node.log)")
+        node.log.contains(
+          "the cluster is at feature level \(Self.level + 1), and this version reads level \(Self.level)"),
+        "\(node.log)")
       try node.startAgain(with: Self.next)
     }
   }

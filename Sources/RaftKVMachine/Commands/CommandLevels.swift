@@ -30,10 +30,15 @@ extension FeatureLevel {
       zrangebylex zrangebyscore zrangestore zrank zrem zremrangebylex zremrangebyrank zremrangebyscore
       zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion zunionstore
       """
-    let levels = [(first, lowest), (connections, lowest), (scripts, 4), (collections, 5)].flatMap {
-      names, level in
-      names.split { $0.isWhitespace }.map { (String($0), level) }
-    }
+    let sixth = """
+      asking geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro
+      geosearch geosearchstore hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime
+      hpttl httl monitor replconf role sentinel spublish ssubscribe sunsubscribe sync
+      """
+    let lists: [(String, UInt8)] = [
+      (first, lowest), (connections, lowest), (scripts, 4), (collections, 5), (sixth, 6),
+    ]
+    let levels = lists.flatMap { names, level in names.split { $0.isWhitespace }.map { (String($0), level) } }
     return Dictionary(levels) { level, _ in level }
   }()
 

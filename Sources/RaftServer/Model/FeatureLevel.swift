@@ -11,7 +11,7 @@
 public enum FeatureLevel {
   /// The level supported by every version that can take part in a cluster with this one.
   public static let lowest: UInt8 = 1
-  /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, and
-  /// level 5 hashes, sets, sorted sets, and lists. Level 6 is in development, and may change until its release.
-  public static let highest: UInt8 = 6
+  /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
+  /// collections, and level 6 settings. Level 7 is in development, and may change until its release.
+  public static let highest: UInt8 = 7
 }
