@@ -1,13 +1,16 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-sanitized test-long api lint format mutants mutants-simulated mutants-explored mutants-machine classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench bench-core bench-sketches bench-store bench-backup bench-verify bench-import bench-large apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-sanitized test-long api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
+
+# The clients that the README and the demo suggest, and that the quick tests use.
+CLIENTS = python3 nc=netcat-openbsd redis-cli=redis-tools
 
 ##@ Start here
 
 demo: ## Build, start a cluster of three nodes, write through one and read through another; SECURE=1 protects it with a key
-	@Scripts/prerequisites.sh
+	@Scripts/prerequisites.sh $(CLIENTS)
 	Scripts/build.sh --product raftnode
 	@SECURE=$(SECURE) Scripts/demo.sh start
 
@@ -15,7 +18,7 @@ demo-stop: ## Stop the nodes that `make demo` started
 	@Scripts/demo.sh stop
 
 test: ## Build and run all quick tests; ONLY=TEXT runs those whose names contain TEXT
-	@Scripts/prerequisites.sh python3
+	@Scripts/prerequisites.sh $(CLIENTS)
 	@Scripts/test.py $(if $(ONLY),--only $(ONLY))
 
 build: ## Build everything, for debugging
@@ -32,7 +35,7 @@ help: ## Show this list
 
 release: ## Build the optimized executable, .build/release/raftnode, with manual page and completions in .build/release/share
 	@Scripts/prerequisites.sh
-	swift build --configuration release --product raftnode
+	Scripts/build.sh --configuration release --product raftnode
 	@Scripts/share.sh .build/release/raftnode .build/release/share
 
 install: release ## Install the executable, manual page and completions in PREFIX (/usr/local), below DESTDIR if given
@@ -59,8 +62,8 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 	Scripts/lint-python.sh
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
-test-long: ## Run the slow tests: soaks, real clusters with databases, simulations, release builds; ROUNDS=N repeats them
-	@Scripts/prerequisites.sh python3
+test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them
+	@Scripts/prerequisites.sh $(CLIENTS)
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
 
 test-sanitized: ## Run the tests of code that works with pointers, optimized and with the address sanitizer
@@ -107,12 +110,12 @@ soak: ## Simulate clusters with new seeds until interrupted, or until a rule is 
 soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory or database
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
+	SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakLongTests'
 
 torture: ## Cut the power of nodes with databases while clients write, ROUNDS times (200)
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
+	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureLongTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
 	@python3 Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)
@@ -127,53 +130,22 @@ fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alo
 
 ##@ Check the checks
 
-mutants: ## Check that the tests catch protocol bugs, one at a time (takes half an hour)
-	@python3 Scripts/mutants/mutants.py $(BUGS)
+mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored or machine; BUGS selects some
+	@python3 Scripts/mutants/$(or $(MUTANTS_$(or $(WHAT),core)),$(error WHAT is core, simulated, explored or machine)) $(BUGS)
 
-mutants-simulated: ## Check that simulated clusters catch bugs in core, driver and store, one at a time (takes an hour)
-	@python3 Scripts/mutants/simulate.py $(BUGS)
-
-mutants-machine: ## Check that the tests catch bugs in the key-value machine, one at a time
-	@python3 Scripts/mutants/machine.py $(BUGS)
-
-mutants-explored: ## Check that the explorer of requests catches bugs in the handling of batches (takes five minutes)
-	@python3 Scripts/mutants/simulate.py --requests $(BUGS)
+MUTANTS_core = mutants.py
+MUTANTS_simulated = simulate.py
+MUTANTS_explored = simulate.py --requests
+MUTANTS_machine = machine.py
 
 classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
 	@python3 Scripts/explore/classics.py
 
 ##@ Measure
 
-bench: release ## Compare with etcd and Redis, in seven minutes; QUICK=1 takes three; RECORD=1 updates Benchmarks/results, README and Docs
-	@swift build --configuration release --product raftbench-counter
-	@python3 Benchmarks/compare/compare.py $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
+bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: core, store, sketches, backup, verify, import or large; ARGUMENTS
+	@Scripts/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
 
-bench-core: ## Measure the core, in a release build; ARGUMENTS for the program: --check, --only TEXT, --rounds COUNT
-	@Scripts/prerequisites.sh
-	@swift build --package-path Benchmarks --configuration release --product bench-core
-	@SWIFT_VERSION_LINE="$$(swift --version 2>/dev/null | head -n 1)" Benchmarks/.build/release/bench-core $(ARGUMENTS)
-
-bench-store: ## Compare one node's durable writes with RocksDB alone; ARGUMENTS for the program
-	@Scripts/prerequisites.sh
-	@swift build --configuration release --product raftnode
-	@swift build --configuration release --product raftbench-store
-	@.build/release/raftbench-store $(ARGUMENTS)
-
-bench-sketches: ## Measure the errors of PFCOUNT and Bloom filters, in a release build (takes half a minute); ARGUMENTS: --elements COUNT
-	@Scripts/prerequisites.sh
-	@swift build --configuration release --product raftbench-sketches
-	@.build/release/raftbench-sketches $(ARGUMENTS)
-
-bench-backup: release ## Measure the cost of 1 GiB backups for clients and memory; ARGUMENTS for the program: --to s3, --rounds COUNT
-	@Scripts/bench-backup.py $(ARGUMENTS)
-
-bench-verify: release ## Measure the cost of checking 1 GiB for clients and memory; ARGUMENTS for the program: --megabytes COUNT, --raftnode FILE
-	@Scripts/bench-verify.py $(ARGUMENTS)
-
-bench-import: release ## Compare importing 1 GiB with redis-cli --pipe, and measure its memory; ARGUMENTS: --mebibytes SIZE, --rounds COUNT
-	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
-	@Scripts/bench-import.py .build/release/raftnode $(ARGUMENTS)
-
-bench-large: release ## Check the time and memory of large requests, long reads and eviction, in under three minutes for each store; ARGUMENTS: --only PART, --store NAME
-	@Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
-	@Scripts/bench-large.py .build/release/raftnode $(ARGUMENTS)
+# `make bench-core` is short for `make bench WHAT=core`.
+bench-core bench-store bench-sketches bench-backup bench-verify bench-import bench-large mutants-simulated mutants-explored mutants-machine:
+	@$(MAKE) --no-print-directory $(subst -, WHAT=,$@)

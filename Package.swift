@@ -50,6 +50,12 @@ func tests(_ folder: String, _ imports: String, exclude: [String] = []) -> Targe
     swiftSettings: settings)
 }
 
+/// SwiftPM links all tests into one program. To build fewer, a script lists their folders in `RAFTNODE_TESTS`.
+func isWanted(_ target: Target) -> Bool {
+  guard target.isTest, let folders = Context.environment["RAFTNODE_TESTS"] else { return true }
+  return folders.split(separator: " ").contains { target.path == "Tests/" + $0 }
+}
+
 /// For `make docs` alone: every other build would compile the plugin first.
 let documentation: [Package.Dependency] =
   Context.environment["RAFTNODE_DOCS"] == nil
@@ -180,9 +186,11 @@ let package = Package(
     tests("RaftSimulationTests", "RaftCore RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.
+    tests("SmokeTests", ""),
     tests(
-      "EndToEndTests", "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation",
+      "EndToEndTests",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftSmokeTests",
       exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"]),
     tests("StyleTests", ""),
-  ]
+  ].filter(isWanted)
 )

@@ -1,5 +1,8 @@
 #!/bin/sh
-# `swift build` for tests and the demo, in less time. It omits the debugger's tables and the index of system modules.
-# Larger batches of files save loading the same modules again and again.
+# `swift build`, in less time. It omits the debugger's tables and the index of system modules. Larger batches of files save
+# loading the same modules again and again.
+
+# The compiler allocates many small objects. With these, glibc keeps more of them at hand, and takes memory in huge pages.
+export GLIBC_TUNABLES=glibc.malloc.tcache_count=1000:glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
 exec swift build -debug-info-format none -Xswiftc -index-ignore-system-modules \
   -Xswiftc -driver-batch-size-limit -Xswiftc 200 "$@"

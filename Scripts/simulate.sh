@@ -5,8 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 duration="${1:-60}"
 
-read -ra options <<<"--configuration release ${RELEASE_OPTIONS:-}"
-swift build "${options[@]}" --product raftsim
+Scripts/build.sh --configuration release --product raftsim
 raftsim=.build/release/raftsim
 
 # In every build, equal seeds give equal runs, event by event.

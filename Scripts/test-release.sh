@@ -5,20 +5,16 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# CI needs no tables for a debugger. Elsewhere, other options would make `make release` build everything again.
-export RELEASE_OPTIONS=${CI:+-debug-info-format none}
-read -ra options <<<"--configuration release $RELEASE_OPTIONS"
-
 case "${1:-}" in
   build)
-    for product in "${@:2}"; do swift build "${options[@]}" --product "$product"; done
+    for product in "${@:2}"; do Scripts/build.sh --configuration release --product "$product"; done
     ;;
   allocations)
-    swift build --package-path Benchmarks --configuration release --product bench-core
+    Scripts/build.sh --package-path Benchmarks --configuration release --product bench-core
     Benchmarks/.build/release/bench-core --check
     ;;
   simulations)
-    swift build "${options[@]}" --product raftbench-sketches
+    Scripts/build.sh --configuration release --product raftbench-sketches
     .build/release/raftbench-sketches --elements 1000000
     Scripts/simulate.sh 0
     for plan in lost-frame copied-batch late-batch failover deposed-reader deadline slow-disk snapshot removal; do

@@ -6,8 +6,9 @@
   test.py --only TEXT  tests whose names contain TEXT, of either kind
   test.py --rounds N   the same again, N times in a row, until one fails
 
-`make test-long` runs the suites whose names end in `LongTests`, those in LONG_SUITES, and the tests in LONG_TESTS. Each
-suite is a process, with its own network where permitted. Logs are in .build/tests.
+`make test` neither builds nor runs the tests in LONG_FOLDERS. It also leaves out a suite whose name ends in `LongTests`,
+and a function whose name ends in `LongTest`. Each suite is a process, with its own network where permitted. Logs are in
+.build/tests.
 """
 
 import argparse
@@ -31,41 +32,20 @@ SECONDS_MAX = 600
 # Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftStyleTests")
 # These suites have deadlines for clusters, so the other suites yield to them.
-TIMED_SUITES = ("SoakTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
+TIMED_SUITES = ("SoakLongTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
                 "EmbeddingTests", "RaftTransportTests")
 # These suites compile for minutes, and the others shouldn't wait for that.
 BUILDING_SUITES = ("ReadmeLongTests",)
 # `make test-long` tests the release builds of these programs. They are what people run, and need far less CPU time.
 OPTIMIZED = ("raftnode", "raftfuzz")
-LONG_SUITES = ("SoakTests", "TortureTests", "NewcomerTests", "FuzzTests")
-# Slow tests in other suites, which cover the same ground as faster ones. They also run with both stores.
-LONG_TESTS = """
-    BackupTests/faults BackupTests/schedule BadClientTests/endlessObject BadClientTests/malformedRequests
-    BadClientTests/refusedRequests BenchTests/failover BenchTests/load BenchTests/security BloomFilterTests/manyParts
-    BrokenClusterTests/noQuorum BrokenClusterTests/partitioned BrokenClusterTests/paused BrokenClusterTests/strangers
-    BrokenClusterTests/suggestions CertificateTests/revocation ChannelTests/slowPatterns ClientProgramTests/nodeJS
-    ClientProgramTests/python ClientProgramTests/shell ClientProtocolTests/largeValues ClientProtocolTests/pipelining
-    CommandLineTests/installation CommandLineTests/usageErrors DataLimitTests/fullCluster ExportedConformanceTests/sound
-    ExtendedNumberTests/sums FailureTests/hangingNode FailureTests/minority FailureTests/pausedFollower
-    FormingAgainTests/founderKilled HeldMessagesTests/limit JSONPowersTests/expiry JoinTests/secondFounding
-    LeaderKillTests/nothingIsLost LinearizabilityOracleTests/counters LinearizabilityOracleTests/effects
-    LinearizabilityOracleTests/lists LinearizabilityOracleTests/maps LinearizabilityOracleTests/unclear
-    LoadGeneratorTests/refusalsAtAFixedRate ManualPageTests/everything ManualPageTests/help
-    MemberCommandTests/replaceElsewhere MixedClientTests/killsAndPauses MixedClientTests/partitions
-    OptionValueTests/badSeconds RESPConnectionTests/commandsInTransactions RESPConnectionTests/largeAnswers
-    RESPConnectionTests/largePipelines RESPConnectionTests/manyWatches RandomRunTests/runs RedisClientTests/benchmark
-    RedisClientTests/python RedisComparisonTests/comparison RedisLimitTests/deepPipeline RedisLimitTests/floodOfLines
-    RedisLimitTests/greedyReaders RedisLimitTests/readsLate RefusalTests/oneLine RegressionSeedTests/isMended
-    RestartTests/alone ScriptBudgetTests/manyNames SecurityTests/admission SecurityTests/firstKey
-    SecurityTests/membership SecurityTests/renewal SecurityTests/storm SingleNodeTests/restartsAtOnce
-    SketchReplicaTests/sameBytes SpecificationTraceFormTests/determinism UserAccessTests/roles
-    UserAccessTests/switchedOff UserMachineTests/shrinking VolumeCommandTests/snapshot WatchTests/failover
-    WatchTests/idleWatches WatchTests/scanAndWatch WatchTests/slowClient WorkMeterTests/loops WorkMeterTests/manyKeys
-""".split()
+# These tests need modules, packages and programs that no others do, which take minutes to build.
+LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftServiceTests")
+# The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
+PARTS = {"RaftKVTests": 3}
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("release builds", "embedding builds", "simulations", "NewcomerTests", "RedisComparisonTests", "RaftSimulationTests", "Raft",
-         "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests", "BackupTests", "JoinTests",
-         "WatchTests", "FuzzTests", "FailureTests", "RestartTests")
+FIRST = ("release builds", "embedding builds", "simulations", "NewcomerLongTests", "RedisComparisonTests", "RaftKVTests",
+         "RaftSimulationTests", "Raft", "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
+         "BackupTests", "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
 PROCESSORS = os.cpu_count() or 1
 LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS + 1}
@@ -81,7 +61,7 @@ class Job:
         self.environment = environment or {}
         is_building = any(suite in name for suite in BUILDING_SUITES)
         is_timed = any(suite in name for suite in TIMED_SUITES)
-        self.lane = "soak" if "SoakTests" in name else "timed" if is_timed else "calm" if is_calm else "other"
+        self.lane = "soak" if "SoakLongTests" in name else "timed" if is_timed else "calm" if is_calm else "other"
         self.niceness = 0 if is_timed else 15 if is_calm or is_building else 5
         self.seconds_max = 3 * seconds_max if is_calm or is_building else seconds_max
         self.log = LOGS / (re.sub(r"[^\w.-]+", "-", name) + ".log")
@@ -160,17 +140,35 @@ def network():
 
 def suite(test):
     """The suite that runs as one job: a module, or a suite of end-to-end tests."""
-    parts = re.match(r"(RaftEndToEndTests\.EndToEnd/\w+|\w+)", test)
-    return parts.group(1)
+    return re.match(r"\w+(\.EndToEnd/\w+)?", test).group()
+
+
+def module_of(folder):
+    return folder if folder.startswith("Raft") else "Raft" + folder
+
+
+def is_marked(test):
+    return re.search(r"LongTests/|LongTest\(", test) is not None
 
 
 def is_long(test):
-    return (re.search(r"\w*LongTests/", test) is not None or any(f"/{name}/" in test for name in LONG_SUITES)
-            or is_long_of_its_suite(test))
+    return is_marked(test) or test.split(".")[0] in map(module_of, LONG_FOLDERS)
 
 
-def is_long_of_its_suite(test):
-    return any(re.search(rf"\b{name}\(", test) for name in LONG_TESTS)
+def may_have(folder, text):
+    """Whether the name of a test in the folder may contain the text. The build that would tell takes minutes."""
+    sources = module_of(folder) + "".join(path.read_text() for path in (ROOT / "Tests" / folder).rglob("*.swift"))
+    return all(word in sources for word in re.findall(r"\w+", text))
+
+
+def build(options):
+    """Builds the tests that may run, and the programs that they start."""
+    if options.long or any(may_have(folder, text) for folder in LONG_FOLDERS for text in options.only):
+        return subprocess.run(["Scripts/build.sh", "--build-tests"], cwd=ROOT)
+    folders = sorted(path.name for path in ROOT.glob("Tests/*Tests") if path.name not in LONG_FOLDERS)
+    # This also links raftnode, which RaftNodeTests depends on.
+    return subprocess.run(["Scripts/build.sh", "--product", BINARY.stem], cwd=ROOT,
+                          env={**os.environ, "RAFTNODE_TESTS": " ".join(folders)})
 
 
 def all_tests():
@@ -192,11 +190,13 @@ def test_jobs(tests, prefix, store=None, sockets=None, release=None):
         suites.setdefault(suite(test), []).append(test)
     jobs = []
     for name, members in suites.items():
-        # A name may be followed by numbers of arguments.
-        filters = "^(" + "|".join(re.escape(test) for test in members) + ")"
-        command = prefix + [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", filters]
-        label = ", ".join(filter(None, [name.replace("RaftEndToEndTests.", ""), store, sockets]))
-        jobs.append(Job(label, command, environment, name in CALM_MODULES, after=release))
+        count = min(PARTS.get(name, 1), len(members))
+        for part in range(count):
+            # A name may be followed by numbers of arguments.
+            filters = "^(" + "|".join(re.escape(test) for test in members[part::count]) + ")"
+            command = prefix + [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", filters]
+            label = [re.sub(r"\w+\.EndToEnd", "EndToEnd", name), count > 1 and f"part {part + 1}", store, sockets]
+            jobs.append(Job(", ".join(filter(None, label)), command, environment, name in CALM_MODULES, after=release))
     return jobs
 
 
@@ -211,11 +211,10 @@ def plan(options):
         return test_jobs(chosen, prefix)
     if not options.long:
         # Also tests the code for systems other than Linux.
-        shells = [test for test in tests if re.match(r"RaftTransportTests|RaftEndToEndTests\.EndToEnd/RestartTests", test)]
+        shells = [test for test in tests if re.match(r"RaftTransportTests|RaftSmokeTests\.EndToEnd/RestartTests", test)]
         return (test_jobs([test for test in tests if not is_long(test)], prefix)
                 + test_jobs([test for test in shells if not is_long(test)], prefix, sockets="dispatch"))
-    processes = [test for test in tests if test.startswith("RaftEndToEndTests.EndToEnd/")
-                 and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
+    processes = [test for test in tests if ".EndToEnd/" in test and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
     release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
     server = ["Scripts/test-embedding.py", "--build", ".build/embedding"]
     embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
@@ -225,9 +224,10 @@ def plan(options):
          Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
          Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]
         + test_jobs(processes, prefix, "database", release=release)
-        + test_jobs([test for test in processes if re.search("/(Soak|FailoverLong|RealSizeLong)Tests/", test) or is_long_of_its_suite(test)],
+        + test_jobs([test for test in processes if re.search(r"/(Soak|Failover|RealSize)LongTests/|LongTest\(", test)],
                     prefix, "memory", release=release)
-        + test_jobs([test for test in tests if is_long(test) and test not in processes], prefix))
+        # Only debug builds check their invariants, so the end-to-end tests that are fast enough also run with them.
+        + test_jobs([test for test in tests if is_long(test) and not (test in processes and is_marked(test))], prefix))
 
 
 def run(jobs):
@@ -305,7 +305,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=1)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    if subprocess.run(["Scripts/build.sh", "--build-tests"], cwd=ROOT).returncode:
+    if build(options).returncode:
         sys.exit(1)
     LOGS.mkdir(exist_ok=True)
     for number in range(options.rounds):

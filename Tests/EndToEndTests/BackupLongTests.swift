@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Backups while nodes crash", .enabled(if: ObjectStore.python != nil))
   struct BackupLongTests {

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Scheduled backups", .enabled(if: ObjectStore.python != nil))
   struct BackupTests {
@@ -25,7 +27,7 @@ extension EndToEnd {
     @Test(
       "go to object stores that verify signatures, and can start a new cluster",
       arguments: ObjectStore.Kind.allCases)
-    func schedule(_ kind: ObjectStore.Kind) async throws {
+    func scheduleLongTest(_ kind: ObjectStore.Kind) async throws {
       let store = try ObjectStore(kind)
       try await withCluster(of: 3, ["--election-timeout", "1"], environment: store.environment) { cluster in
         let node = cluster.nodes[0]
@@ -79,7 +81,7 @@ extension EndToEnd {
     @Test(
       "survive a broken connection, a busy server, errors disguised as success, and lost responses"
     )
-    func faults() async throws {
+    func faultsLongTest() async throws {
       let store = try ObjectStore(
         .moto, faults: ["cut:PUT", "503:PUT", "error:PUT", "lose:PUT", "503:HEAD", "error:list-type"])
       try await withCluster(of: 1, environment: store.environment) { cluster in

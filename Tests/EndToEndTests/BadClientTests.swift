@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// Each test runs alongside a ``Witness``, which must not be affected.
   @Suite("Misbehaving clients")
@@ -13,7 +15,7 @@ extension EndToEnd {
         ("{\"type\":\"put\",\"key\":\"\u{1}\"}", "bad_json"), ("[1,2,3]", "not_an_object"),
         ("\"text\"", "not_an_object"), ("42", "not_an_object"), ("-1 ", "not_an_object"),
       ])
-    func malformedRequests(request: String, code: String) async throws {
+    func malformedRequestsLongTest(request: String, code: String) async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let answer = try node.ask(request)
@@ -36,7 +38,7 @@ extension EndToEnd {
         (Request.put(String(repeating: "k", count: 65), "1"), "key_too_large"),
         (Request.put("k", "\"\(String(repeating: "v", count: 1_023))\""), "value_too_large"),
       ])
-    func refusedRequests(request: String, code: String) async throws {
+    func refusedRequestsLongTest(request: String, code: String) async throws {
       try await withNode(["--key-bytes-max", "64", "--value-bytes-max", "1024"]) { node in
         try await Witness.watching(node) {
           let client = try node.connect()
@@ -62,7 +64,7 @@ extension EndToEnd {
     }
 
     @Test("cannot send an endless object, fast or slowly")
-    func endlessObject() async throws {
+    func endlessObjectLongTest() async throws {
       try await withNode(["--request-timeout", "1", "--request-bytes-max", "4194304"]) { node in
         try await Witness.watching(node) {
           let fast = try node.connect()

@@ -3,6 +3,8 @@ import RaftCore
 import RaftTransport
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// Each test runs alongside a ``Witness``, which must not be affected.
   @Suite("Misbehaving peers")

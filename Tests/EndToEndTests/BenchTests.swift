@@ -2,6 +2,8 @@ import Foundation
 import RaftTransport
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("raftnode bench on real nodes")
   struct BenchTests {
@@ -10,7 +12,7 @@ extension EndToEnd {
     }
 
     @Test("loads all nodes, over both protocols", arguments: ["resp", "json"])
-    func load(_ wireProtocol: String) async throws {
+    func loadLongTest(_ wireProtocol: String) async throws {
       try await withSteadyCluster { cluster in
         let addresses = cluster.nodes.map(\.address).joined(separator: ",")
         let ended = try EndedCommand([
@@ -41,7 +43,7 @@ extension EndToEnd {
     }
 
     @Test("connects over TLS and logs in, over both protocols", arguments: ["resp", "json"])
-    func security(_ wireProtocol: String) async throws {
+    func securityLongTest(_ wireProtocol: String) async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let (key, authority) = (folder.path + "/cluster.key", folder.path + "/ca.pem")
@@ -73,7 +75,7 @@ extension EndToEnd {
     }
 
     @Test("reports the longest write outage after a node is killed, and continues on the other nodes")
-    func failover() async throws {
+    func failoverLongTest() async throws {
       try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let bench = try ChildProcess(

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Status of broken clusters")
   struct BrokenClusterTests {
@@ -11,7 +13,7 @@ extension EndToEnd {
     @Test(
       "two of three nodes were killed: no majority, the missing nodes, and the remedy",
       arguments: StoreChoice.allCases)
-    func noQuorum(store: StoreChoice) async throws {
+    func noQuorumLongTest(store: StoreChoice) async throws {
       try await withCluster(of: 3, store: store) { cluster in
         for node in cluster.nodes[1...] { try node.end(by: SIGKILL) }
         let report = try status([cluster.nodes[0]])
@@ -57,7 +59,7 @@ extension EndToEnd {
     @Test(
       "one node has stopped: the suggested commands remove or replace it, exactly as printed",
       arguments: [SIGKILL, SIGTERM], StoreChoice.allCases)
-    func suggestions(signal: Int32, store: StoreChoice) async throws {
+    func suggestionsLongTest(signal: Int32, store: StoreChoice) async throws {
       try await withCluster(of: 3, store: store) { cluster in
         let gone = cluster.nodes[1]
         try gone.end(by: signal)
@@ -126,7 +128,7 @@ extension EndToEnd {
     }
 
     @Test("a paused node, which accepts connections without responding, is told apart from a stopped one")
-    func paused() async throws {
+    func pausedLongTest() async throws {
       try await withCluster(of: 3) { cluster in
         let paused = cluster.nodes[2]
         paused.send(SIGSTOP)
@@ -193,7 +195,7 @@ extension EndToEnd {
     @Test(
       "an isolated node still responds: the report names its broken links and its clients' plight",
       .enabled("networks can be made") { SeparateHosts.isPossible }, arguments: [false, true])
-    func partitioned(isLeaderCutOff: Bool) async throws {
+    func partitionedLongTest(isLeaderCutOff: Bool) async throws {
       let hosts = try SeparateHosts(3)
       defer { hosts.remove() }
       let addresses = hosts.addresses
@@ -231,7 +233,7 @@ extension EndToEnd {
     }
 
     @Test("one belongs to another cluster, and one still waits for its peers")
-    func strangers() async throws {
+    func strangersLongTest() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
@@ -338,7 +340,7 @@ extension EndToEnd {
     }
 
     @Test("a node at another address replaces a member, even if it joins after the command started")
-    func replaceElsewhere() async throws {
+    func replaceElsewhereLongTest() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite(
     "A cluster with certificates from the operator's own authority",
@@ -32,7 +34,7 @@ extension EndToEnd {
     }
 
     @Test("keeps out a node with a revoked certificate, even a connected one, until it has a new one")
-    func revocation() async throws {
+    func revocationLongTest() async throws {
       let authority = try Authority()
       let names = ["node-0", "node-1", "node-2"]
       for name in names + ["former"] { try authority.run("issue", name) }

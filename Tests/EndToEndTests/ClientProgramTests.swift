@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 /// An example program, run by an interpreter that may not be installed.
 enum Interpreter {
   /// Whether a program is in `PATH`. If it isn't, the tests that need it are skipped by name.
@@ -79,7 +81,7 @@ extension EndToEnd {
     @Test(
       "the Python client works against every node",
       .enabled(if: Interpreter.isInstalled("python3"), "client.py is not tested: there is no python3"))
-    func python() async throws {
+    func pythonLongTest() async throws {
       try await drive { ["python3", Interpreter.example("client.py"), $0.address] }
       // Given several nodes, it uses the first one that it can reach.
       try await withNode { node in
@@ -91,7 +93,7 @@ extension EndToEnd {
     @Test(
       "the shell client works against every node",
       .enabled(if: Interpreter.isInstalled("nc"), "client.sh is not tested: there is no nc"))
-    func shell() async throws {
+    func shellLongTest() async throws {
       // It can't tell whether nc sent anything before it failed.
       try await drive(unreachable: 2) {
         ["sh", Interpreter.example("client.sh"), "127.0.0.1", "\($0.number)"]
@@ -101,7 +103,7 @@ extension EndToEnd {
     @Test(
       "the Node.js client works against every node",
       .enabled(if: Interpreter.isInstalled("node"), "client.js is not tested: there is no node"))
-    func nodeJS() async throws {
+    func nodeJSLongTest() async throws {
       try await drive { ["node", Interpreter.example("client.js"), $0.address] }
     }
 

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Clients of a three-node cluster")
   struct ClientProtocolTests {
@@ -84,7 +86,7 @@ extension EndToEnd {
     }
 
     @Test("put values of up to 1 MiB through any node")
-    func largeValues() async throws {
+    func largeValuesLongTest() async throws {
       // A debug build needs some time for a megabyte.
       try await withCluster(of: 3, ["--election-timeout", "2"]) { cluster async throws in
         for bytes in [850, 1_000, 1_025, 65_536, (1 << 20) - 2] {
@@ -117,7 +119,7 @@ extension EndToEnd {
     }
 
     @Test("keep a connection open and pipeline requests, which are answered line by line, in order")
-    func pipelining() async throws {
+    func pipeliningLongTest() async throws {
       try await withSteadyCluster { cluster in
         for node in cluster.nodes {
           try await pipeline(over: try node.connect()) { $0 + "\n" }

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("The command line, as seen from a shell")
   struct CommandLineTests {
@@ -17,7 +19,7 @@ extension EndToEnd {
         ["--ip", "127.0.0.1:1", "--request-bytes-max", "1024", "--value-bytes-max", "1048576"],
         ["--ip", "127.0.0.1:1", "--colour"], ["--ip", "127.0.0.1:1", "stray"], ["--ip"],
       ])
-    func usageErrors(arguments: [String]) throws {
+    func usageErrorsLongTest(arguments: [String]) throws {
       let process = try ChildProcess(try BuiltProduct.path("raftnode"), arguments)
       #expect(try process.awaitEnd() == .exited(64))
       #expect(process.errors.hasPrefix("raftnode: ") && process.errors.hasSuffix("\n"), "\(process.errors)")
@@ -36,7 +38,7 @@ extension EndToEnd {
     }
 
     @Test("the manual page and the completions are installed where systems look for them")
-    func installation() throws {
+    func installationLongTest() throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
@@ -158,7 +160,7 @@ extension EndToEnd {
     @Test(
       "can restart immediately on the same port, however it exited",
       arguments: [SIGTERM, SIGINT, SIGKILL])
-    func restartsAtOnce(signal: Int32) async throws {
+    func restartsAtOnceLongTest(signal: Int32) async throws {
       try await withNode(store: .memory) { node in
         for _ in 0..<3 {
           // The node closes these connections itself. Without SO_REUSEADDR, the restarted node couldn't bind

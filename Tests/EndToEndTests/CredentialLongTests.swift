@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Backups with credentials from a service", .enabled(if: ObjectStore.python != nil))
   struct CredentialLongTests {

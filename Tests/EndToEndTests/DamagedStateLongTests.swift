@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("A damaged state never passes for a smaller one")
   struct DamagedStateLongTests {

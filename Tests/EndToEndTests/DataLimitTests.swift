@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("The data limit")
   struct DataLimitTests {
@@ -21,7 +23,7 @@ extension EndToEnd {
     @Test(
       "applies to all nodes and both protocols; deletions free space; a restarted node counts the same size",
       arguments: StoreChoice.allCases)
-    func fullCluster(store: StoreChoice) async throws {
+    func fullClusterLongTest(store: StoreChoice) async throws {
       try await withCluster(
         of: 3, ["--election-timeout", "1", "--data-bytes-max", "\(Self.limit)"], store: store
       ) { cluster in

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Clients during leader crashes")
   struct FailoverLongTests {

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Nodes that crash, pause or lose their connections")
   struct FailureTests {
@@ -56,7 +58,7 @@ extension EndToEnd {
     }
 
     @Test("a resumed follower catches up, and returns what was written during its pause")
-    func pausedFollower() async throws {
+    func pausedFollowerLongTest() async throws {
       try await withSteadyCluster { cluster in
         let leader = try cluster.awaitLeader().node
         let follower = try #require(cluster.others(than: leader).first)
@@ -77,7 +79,7 @@ extension EndToEnd {
     }
 
     @Test("each other node reports a frozen node as lost once, and as found once")
-    func hangingNode() async throws {
+    func hangingNodeLongTest() async throws {
       try await withSteadyCluster { cluster in
         let leader = try cluster.awaitLeader().node
         let hanging = cluster.others(than: leader)[0]
@@ -106,7 +108,7 @@ extension EndToEnd {
     }
 
     @Test("two of five nodes acknowledge nothing, and never execute what they reported as not executed")
-    func minority() async throws {
+    func minorityLongTest() async throws {
       try await withCluster(of: 5, ["--request-timeout", "1"]) { cluster in
         let leader = try cluster.awaitLeader().node
         let follower = cluster.others(than: leader)[0]

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Memory clusters that stopped as a whole, or during bootstrap")
   struct FormingAgainTests {
@@ -78,7 +80,7 @@ extension EndToEnd {
     }
 
     @Test("come to life even if the node that bootstraps them is killed right after", arguments: [2, 3])
-    func founderKilled(count: Int) async throws {
+    func founderKilledLongTest(count: Int) async throws {
       for _ in 0..<4 {
         // Two nodes survive the kill only if it comes before their first election.
         try withFounders(count, count == 2 ? ["--election-timeout", "1"] : []) { nodes in

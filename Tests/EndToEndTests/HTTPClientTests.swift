@@ -2,6 +2,8 @@ import Foundation
 import RaftTransport
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("HTTP clients")
   struct HTTPClientTests {

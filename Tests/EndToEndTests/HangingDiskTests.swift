@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// The core's tests check in ticks that this takes less than a second. This test only reports the time.
   @Suite("A leader whose disk hangs")

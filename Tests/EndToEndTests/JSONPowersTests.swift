@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension Answer {
   /// The keys that a scan returned.
   var keys: [String] { (fields["data"] as? [[String: Any]] ?? []).compactMap { $0["key"] as? String } }
@@ -54,7 +56,7 @@ extension EndToEnd {
     @Test(
       "an expired key is gone on every node, and never comes back, whichever node leads",
       arguments: StoreChoice.allCases)
-    func expiry(_ store: StoreChoice) async throws {
+    func expiryLongTest(_ store: StoreChoice) async throws {
       try await withCluster(of: 3, store: store) { cluster in
         try cluster.nodes[0].insist(on: #"{"type":"put","key":"short","value":1,"ttl":0.3}"#)
         try cluster.nodes[0].insist(on: #"{"type":"put","key":"long","value":1,"ttl":3600}"#)

@@ -2,6 +2,8 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Seven nodes with repeated leader crashes")
   struct LeaderKillTests {
@@ -11,7 +13,7 @@ extension EndToEnd {
 
     @Test(
       "lose no acknowledged write, serve no stale read, and never execute a write reported as not executed")
-    func nothingIsLost() async throws {
+    func nothingIsLostLongTest() async throws {
       try await withCluster(of: Self.nodeCount, ["--request-timeout", "5"]) { cluster in
         let workload = Workload(on: cluster, keys: (0..<32).map { "key-\($0)" })
         async let history = workload.run(clients: Self.clientCount)

@@ -1,13 +1,15 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Clients of both protocols that share keys")
   struct MixedClientTests {
     private static let clientCount = 12
 
     @Test("see a single order of operations while leaders are killed and paused")
-    func killsAndPauses() async throws {
+    func killsAndPausesLongTest() async throws {
       try await withCluster(of: 5, ["--request-timeout", "5"]) { cluster in
         let endpoints = cluster.nodes.map { MixedWorkload.Endpoint(port: $0.port.number) }
         let workload = MixedWorkload(endpoints)
@@ -46,7 +48,7 @@ extension EndToEnd {
     @Test(
       "see a single order of operations while leaders are isolated from the other nodes but not from clients",
       .enabled("networks can be made") { SeparateHosts.isPossible })
-    func partitions() async throws {
+    func partitionsLongTest() async throws {
       let hosts = try SeparateHosts(3)
       defer { hosts.remove() }
       let addresses = hosts.addresses

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Backups with strict buckets, profiles and proxies")
   struct ObjectStoreTests {

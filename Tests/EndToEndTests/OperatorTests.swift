@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 /// A `raftnode` command that has exited.
 struct EndedCommand {
   let end: ProcessEnd

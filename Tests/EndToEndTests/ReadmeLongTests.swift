@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// Builds the library again, as a dependency of a separate program.
   @Suite("The README's program and its Package.swift")

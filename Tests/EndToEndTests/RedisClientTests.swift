@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Redis clients")
   struct RedisClientTests {
@@ -43,7 +45,7 @@ extension EndToEnd {
       "redis-py works with every node of a cluster, including with a user and password",
       .enabled("there is redis-py") { pythonWithRedis != nil },
       arguments: ["redis_py.py", "redis_py_users.py"])
-    func python(program: String) async throws {
+    func pythonLongTest(program: String) async throws {
       try await withSteadyCluster { cluster in
         let script = BuiltProduct.packageFolder.appendingPathComponent(
           "Tests/EndToEndTests/Programs/\(program)"
@@ -93,7 +95,7 @@ extension EndToEnd {
     @Test(
       "redis-benchmark works with every node, with and without a pipeline",
       .enabled("there is a redis-benchmark") { Interpreter.isInstalled("redis-benchmark") })
-    func benchmark() async throws {
+    func benchmarkLongTest() async throws {
       try await withSteadyCluster { cluster in
         for node in cluster.nodes {
           for pipeline in [["-n", "500"], ["-n", "3200", "-P", "32"]] {

@@ -4,6 +4,8 @@ import RaftTransport
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("A cluster with a key")
   struct SecurityTests {
@@ -156,7 +158,7 @@ extension EndToEnd {
     }
 
     @Test("lets nodes with the key join, and survives its leader, which comes back")
-    func membership() async throws {
+    func membershipLongTest() async throws {
       let files = try Files()
       try await withSteadyCluster(options(files)) { cluster in
         let newcomer = try NodeProcess(
@@ -182,7 +184,7 @@ extension EndToEnd {
     }
 
     @Test("admits a node that an operator permits, before or after it asks", arguments: [true, false])
-    func admission(hasKey: Bool) async throws {
+    func admissionLongTest(hasKey: Bool) async throws {
       let files = try Files()
       let options = hasKey ? options(files) : ["--admission", "ask"]
       let folder = try TemporaryFolder()
@@ -225,7 +227,7 @@ extension EndToEnd {
     }
 
     @Test("gets a key while it runs, one node at a time")
-    func firstKey() async throws {
+    func firstKeyLongTest() async throws {
       let files = try Files()
       let ports = try (0..<3).map { _ in try Port() }
       func start(_ port: Port, _ options: [String]) throws -> NodeProcess {
@@ -260,7 +262,7 @@ extension EndToEnd {
     }
 
     @Test("stays available during key renewal, whatever the order in which nodes get the new files")
-    func renewal() async throws {
+    func renewalLongTest() async throws {
       let files = try Files()
       let ports = try (0..<3).map { _ in try Port() }
       for port in ports { try files.write(try files.key.text, to: "\(port.number).key") }
@@ -315,7 +317,7 @@ extension EndToEnd {
     }
 
     @Test("keeps its leader under 4,000 concurrent handshakes that strangers never finish")
-    func storm() async throws {
+    func stormLongTest() async throws {
       var limit = rlimit()
       getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
       limit.rlim_cur = limit.rlim_max

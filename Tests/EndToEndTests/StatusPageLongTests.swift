@@ -3,6 +3,8 @@ import RaftTransport
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite(
     "The status page in a browser",

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Nodes that are not what their address suggests")
   struct StrangerTests {

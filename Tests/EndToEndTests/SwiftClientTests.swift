@@ -4,6 +4,8 @@ import RaftKV
 import RaftTransport
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("The Swift client", .timeLimit(.minutes(3)))
   struct SwiftClientTests {

@@ -3,6 +3,8 @@ import RaftKV
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Eight Swift clients contend for one lock", .timeLimit(.minutes(5)))
   struct SwiftLockLongTests {

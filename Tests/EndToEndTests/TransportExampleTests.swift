@@ -1,5 +1,7 @@
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("The example of a custom transport")
   struct TransportExampleTests {

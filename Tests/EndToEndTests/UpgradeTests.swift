@@ -2,6 +2,8 @@ import Foundation
 import RaftServer
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Node upgrades")
   struct UpgradeTests {

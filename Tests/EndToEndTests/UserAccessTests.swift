@@ -2,6 +2,8 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Users of a cluster")
   struct UserAccessTests {
@@ -37,7 +39,7 @@ extension EndToEnd {
     }
 
     @Test("a user who is disabled while 50 connections write through all nodes writes nothing more")
-    func switchedOff() async throws {
+    func switchedOffLongTest() async throws {
       try await withSteadyCluster { cluster in
         let admin = try RedisSocket(to: cluster.nodes[0].port.number)
         #expect(try admin.ask("ACL", "SETUSER", "app", "on", ">secret", "~n*", "+incr") == "+OK\r\n")
@@ -132,7 +134,7 @@ extension EndToEnd {
     }
 
     @Test("have roles that operators assign; only admins manage members, users and snapshots")
-    func roles() async throws {
+    func rolesLongTest() async throws {
       try await withSteadyCluster { cluster in
         let (node, other) = (cluster.nodes[0], cluster.nodes[1])
         try add(["app", "--role", "write", "--namespace", "shop"], of: node)

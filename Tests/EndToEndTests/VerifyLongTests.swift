@@ -4,6 +4,8 @@ import RaftKVMachine
 import RaftStore
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Nodes prove that they have the same data")
   struct VerifyLongTests {

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Commands for a stopped node's directory")
   struct VolumeCommandTests {
@@ -138,7 +140,7 @@ extension EndToEnd {
     @Test(
       "snapshot: saved from a running cluster, verified, and restored as a new cluster that others join",
       arguments: StoreChoice.allCases)
-    func snapshot(_ store: StoreChoice) async throws {
+    func snapshotLongTest(_ store: StoreChoice) async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let file = "\(folder.path)/copy"

@@ -2,6 +2,8 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 /// A client that follows changes as the protocol's description says. It processes events of one log index
 /// together. If it loses its connection, it continues from the next index on another node.
 private struct Watcher {
@@ -116,7 +118,7 @@ extension EndToEnd {
     }
 
     @Test("no change is lost or repeated while leaders are killed and the client changes nodes")
-    func failover() async throws {
+    func failoverLongTest() async throws {
       try await withCluster(of: 3) { cluster in
         let session = try #require(
           try cluster.nodes[0].insist(on: #"{"type":"session"}"#).fields["session"] as? Int)
@@ -162,7 +164,7 @@ extension EndToEnd {
     }
 
     @Test("a scan and a watch from the index after it leave no gap, whatever is written meanwhile")
-    func scanAndWatch() async throws {
+    func scanAndWatchLongTest() async throws {
       try await withSteadyCluster { cluster in
         let rounds = 40
         async let writing: Void = Task {
@@ -192,7 +194,7 @@ extension EndToEnd {
     }
 
     @Test("a client that does not read loses its watch, learns where to resume, and delays no other client")
-    func slowClient() async throws {
+    func slowClientLongTest() async throws {
       // A client that reads nothing for longer than the request timeout is disconnected, which is a different
       // rule.
       try await withNode(["--request-timeout", "60"]) { node in
@@ -228,7 +230,7 @@ extension EndToEnd {
     }
 
     @Test("watches of other keys, however many, don't slow down a write")
-    func idleWatches() async throws {
+    func idleWatchesLongTest() async throws {
       try await withNode { node in
         let writer = try node.connect()
         func duration(_ client: SocketClient) throws -> UInt64 {

@@ -152,7 +152,7 @@ struct LoadGeneratorTests {
   }
 
   @Test("at a fixed rate, the client continues after an error, with as many pending requests as before")
-  func refusalsAtAFixedRate() throws {
+  func refusalsAtAFixedRateLongTest() throws {
     let server = try FakeServer { number, isRead in
       number % 7 == 3 ? .answer("-TRYAGAIN\r\n") : Self.ok(number, isRead)
     }

@@ -4,7 +4,7 @@ import Testing
 @Suite("Replies that wait for a disk")
 struct HeldMessagesTests {
   @Test("a follower with a hanging disk does not accumulate replies without limit")
-  func hangingDisk() throws {
+  func hangingDiskLongTest() throws {
     var network = try Network(3)
     network.elect(0)
     network.run(ticks: 12)
@@ -50,7 +50,7 @@ struct HeldMessagesTests {
   }
 
   @Test("replies that cannot replace an earlier one are limited in number")
-  func limit() throws {
+  func limitLongTest() throws {
     var network = try Network(3)
     network.elect(0)
     network.run(ticks: 12)

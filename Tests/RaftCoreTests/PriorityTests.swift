@@ -24,7 +24,7 @@ struct PriorityTests {
   }
 
   @Test("a preferred voter that only the leader hears is tried ever less often, whoever led in between")
-  func unconnected() throws {
+  func unconnectedLongTest() throws {
     var network = try preferring()
     let term = network.nodes[0].term
     var ticksWithoutLeader = 0
@@ -39,7 +39,7 @@ struct PriorityTests {
 
   @Test(
     "a configuration change, such as a new priority, takes effect at once despite earlier failures")
-  func afterChange() throws {
+  func afterChangeLongTest() throws {
     var network = try preferring()
     network.run(ticks: 10_000, isConnected)
     for _ in 0..<200 where !network.nodes[0].isLeader { network.run(ticks: 1, isConnected) }

@@ -10,7 +10,7 @@ struct RandomRunTests {
   private static let batch: UInt64 = 20
 
   @Test("a batch of seeds, starting at this one", arguments: (0..<seeds / batch).map { $0 * batch })
-  func runs(first: UInt64) throws {
+  func runsLongTest(first: UInt64) throws {
     var elections = 0
     var entries = 0
     var reads = 0

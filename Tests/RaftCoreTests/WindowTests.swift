@@ -120,7 +120,7 @@ struct WindowTests {
   }
 
   @Test("lost, repeated and delayed messages change nothing in the end", arguments: 1...8)
-  func badNetwork(seed: UInt64) throws {
+  func badNetworkLongTest(seed: UInt64) throws {
     var options = RaftOptions()
     options.inflightMessagesMax = 4
     options.messageEntriesMax = 3

@@ -7,7 +7,7 @@ import Testing
 @Suite("Channel subscriptions")
 struct ChannelTests {
   @Test("patterns that are slow to match cost little, however many there are", .timeLimit(.minutes(1)))
-  func slowPatterns() {
+  func slowPatternsLongTest() {
     let channels = Channels()
     let letters = Bytes(repeating: UInt8(ascii: "a"), count: 1_000)
     for number in 0..<300 {

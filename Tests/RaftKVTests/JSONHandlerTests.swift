@@ -114,7 +114,7 @@ struct JSONHandlerTests {
   }
 
   @Test("a connection that stays open: 2,000 pipelined requests, one response line each, in order")
-  func pipelined() async throws {
+  func pipelinedLongTest() async throws {
     try await withNode(port: 23_412) {
       let client = try SocketClient(port: 23_412)
       var requests = ""

@@ -146,7 +146,7 @@ struct OptionValueTests {
       "0", "0.009", "3600.001", "-1", "1e3", "inf", "nan", "0x1", "1,5", ".", "2h", "1x",
       "99999999999999999999",
     ])
-  func badSeconds(_ text: String) {
+  func badSecondsLongTest(_ text: String) {
     let line = refusal("--ip", "h:1", "--timeout=\(text)") ?? ""
     #expect(line.hasPrefix("raftnode: --timeout is '\(text)'"))
     #expect(line.contains("; it must be 0.01 to 3600 seconds"))
@@ -230,7 +230,7 @@ struct RefusalTests {
         "--max-clients is 'none'; it must be 1 to 1000000 connections"
       ),
     ])
-  func oneLine(_ arguments: [String], _ part: String) throws {
+  func oneLineLongTest(_ arguments: [String], _ part: String) throws {
     let line = try #require(refusal(arguments))
     #expect(line.hasPrefix("raftnode: "))
     #expect(line.contains(part))

@@ -22,7 +22,7 @@ struct ManualPageTests {
   }
 
   @Test("the manual page lists every command, option and exit status")
-  func everything() throws {
+  func everythingLongTest() throws {
     let page = try Self.page()
     let manual = ManualPage(of: DescribedCommand.self)
     let all = Self.commands(below: manual.root)
@@ -125,7 +125,7 @@ struct ManualPageTests {
   @Test(
     "every shell completes the commands, and a node's options even without `run`",
     arguments: ["bash", "zsh", "fish"])
-  func completions(_ name: String) throws {
+  func completionsLongTest(_ name: String) throws {
     let shell = try #require(CompletionShell(rawValue: name))
     let script = DescribedCommand.completionScript(for: shell)
     let words = ["status", "member", "replace", "scan", "peers", "log-level", "volume", "watch", "critical"]
@@ -150,7 +150,7 @@ struct ManualPageTests {
   }
 
   @Test("the help describes all commands, and each command's help lists its exit statuses")
-  func help() throws {
+  func helpLongTest() throws {
     let help = try #require(printed(["--help"]))
     for command in DescribedCommand.operatorCommands {
       #expect(help.contains("  \(command._commandName) "))
@@ -175,7 +175,7 @@ struct ManualPageTests {
       (["recover", "--volume", "v", "--json", "--force-new-cluster"], "--yes"),
       (["--generate-completion-script", "tcsh"], "bash, zsh or fish"),
     ] as [([String], String)])
-  func refusals(_ arguments: [String], _ words: String) throws {
+  func refusalsLongTest(_ arguments: [String], _ words: String) throws {
     let line = try #require(refusal(arguments))
     #expect(line.hasPrefix("raftnode: ") && line.contains(words) && !line.contains("\n"), "\(line)")
   }

@@ -130,7 +130,7 @@ struct ChargeTests {
 struct RegisterTests {
   // With all registers of each call in the stack, the deepest call would need 600 MiB.
   @Test("a recursion holds only the registers that it has paid for", arguments: ["f(n - 1)", "o[n - 1]"])
-  func unusedRegisters(_ call: String) throws {
+  func unusedRegistersLongTest(_ call: String) throws {
     let script = """
       local o = {}
       local function f(n)

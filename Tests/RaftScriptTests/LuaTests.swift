@@ -221,7 +221,7 @@ struct ScriptBudgetTests {
   }
 
   @Test("a script that declares many names, or nests functions deeply, is rejected quickly")
-  func manyNames() {
+  func manyNamesLongTest() {
     let names = (0..<30_000).map { "a\($0)" }.joined(separator: ",")
     let uses = String(repeating: "x=a1 ", count: 30_000)
     #expect(result(of: "for \(names) in x do \(uses) end").hasPrefix("syntax: "))

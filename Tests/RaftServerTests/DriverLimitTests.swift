@@ -61,7 +61,7 @@ struct DriverLimitTests {
   }
 
   @Test("large commands are compacted by size, whatever their number")
-  func logIsBoundedByBytes() throws {
+  func logIsBoundedByBytesLongTest() throws {
     var options = ReplicaOptions()
     options.retainedBytesMax = 10_000
     var network = try DriverNetwork(3, options: options)

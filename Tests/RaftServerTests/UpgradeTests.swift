@@ -16,7 +16,7 @@ struct UpgradeTests {
 
   @Test(
     "a new operation is rejected until every node can read it, in any order of upgrades", arguments: orders)
-  func everyOrder(_ order: [Int]) throws {
+  func everyOrderLongTest(_ order: [Int]) throws {
     var network = try DriverNetwork(3, options: old())
     _ = try network.elect()
     var sum = 0

@@ -5,19 +5,19 @@ import Testing
 @Suite("The linearizability checker matches a search of all orders")
 struct LinearizabilityOracleTests {
   @Test("on maps", arguments: 0..<8)
-  func maps(block: UInt64) { compare(.keyValue, seeds: block * 1000..<(block + 1) * 1000) }
+  func mapsLongTest(block: UInt64) { compare(.keyValue, seeds: block * 1000..<(block + 1) * 1000) }
 
   @Test("on counters", arguments: 0..<4)
-  func counters(block: UInt64) { compare(.counter, seeds: block * 1500..<(block + 1) * 1500) }
+  func countersLongTest(block: UInt64) { compare(.counter, seeds: block * 1500..<(block + 1) * 1500) }
 
   @Test("on lists", arguments: 0..<4)
-  func lists(block: UInt64) { compare(.appendLog, seeds: block * 1500..<(block + 1) * 1500) }
+  func listsLongTest(block: UInt64) { compare(.appendLog, seeds: block * 1500..<(block + 1) * 1500) }
 
   @Test("on a model without hints about its operations")
-  func unclear() { compare(.unclear, seeds: 0..<3000) }
+  func unclearLongTest() { compare(.unclear, seeds: 0..<3000) }
 
   @Test("a model's hints only affect the amount of work", arguments: 0..<6)
-  func effects(block: UInt64) {
+  func effectsLongTest(block: UInt64) {
     let workload = Workload.keyValue(keys: 1, values: block % 2 == 0 ? 3 : nil)
     for seed in block * 100..<(block + 1) * 100 {
       var random = RandomSource(seed: seed)

@@ -49,7 +49,7 @@ struct RegressionSeedTests {
   ]
 
   @Test("no rule is broken any more", arguments: seeds)
-  func isMended(_ seed: Seed) {
+  func isMendedLongTest(_ seed: Seed) {
     let plan = SimulationPlan(seed: seed.seed, profile: seed.profile, nodes: seed.nodes, ticks: seed.ticks)
     #expect(RegisterSimulation(plan).run().violations == [])
   }

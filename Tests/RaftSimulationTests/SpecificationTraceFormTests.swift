@@ -165,7 +165,7 @@ struct SpecificationTraceFormTests {
   }
 
   @Test("the same seed gives the same traces in two separate processes, another seed others")
-  func determinism() async throws {
+  func determinismLongTest() async throws {
     let here = Self.digest(seed: 5)
     let result = try await #require(
       processExitsWith: .success, observing: [\.standardOutputContent]

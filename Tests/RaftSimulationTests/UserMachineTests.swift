@@ -109,7 +109,7 @@ struct UserMachineTests {
   }
 
   @Test("a failing run is reduced, and its plan survives encoding")
-  func shrinking() throws {
+  func shrinkingLongTest() throws {
     let machine = Tally(.notDeterministic)
     let (plan, report) = try #require(failure(of: machine))
     var shrinker = Shrinker(plan, report, runsMax: 40) { run(machine, $0) }

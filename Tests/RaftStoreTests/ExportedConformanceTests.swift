@@ -7,7 +7,7 @@ import Testing
 @Suite("The conformance suites for custom stores")
 struct ExportedConformanceTests {
   @Test("accept the built-in stores", arguments: 1...8)
-  func sound(seed: UInt64) throws {
+  func soundLongTest(seed: UInt64) throws {
     #expect(OrderedStoreConformance(seed: seed).faults(of: MemoryBackend()) == [])
     let device = FaultyDevice()
     #expect(LogStoreConformance(seed: seed).faults { device.store() } == [])

@@ -36,7 +36,7 @@ struct MachineStateTests {
   @Test(
     "reads return the last write, whether it is on the device, in transit, or neither",
     arguments: 1...8)
-  func layers(seed: UInt64) throws {
+  func layersLongTest(seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     let state = MachineState(Device(), generation: 1)
     var model = MemoryBackend()

@@ -62,7 +62,7 @@ struct SnapshotStoreTests {
   }
 
   @Test("a snapshot of more than a million bytes is read back in ranges", arguments: StoreKind.allCases)
-  func large(_ kind: StoreKind) throws {
+  func largeLongTest(_ kind: StoreKind) throws {
     var tested = try founded(kind)
     let count = (1 << 20) + 1000
     try tested.node.perform(.save(last: entryID(2, 4), count: count))

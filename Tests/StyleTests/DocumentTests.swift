@@ -113,10 +113,13 @@ struct DocumentTests {
 
   @Test("every make target that a document names exists", arguments: documents)
   func makeTargets(_ document: String) throws {
-    let makefile = try SourceTree.text("Makefile")
+    let rules = try SourceTree.text("Makefile").split(separator: "\n").compactMap {
+      $0.prefixMatch(of: /([a-z -]+):/)?.output.1
+    }
+    let targets = rules.flatMap { $0.split(separator: " ") }
     for match in try SourceTree.text(document).matches(of: /(?:`|^)make ([a-z-]+)/.anchorsMatchLineEndings())
     {
-      #expect(makefile.contains("\n\(match.output.1):"), "\(document) names 'make \(match.output.1)'")
+      #expect(targets.contains(match.output.1), "\(document) names 'make \(match.output.1)'")
     }
   }
 

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 /// The response to one `GET`.
 struct HTTPAnswer {
   let status: String

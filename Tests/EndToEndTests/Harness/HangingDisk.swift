@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// A disk under a node's folder that can hang. `Scripts/faults/failing.c`, which is preloaded into the node,
 /// blocks calls until the disk resumes.
 final class HangingDisk: Sendable {

@@ -1,6 +1,8 @@
 import Foundation
 import Synchronization
 
+@testable import RaftSmokeTests
+
 /// Clients of both protocols that share keys. Through all nodes, they read, write, increment and run
 /// transactions, and record what they see.
 final class MixedWorkload: Sendable {

@@ -1,3 +1,5 @@
+@testable import RaftSmokeTests
+
 extension NodeProcess {
   /// Changes a setting of the cluster, once that has reached feature level 6.
   func configure(_ name: String, _ value: String) throws {

@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 /// An S3 server with the bucket `default`, behind a proxy that can inject faults. See
 /// `Programs/object_store.py`.
 final class ObjectStore: Sendable {

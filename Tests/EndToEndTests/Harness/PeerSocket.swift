@@ -2,6 +2,8 @@ import Glibc
 import RaftCore
 import RaftTransport
 
+@testable import RaftSmokeTests
+
 /// A client that speaks the peer protocol, byte by byte.
 final class PeerSocket {
   let identity: LocalIdentity

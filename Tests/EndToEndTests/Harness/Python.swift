@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// Returns a Python that has these modules: the one that `.ci/run` sets up, or the system's own.
 func findPython(with modules: String...) -> String? {
   let own = BuiltProduct.packageFolder.appendingPathComponent(".build/python/bin/python3").path

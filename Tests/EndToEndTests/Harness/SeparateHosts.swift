@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// Nodes in separate networks, so that a test can cut their connections while clients still reach them. This
 /// needs root, `ip` and `iptables`.
 final class SeparateHosts: Sendable {

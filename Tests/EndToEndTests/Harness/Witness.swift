@@ -2,6 +2,8 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import RaftSmokeTests
+
 /// A well-behaved client. While others misbehave, it writes and reads over one connection. It records an
 /// error if the node ever rejects a request, disconnects it, or returns a wrong value.
 final class Witness: Sendable {

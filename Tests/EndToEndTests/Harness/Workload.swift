@@ -1,6 +1,8 @@
 import Foundation
 import Synchronization
 
+@testable import RaftSmokeTests
+
 /// Clients that write and read a few keys through all nodes, and record what they see.
 final class Workload: Sendable {
   typealias Operation = KeyedOperation

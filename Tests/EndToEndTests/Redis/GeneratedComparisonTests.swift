@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 private let hasRedis = {
   guard let process = try? ChildProcess("redis-server", ["--version"]), (try? process.awaitEnd()) != nil
   else { return false }

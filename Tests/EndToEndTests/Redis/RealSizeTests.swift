@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension RedisSocket {
   /// Writes all requests before it reads the first reply, as client libraries do. Returns the replies.
   @discardableResult

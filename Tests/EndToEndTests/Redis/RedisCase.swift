@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// A sequence of requests, sent to both Redis and a node to compare their responses. See
 /// ``RedisCase/parse(_:)``.
 struct RedisCase: Hashable, Sendable {

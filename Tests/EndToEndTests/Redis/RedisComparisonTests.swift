@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Answers beside those of Redis")
   struct RedisComparisonTests {
@@ -30,7 +32,7 @@ extension EndToEnd {
     @Test(
       "are the same bytes, in RESP2 and RESP3, where they are not meant to differ",
       .enabled("there is a redis-server 7.0") { hasRedis }, arguments: [2, 3])
-    func comparison(version: Int) async throws {
+    func comparisonLongTest(version: Int) async throws {
       let port = try Port()
       let server = try ChildProcess(
         "redis-server",

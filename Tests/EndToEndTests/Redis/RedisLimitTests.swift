@@ -1,6 +1,8 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// Each test runs alongside a ``Witness``, which must not be affected.
   @Suite("Redis clients that ask for too much")
@@ -34,7 +36,7 @@ extension EndToEnd {
     }
 
     @Test("one that reads late gets every answer, in order")
-    func readsLate() async throws {
+    func readsLateLongTest() async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number)
@@ -54,7 +56,7 @@ extension EndToEnd {
     }
 
     @Test("unread answers do not add up: the clients that ask for them are closed, and others are served")
-    func greedyReaders() async throws {
+    func greedyReadersLongTest() async throws {
       try await withNode { node in
         try RedisSocket(to: node.port.number).ask("SET", "k", String(repeating: "v", count: 1 << 20))
         let before = try resident(node)
@@ -136,7 +138,7 @@ extension EndToEnd {
     }
 
     @Test("a pipeline of 100,000 requests is answered whole")
-    func deepPipeline() async throws {
+    func deepPipelineLongTest() async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number, patience: 60)
@@ -169,7 +171,7 @@ extension EndToEnd {
     }
 
     @Test("a flood of short lines is answered line by line")
-    func floodOfLines() async throws {
+    func floodOfLinesLongTest() async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number, patience: 60)

@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// Sends a case to one server, and records the responses.
 struct RedisReplay {
   let port: UInt16

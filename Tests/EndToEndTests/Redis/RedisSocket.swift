@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// A connection that reads responses of the Redis protocol one by one, as bytes.
 ///
 /// `@unchecked Sendable`: one thread may send while another reads responses. Only the reader uses the buffer.

@@ -1,11 +1,13 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Counts and filters on all nodes")
   struct SketchReplicaTests {
     @Test("are the same bytes everywhere, whoever was asked to change them")
-    func sameBytes() async throws {
+    func sameBytesLongTest() async throws {
       try await withSteadyCluster { cluster in
         let clients = try cluster.nodes.map { try RedisSocket(to: $0.port.number) }
         for number in 0..<600 {

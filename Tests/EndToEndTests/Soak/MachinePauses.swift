@@ -1,6 +1,8 @@
 import Foundation
 import Synchronization
 
+@testable import RaftSmokeTests
+
 /// The times at which the machine itself delayed a program that does almost nothing.
 ///
 /// Other programs on the machine can delay a sync for seconds, because the file system writes their data

@@ -1,5 +1,7 @@
 import Foundation
 
+@testable import RaftSmokeTests
+
 /// Changes a cluster at random, once every few seconds.
 struct SoakChanges {
   /// The number of changes of each kind.

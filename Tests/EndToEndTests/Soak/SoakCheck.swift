@@ -1,6 +1,8 @@
 import Foundation
 import Synchronization
 
+@testable import RaftSmokeTests
+
 /// Checks the epochs of a soak as they end, and keeps checking the values that they left behind.
 ///
 /// `@unchecked Sendable`: only one thread uses it at a time.

@@ -1,6 +1,8 @@
 import Foundation
 import Synchronization
 
+@testable import RaftSmokeTests
+
 /// Clients that write and read through all nodes of a changing cluster.
 final class SoakClients: Sendable {
   typealias Operation = SoakRecord.Operation

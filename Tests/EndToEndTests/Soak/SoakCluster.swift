@@ -1,6 +1,8 @@
 import Foundation
 import Synchronization
 
+@testable import RaftSmokeTests
+
 /// A cluster whose nodes are added, removed, stopped and restarted.
 final class SoakCluster: Sendable {
   struct Node: Sendable {

@@ -43,7 +43,7 @@ struct KeyValueWatchTests {
   }
 
   @Test("a reader that falls behind misses nothing, or is told", arguments: StoreFace.allCases)
-  func slowReader(face: StoreFace) async throws {
+  func slowReaderLongTest(face: StoreFace) async throws {
     try await withStore(face) { store, _ in
       let first = try await store.put("", for: "k/first")
       var events = store.watch(prefix: "k/", as: String.self, from: .after(first - 1)).makeAsyncIterator()

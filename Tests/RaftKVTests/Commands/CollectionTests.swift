@@ -52,7 +52,7 @@ struct CollectionTests {
   }
 
   @Test("Ranks and ranges of a large sorted set match those of a sorted list", arguments: [1, 2])
-  func ranks(seed: UInt64) throws {
+  func ranksLongTest(seed: UInt64) throws {
     var numbers = Numbers(state: seed)
     var model: [String: Int] = [:]
     for step in 0..<6_000 {
@@ -85,7 +85,7 @@ struct CollectionTests {
   }
 
   @Test("Lists match arrays, wherever elements are added and removed", arguments: [1, 2])
-  func lists(seed: UInt64) {
+  func listsLongTest(seed: UInt64) {
     var numbers = Numbers(state: seed)
     var model: [String] = []
     for _ in 0..<2_000 {

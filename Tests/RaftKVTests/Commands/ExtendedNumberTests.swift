@@ -47,7 +47,7 @@ struct ExtendedNumberTests {
   }
 
   @Test("Sums match those of processors with such numbers")
-  func sums() {
+  func sumsLongTest() {
     let seed = UInt64.random(in: 0 ... .max)
     var random = RandomSource(seed: seed)
     let edges = [

@@ -51,7 +51,7 @@ struct LargeCollectionTests {
   }
 
   @Test("Blocks with few members merge", arguments: [false, true])
-  func merging(isReversed: Bool) throws {
+  func mergingLongTest(isReversed: Bool) throws {
     fillSortedSet(5_000)
     let removed: [Int] = (0..<5_000).filter { $0 % 100 != 0 }
     run("ZREM z", for: isReversed ? removed.reversed() : removed) { "m\($0)" }
@@ -71,7 +71,7 @@ struct LargeCollectionTests {
   }
 
   @Test("Removing most of a sorted set costs as much as the rest, which keeps its expiry")
-  func removingMost() {
+  func removingMostLongTest() {
     fillSortedSet(16_000)
     #expect(bench.run("EXPIRE z 50") == .integer(1))
     #expect(bench.run("ZREMRANGEBYSCORE z 10 1509") == .integer(1_500))

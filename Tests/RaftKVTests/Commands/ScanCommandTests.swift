@@ -48,7 +48,7 @@ struct ScanCommandTests {
   }
 
   @Test("A page visits only a few keys, however many there are and however long their common prefix")
-  func boundedPages() {
+  func boundedPagesLongTest() {
     let common = String(repeating: "common:", count: 10)
     for number in 0..<20_000 { _ = bench.run("SET \(common)\(number * 7_919 % 1_000_003) 1") }
     var (cursor, found, most) = ("0", 0, 0)

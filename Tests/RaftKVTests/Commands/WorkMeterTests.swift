@@ -74,7 +74,7 @@ struct WorkMeterTests {
       "BITPOS a 0",
       "GETEX a EX 100", "EXPIRE a 100", "GETRANGE a 0 99999", "PFCOUNT a", "KEYS *",
     ])
-  func loops(command: String) {
+  func loopsLongTest(command: String) {
     var log = Log()
     let value = Bytes(Self.long.dropLast(64))
     _ = log.run([[Bytes("SET".utf8), Bytes("a".utf8), value]])
@@ -99,7 +99,7 @@ struct WorkMeterTests {
   }
 
   @Test("a command that changes many keys changes all of them or none")
-  func manyKeys() {
+  func manyKeysLongTest() {
     var log = Log()
     func keys(_ range: Range<Int>) -> [Bytes] { range.map { Bytes("k\($0)".utf8) } }
     let pairs = keys(0..<100_000).flatMap { [$0, [1]] as [Bytes] }

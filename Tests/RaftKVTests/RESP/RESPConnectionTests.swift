@@ -220,7 +220,7 @@ struct RESPConnectionTests {
   }
 
   @Test("reads with large replies run in steps, and the replies are the same")
-  func largeAnswers() {
+  func largeAnswersLongTest() {
     var client = Client()
     let value = String(repeating: "v", count: 1 << 20)
     #expect(client.send("*3\n$3\nSET\n$1\nk\n$\(value.count)\n\(value)\n") == "+OK|")
@@ -253,7 +253,7 @@ struct RESPConnectionTests {
 
   @Test(
     "a pipeline of writes with large replies or much work runs in steps, and loses nothing")
-  func largePipelines() {
+  func largePipelinesLongTest() {
     var client = Client()
     let value = String(repeating: "v", count: 1 << 20)
     let keys = (10..<40).map { "k\($0)" }
@@ -273,7 +273,7 @@ struct RESPConnectionTests {
 
   /// A linear search of the watched keys for each new one would take minutes here.
   @Test("any number of keys can be watched, each once, in the state first seen", .timeLimit(.minutes(1)))
-  func manyWatches() {
+  func manyWatchesLongTest() {
     var options = RESPOptions()
     options.watchedMax = 100_000
     var client = Client()
@@ -342,7 +342,7 @@ struct RESPConnectionTests {
   }
 
   @Test("a value of many megabytes is rejected with the limit, and the connection stays open")
-  func hugeValue() {
+  func hugeValueLongTest() {
     var client = Client()
     let start = "*3\n$3\nSET\n$1\nk\n$20000000\n"
     #expect(client.send(start) == "")
@@ -432,7 +432,7 @@ struct RESPConnectionTests {
   }
 
   @Test("a transaction of commands with large local replies has a limit, too")
-  func commandsInTransactions() {
+  func commandsInTransactionsLongTest() {
     var client = Client()
     let answer = client.send(
       "MULTI\n" + String(repeating: "COMMAND\n", count: 1_000) + "SELECT 1\nEXEC\nSET k 1\nNAMESPACES\n")

@@ -1,9 +1,11 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   @Suite("Parsers of untrusted bytes")
-  struct FuzzTests {
+  struct FuzzLongTests {
     /// A short form of `make fuzz`, without the address sanitizer. Each run uses different inputs.
     @Test(
       "survive inputs that are almost valid",

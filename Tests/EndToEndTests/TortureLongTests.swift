@@ -1,10 +1,12 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// `make torture ROUNDS=200` runs more rounds.
   @Suite("Nodes with repeated power failures")
-  struct TortureTests {
+  struct TortureLongTests {
     private static let rounds = Int(ProcessInfo.processInfo.environment["TORTURE_ROUNDS"] ?? "") ?? 6
     private static let seed = UInt64(ProcessInfo.processInfo.environment["TORTURE_SEED"] ?? "") ?? 1
     private static let roundsPerEpoch = 5

@@ -1,10 +1,12 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// `make soak-cluster` runs it for half an hour.
   @Suite("A cluster whose nodes constantly join, leave and restart")
-  struct SoakTests {
+  struct SoakLongTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let seconds = Double(environment["SOAK_SECONDS"] ?? "") ?? 180
     private static let seed = UInt64(environment["SOAK_SEED"] ?? "") ?? UInt64.random(in: 0...999_999)

@@ -81,7 +81,7 @@ extension EndToEnd {
     @Test(
       "never bootstrap a second cluster, even if two nodes have only each other as peers"
     )
-    func secondFounding() async throws {
+    func secondFoundingLongTest() async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       var nodes: [NodeProcess] = []

@@ -6,7 +6,7 @@ extension EndToEnd {
   struct RestartTests {
     @Test(
       "keep every acknowledged write, however they exited", arguments: [SIGTERM, SIGKILL])
-    func alone(signal: Int32) async throws {
+    func aloneLongTest(signal: Int32) async throws {
       try await withNode(store: .database) { node in
         for round in 0..<3 {
           let client = try node.connect()

@@ -1,10 +1,12 @@
 import Foundation
 import Testing
 
+@testable import RaftSmokeTests
+
 extension EndToEnd {
   /// A cluster of one with a compacted log, so that every joining node needs a snapshot.
   @Suite("Joining nodes that need a snapshot")
-  struct NewcomerTests {
+  struct NewcomerLongTests {
     private static let valueBytes = 64 << 10
     private static let keys = 120
     /// The number of writes after which the first commands are compacted away.

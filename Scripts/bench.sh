@@ -1,0 +1,47 @@
+#!/bin/bash
+# Builds what a benchmark needs, and runs it. Arguments: NAME [ARGUMENT...]. Docs/internals/profiling.md lists the names.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+name=$1
+shift
+raftnode=.build/release/raftnode
+
+build() { for product in "$@"; do Scripts/build.sh --configuration release --product "$product"; done; }
+
+case $name in
+  peers)
+    Scripts/prerequisites.sh python3
+    build raftnode raftbench-counter
+    python3 Benchmarks/compare/compare.py "$@"
+    ;;
+  core)
+    Scripts/prerequisites.sh
+    Scripts/build.sh --package-path Benchmarks --configuration release --product bench-core
+    SWIFT_VERSION_LINE=$(swift --version 2>/dev/null | sed -n 1p) Benchmarks/.build/release/bench-core "$@"
+    ;;
+  store)
+    Scripts/prerequisites.sh
+    build raftnode raftbench-store
+    .build/release/raftbench-store "$@"
+    ;;
+  sketches)
+    Scripts/prerequisites.sh
+    build raftbench-sketches
+    .build/release/raftbench-sketches "$@"
+    ;;
+  backup | verify)
+    Scripts/prerequisites.sh python3
+    build raftnode
+    "Scripts/bench-$name.py" "$@"
+    ;;
+  import | large)
+    Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
+    build raftnode
+    "Scripts/bench-$name.py" $raftnode "$@"
+    ;;
+  *)
+    echo "there is no benchmark '$name': choose peers, core, store, sketches, backup, verify, import or large" >&2
+    exit 64
+    ;;
+esac
