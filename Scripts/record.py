@@ -18,7 +18,10 @@ from recording.recorder import Recorder
 RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903", "0.4.0": "11ef28f1"}
 SCENES = {"0.2.0": limits.SCENES, "0.3.0": limits.SCENES + level5.SCENES, "0.4.0": level6.SCENES}
 # The scenes that need a node below its highest level.
-ENVIRONMENTS = {level5.level_4: {"RAFTNODE_FEATURE_LEVEL": "4"}, level6.held_level: {"RAFTNODE_HOLD_LEVEL": "5"}}
+ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
+    level5.level_4: {"RAFTNODE_FEATURE_LEVEL": "4"},
+    level6.held_level: {"RAFTNODE_HOLD_LEVEL": "5"},
+}
 
 
 def record_log(executable: Path, scene: Callable[[Recorder], None], path: Path) -> None:

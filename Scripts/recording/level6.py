@@ -115,7 +115,8 @@ def large_requests(recorder: Recorder) -> None:
     recorder.together([["INCR", f"n{number % 50}"] for number in range(2_500)])
     recorder.together([["COPY", "long", number] for number in range(9)] + [["EXISTS", *range(9), "long", "long"]])
     recorder.each("FLUSHDB; SET a 1")
-    recorder.together([["SET", "b", 1], ["FLUSHALL"], ["SET", "c", 1], ["EVAL", "return redis.call('del', 'c', 'd')", 0]])
+    removal: Command = ["EVAL", "return redis.call('del', 'c', 'd')", 0]
+    recorder.together([["SET", "b", 1], ["FLUSHALL"], ["SET", "c", 1], removal])
 
 
 def absent_keys(recorder: Recorder) -> None:
@@ -130,6 +131,19 @@ def absent_keys(recorder: Recorder) -> None:
 
     for change in ("SET w 1; DEL w", "SET other 1; DEL other", "SET w 1; FLUSHDB", "SET w 1; FLUSHALL"):
         watch(change)
+
+
+def rare_charges(recorder: Recorder) -> None:
+    """The charges that no other scene reaches."""
+    recorder.each("SADD s b a; SORT s BY nosort STORE l")
+    # An empty HyperLogLog in the sparse format of Redis.
+    recorder.run("SET", "sparse", b"HYLL\1" + bytes(10) + b"\x80\x7f\xff")
+    recorder.each("PFCOUNT sparse; PFADD sparse a")
+    recorder.change_users("SETUSER", "app", "on", "nopass", "~*", "&other", "&news*", "+@all")
+    recorder.change_users("SETUSER", "admin", "on", ">secret", "~*", "&*", "+@all")
+    recorder.json.insist({"type": "login", "user": "admin", "password": "secret"})
+    recorder.client.insist("AUTH", "app", "any")
+    recorder.run("PUBLISH", "news1", "m")
 
 
 def held_level(recorder: Recorder) -> None:
@@ -147,6 +161,7 @@ SCENES = [
     expiring_fields,
     large_requests,
     absent_keys,
+    rare_charges,
     held_level,
     limits.large_mset,
     limits.bloom_filters,

@@ -79,3 +79,13 @@ struct RESPTarget: FuzzTarget {
     }
   }
 }
+
+extension KeyValueMachine {
+  /// A machine with the limits of an operator who distrusts the clients.
+  fileprivate static var withSmallLimits: KeyValueMachine {
+    var machine = KeyValueMachine()
+    let changes = [SettingChange(.workLimit, to: 50), SettingChange(.replyLimit, to: 8 << 20)]
+    _ = machine.apply(.set(changes), at: ApplyContext(revision: 0, time: 0))
+    return machine
+  }
+}

@@ -191,7 +191,7 @@ struct RESPConnectionTests {
       if case .replies(let replies) = machine.apply(
         .run(calls, marks: .transaction), at: ApplyContext(revision: 1, time: 1))
       {
-        counts.note(calls, replies, nanoseconds: 1)
+        counts.note(calls, replies, proposedAt: FeatureLevel.highest, nanoseconds: 1)
       }
       return (
         replies, heldBytes, calls.contains(where: \.isBundle),
