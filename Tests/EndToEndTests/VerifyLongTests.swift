@@ -58,6 +58,9 @@ extension EndToEnd {
           try wrong.end(by: SIGKILL)
           try wrong.startAgain()
           try wrong.awaitLeader()
+          try eventually("it has applied its log again") {
+            try wrong.ask(#"{"type":"snapshot"}"#).refusal?.message.contains("users") == true ? nil : ()
+          }
           try expectOutvoted(wrong, leader: leader)
           try workload.awaitWrites(10)
           try repair(wrong, from: leader)

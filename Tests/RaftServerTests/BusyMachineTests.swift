@@ -161,18 +161,17 @@ struct BusyMachineTests {
   }
 
   @Test(
-    "a flush is planned after a second of applying, or when changes are ten seconds old",
-    arguments: [true, false])
-  func flushes(isCostly: Bool) throws {
+    "a flush is planned after a second of applying, or when the data has shrunk, but not because changes are old",
+    arguments: [(1_000, 0, true), (999, 4 << 20, true), (999, 4 << 20 - 1, false)])
+  func flushes(milliseconds: Int, formerBytes: Int, isPlanned: Bool) throws {
     var (network, leader) = try cluster()
     _ = network.add(1, at: leader)
     var job = try #require(try network.lend(at: [leader])[leader])
     network.drivers[leader].core.disk.flushed = network.drivers[leader].appliedIndex
+    network.drivers[leader].core.disk.peakBytes = formerBytes
     job.run { false }
-    network.drivers[leader].takeBack(&job, after: isCostly ? 1_000 : 999)
-    try network.run(ticks: 900)
-    #expect(network.drivers[leader].core.disk.isFlushing == isCostly)
-    try network.run(ticks: 100)
-    #expect(network.drivers[leader].core.disk.isFlushing)
+    network.drivers[leader].takeBack(&job, after: milliseconds)
+    try network.run(ticks: isPlanned ? 200 : 3_000)
+    #expect(network.drivers[leader].core.disk.isFlushing == isPlanned)
   }
 }

@@ -222,7 +222,7 @@ struct LargeCommandTests {
   @Test("snapshots and stored states hold the parts")
   func snapshots() throws {
     var (network, leader, origin) = try cluster()
-    #expect(network.drivers[leader].applier.snapshot().first == 0x86)
+    #expect(network.drivers[leader].applier.snapshot().first == 0x80 | FeatureLevel.highest)
     _ = network.addLarge(5, at: origin)
     try network.deliver(batches: 7)
     let half = network.drivers[leader].applier

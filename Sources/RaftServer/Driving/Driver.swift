@@ -61,6 +61,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
     core.appliedTime = self.applier.time
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
     core.machine.dataBytes = ownApplier.machine.dataBytes
+    core.disk.peakBytes = core.machine.dataBytes
     core.keepUp(with: self.applier.time)
     if self.applier.state != nil { core.disk.flushed = self.applier.last.index }
   }
@@ -392,8 +393,9 @@ package struct Driver<Machine: StateMachine>: Sendable {
     core.disk.isWorksTurn = false
     while !core.isStateNext || isStorable, let work = core.takeWork() {
       if case .flush = work, let state = applier.state {
-        core.disk.didSeal()
-        return .flush(state, state.seal(), through: applier.last.index)
+        let bytes = core.machine.dataBytes
+        let hasShrunk = core.disk.didSeal(dataBytes: bytes)
+        return .flush(state, state.seal(keeping: hasShrunk ? bytes : nil), through: applier.last.index)
       }
       if case .lend = work {
         guard let task = copyForLoan() else { continue }

@@ -24,11 +24,9 @@ struct DiskWork: Sendable {
   var isFlushing = false
   /// The start time of the last flush.
   var flushingSince = Ticks.zero
-  /// The time at which the oldest entry was applied that no flush covers; nil if there is none.
-  var unflushedSince: Ticks?
-  /// The number of flushes that still follow the last one with changes.
-  var followUpsLeft = 0
-  /// The time that applying those entries took, in milliseconds.
+  /// The largest size of the data that was flushed since the store was last told that it has shrunk.
+  var peakBytes = 0
+  /// The time that applying the entries since the last flush took, in milliseconds.
   var applyMilliseconds = 0
   /// Whether applying waits until the planned flush has begun, because it took so long.
   var isFlushUrgent = false
@@ -56,7 +54,7 @@ struct DiskWork: Sendable {
   let keepsLogBehindSnapshot: Bool
 
   static var flushMilliseconds: Int { 10_000 }
-  /// The time for which changes may wait for a flush. It's longer while a large command arrives.
+  /// The time between two flushes that only shorten the log. It's longer while a large command arrives.
   var patienceMilliseconds: Int { (partBytes > 0 ? 2 : 1) * Self.flushMilliseconds }
 
   /// Records the sizes of the state's recent changes, and of all parts that wait.
@@ -66,10 +64,16 @@ struct DiskWork: Sendable {
     recentBytes = max(changes - partBytes, 0)
   }
 
-  /// Records that all changes are being written to disk.
-  mutating func didSeal() {
+  /// Whether the data has become so much smaller that the store may have space to return.
+  func hasShrunk(to bytes: Int) -> Bool { peakBytes - bytes >= max(peakBytes / 8, 4 << 20) }
+
+  /// Records that all changes are being written to disk, and returns whether the data has shrunk.
+  mutating func didSeal(dataBytes: Int) -> Bool {
     (flushedPartBytes, partBytes) = (flushedPartBytes + partBytes, 0)
-    (recentBytes, applyMilliseconds, isFlushUrgent, unflushedSince) = (0, 0, false, nil)
+    (recentBytes, applyMilliseconds, isFlushUrgent) = (0, 0, false)
+    let isSmaller = hasShrunk(to: dataBytes)
+    peakBytes = isSmaller ? dataBytes : max(peakBytes, dataBytes)
+    return isSmaller
   }
 }
 
@@ -94,7 +98,7 @@ extension DriverCore {
       base: node.baseIndex, applied: lastApplied.index, held: node.compactableIndex,
       snapshot: disk.newest?.last.index ?? .zero,
       flushed: disk.flushed)
-    if situation != disk.plannedIn || node.wantsSnapshot || hasOldChanges || isFollowUpDue {
+    if situation != disk.plannedIn || node.wantsSnapshot || hasSpaceToReturn {
       disk.plannedIn = situation
       planSnapshot()
       planFlush()
@@ -191,7 +195,7 @@ extension DriverCore {
     appliedTime = time
     keepUp(with: time)
     if disk.flushed != nil { disk.flushed = snapshot.last.index }
-    (disk.unflushedSince, disk.applyMilliseconds) = (nil, 0)
+    (disk.peakBytes, disk.applyMilliseconds) = (machine.dataBytes, 0)
     (disk.partBytes, disk.flushedPartBytes, disk.storeBase) = (0, .max, nil)
     (applyingThrough, isApplyingOwn) = (nil, false)
     didSkipEntries(through: snapshot.last)
@@ -275,12 +279,15 @@ extension DriverCore {
 
   /// Flushes the state if the log has grown enough since the last flush, because that part must be reapplied
   /// after a crash. Also flushes if the unwritten changes have reached their memory limit.
+  ///
+  /// Age alone is no reason. Counter-example: a key expires tomorrow, so the leader proposes the time twice a second.
+  /// A flush every ten seconds makes the database rewrite its files all day.
   private mutating func planFlush() {
     guard let flushed = disk.flushed,
       flushed.distance(to: lastApplied.index) >= options.snapshotEntries
         || disk.bytesSinceSnapshot - disk.partBytes >= options.snapshotBytes
         || disk.recentBytes >= options.stateBytes
-        || isFlushOverdue(since: flushed) || hasOldChanges || hasCostlyChanges || isFollowUpDue
+        || isFlushOverdue(since: flushed) || hasSpaceToReturn || hasCostlyChanges
     else { return }
     beginFlush()
   }
@@ -292,22 +299,14 @@ extension DriverCore {
       && now.ticks >= disk.flushingSince + disk.patienceMilliseconds / options.tickMilliseconds
   }
 
-  /// Whether changes have waited so long that no more seem to come. Counter-example to waiting for more: all data is
-  /// deleted, the node falls idle, and its disk stays full.
+  /// Whether much data was removed since the last flush, which is a few seconds ago. Counter-example to waiting for more
+  /// changes: all data is deleted, the node falls idle, and its disk stays full.
   ///
-  /// This getter and the next are `mutating` because each turn calls them, and would otherwise copy the driver.
-  private var hasOldChanges: Bool {
+  /// The getter is `mutating` because each turn calls it, and would otherwise copy the driver.
+  private var hasSpaceToReturn: Bool {
     mutating get {
-      guard disk.flushed != nil, !disk.isFlushing, let since = disk.unflushedSince else { return false }
-      return now.ticks >= since + disk.patienceMilliseconds / options.tickMilliseconds
-    }
-  }
-
-  /// Whether an idle node flushes once more. Each flush lets the database compact removed ranges by one level.
-  private var isFollowUpDue: Bool {
-    mutating get {
-      guard disk.followUpsLeft > 0, disk.unflushedSince == nil, !disk.isFlushing else { return false }
-      return now.ticks >= disk.flushingSince + DiskWork.flushMilliseconds / 2 / options.tickMilliseconds
+      disk.hasShrunk(to: machine.dataBytes) && disk.flushed != nil && !disk.isFlushing
+        && now.ticks >= disk.flushingSince + DiskWork.flushMilliseconds / 5 / options.tickMilliseconds
     }
   }
 
@@ -316,10 +315,7 @@ extension DriverCore {
   private var hasCostlyChanges: Bool { disk.applyMilliseconds >= 1_000 }
 
   private mutating func beginFlush() {
-    guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed || isFollowUpDue else {
-      return
-    }
-    disk.followUpsLeft = lastApplied.index > flushed ? 7 : disk.followUpsLeft - 1
+    guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }
     (disk.isFlushing, disk.isFlushUrgent) = (true, hasCostlyChanges)
     disk.flushingSince = now.ticks
     disk.bytesSinceSnapshot = 0

@@ -264,7 +264,6 @@ struct DriverCore: Sendable {
 
   /// Records that committed entries were applied, up to `last`.
   mutating func didApply(through last: EntryID, time: UInt64) {
-    if disk.unflushedSince == nil { disk.unflushedSince = now.ticks }
     lastApplied = last
     appliedTime = time
     keepUp(with: time)

@@ -44,6 +44,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
       try store.setIdentity(identity)
     }
     applier = try Self.applier(from: blank, &recovered, in: &store)
+    applier.state?.reclaimSpace(keeping: applier.machine.dataBytes)
     self.recovered = recovered
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store

@@ -22,6 +22,8 @@ package final class RocksDatabase {
   func checkpoint(to folder: String) throws(StoreError) {}
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
   func syncLog() throws(StoreError) {}
+  func noteRemovals(in batch: WriteBatch) {}
+  func reclaimSpace(keeping liveBytes: Int? = nil) {}
   package func leave() {}
 }
 

@@ -67,7 +67,11 @@ public struct RocksBackend: OrderedStore {
 
   private func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
     switch storage {
-    case .database(let database): try database.write(batch, isSynced: isSynced)
+    case .database(let database):
+      try database.write(batch, isSynced: isSynced)
+      // No flush follows the removal of a snapshot, such as the copy for a backup.
+      database.noteRemovals(in: batch)
+      database.reclaimSpace()
     case .log(let log): try log.write(batch, isSynced: isSynced)
     }
   }

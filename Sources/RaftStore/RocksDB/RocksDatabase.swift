@@ -25,8 +25,7 @@ package final class RocksDatabase: @unchecked Sendable {
   let copies: CopyFolders?
   /// Whether to remove the folder when the database is no longer used.
   private let isLeaving = Mutex(false)
-  /// The removed ranges whose data may still be in files, each with its remaining attempts at compaction.
-  private let removals = Mutex<[(lower: Bytes, upper: Bytes, attempts: Int)]>([])
+  private let compactor: Compactor
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
@@ -43,6 +42,11 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_write_buffer_size(options, writeBufferBytes)
     rocksdb_options_set_max_write_buffer_number(options, 3)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
+    // Each new file spans all keys, so every fourth one rewrites the whole level below it. Counter-example to the
+    // default of 256 MiB: a node with one write a second spends most of its disk's writes on that.
+    rocksdb_options_set_max_bytes_for_level_base(options, UInt64(max(4 * writeBufferBytes, 32 << 20)))
+    rocksdb_options_set_target_file_size_base(
+      options, UInt64(min(max(4 * writeBufferBytes, 8 << 20), 64 << 20)))
     rocksdb_options_set_wal_recovery_mode(options, Int32(rocksdb_tolerate_corrupted_tail_records_recovery))
     rocksdb_options_set_max_background_jobs(options, 2)
     rocksdb_options_set_keep_log_file_num(options, 4)
@@ -74,6 +78,7 @@ package final class RocksDatabase: @unchecked Sendable {
     } catch {
       throw Self.adding(settings.remedy, to: error)
     }
+    compactor = Compactor(of: handle, at: path)
   }
 
   /// Sets the format of table files.
@@ -152,6 +157,7 @@ package final class RocksDatabase: @unchecked Sendable {
   }
 
   deinit {
+    compactor.stop()
     rocksdb_writebatch_destroy(batch)
     rocksdb_readoptions_destroy(reading)
     rocksdb_writeoptions_destroy(writing)
@@ -278,7 +284,7 @@ package final class RocksDatabase: @unchecked Sendable {
 
   package func flush() throws(StoreError) {
     try flushBuffer()
-    compactRemovals()
+    reclaimSpace()
   }
 
   /// Writes what the library holds in memory to a file.
@@ -312,44 +318,23 @@ package final class RocksDatabase: @unchecked Sendable {
   }
 }
 
-// MARK: - Freeing the space of removed ranges
+// MARK: - Freeing the space of removed data
 
 extension RocksDatabase {
-  private static let levels = 7
+  func noteRemoval(from lower: Bytes, to upper: Bytes) { compactor.noteRemoval(from: lower, to: upper) }
 
-  func noteRemoval(from lower: Bytes, to upper: Bytes) {
-    removals.withLock { $0.append((lower, upper, Self.levels)) }
+  func noteRemovals(in batch: WriteBatch) {
+    for case .deleteRange(let lower, let upper) in batch.operations { noteRemoval(from: lower, to: upper) }
   }
 
-  /// Asks for compactions in the background, which move each large removal one level closer to its data.
-  ///
-  /// When RocksDB 7 picks files to compact, it ignores how much data a removed range covers.
-  /// Counter-example to leaving it to the library: a client deletes a hash of 700 MB, and most of it
-  /// stays on the disk.
-  private func compactRemovals() {
-    let ranges = removals.withLock { exchange(&$0, with: []) }
-    guard !ranges.isEmpty else { return }
-    let bytesMin = UInt64(max(4 << 20, estimatedBytes / 16))
-    for (lower, upper, attempts) in ranges {
-      var (fault, bytes) = (UnsafeMutablePointer<CChar>?.none, UInt64(0))
-      (lower + upper).withUnsafeBytes { bounds in
-        let start = bounds.baseAddress?.assumingMemoryBound(to: CChar.self)
-        let end = start?.advanced(by: lower.count)
-        rocksdb_approximate_sizes(handle, 1, [start], [lower.count], [end], [upper.count], &bytes, &fault)
-        guard bytes >= bytesMin else { return }
-        rocksdb_suggest_compact_range(handle, start, lower.count, end, upper.count, &fault)
-      }
-      // This is only advice, so a failure must not stop the node.
-      free(fault)
-      if bytes >= bytesMin, attempts > 1 { removals.withLock { $0.append((lower, upper, attempts - 1)) } }
-    }
-  }
+  /// Starts to free space in the background; see ``Compactor/start(keeping:)``.
+  func reclaimSpace(keeping liveBytes: Int? = nil) { compactor.start(keeping: liveBytes) }
 }
 
 extension RocksDatabase: StateDevice {
   package func apply(_ batch: WriteBatch) throws(StoreError) {
     try write(batch, isSynced: false)
-    for case .deleteRange(let lower, let upper) in batch.operations { noteRemoval(from: lower, to: upper) }
+    noteRemovals(in: batch)
   }
 
   package func view() -> any OrderedView { View(self) }

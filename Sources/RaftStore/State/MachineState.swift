@@ -47,6 +47,8 @@ public final class MachineState: @unchecked Sendable {
     fileprivate let changes: StateChanges
     /// The values that were written before; nil if the state won't be read again.
     fileprivate var written: StateChanges?
+    /// The size of the data with these changes, if it has shrunk.
+    fileprivate var liveBytes: Int?
   }
 
   /// Creates a state from the contents of a device.
@@ -182,12 +184,14 @@ public final class MachineState: @unchecked Sendable {
   /// Takes all changes, to be written by ``flush(_:)``. Call ``didFlush()`` when that is done, and before
   /// sealing again. Call this method only when the changes are those of complete entries, including the
   /// record of the last one.
-  package func seal() -> Sealed {
+  ///
+  /// - Parameter liveBytes: The size of the data if it has shrunk, so that the flush returns the space.
+  package func seal(keeping liveBytes: Int? = nil) -> Sealed {
     precondition(!isSealed, "changes are written to the device one after the other")
     storeCounts()
     (sealed, isSealed) = (recent, true)
     recent = StateChanges()
-    return Sealed(changes: sealed, written: written)
+    return Sealed(changes: sealed, written: written, liveBytes: liveBytes)
   }
 
   /// Writes sealed changes to the device. Returns when everything is on stable storage. Can be called from
@@ -203,6 +207,7 @@ public final class MachineState: @unchecked Sendable {
       flushFailure.note(error)
       throw error
     }
+    if let liveBytes = sealed.liveBytes { database?.reclaimSpace(keeping: liveBytes) }
     guard let written = sealed.written else { return }
     let next = sealed.changes.cache(above: written, bytesMax: (database?.writeBufferBytes ?? 1 << 20) / 2 * 3)
     nextWritten.withLock { $0 = next }
@@ -252,6 +257,12 @@ public final class MachineState: @unchecked Sendable {
   package func view() -> MachineStateView? {
     attempt { device throws(StoreError) in try device.view() }
       .map { MachineStateView($0, below: layers()) }
+  }
+
+  /// Starts to return the space that a former process has left in use. It does nothing for a machine that keeps no
+  /// ``counts``, because a size of 0 may then mean that the size is unknown.
+  package func reclaimSpace(keeping liveBytes: Int) {
+    if let database, storedCounts != nil { database.reclaimSpace(keeping: liveBytes) }
   }
 
   /// Whether the device's files can serve as a snapshot.

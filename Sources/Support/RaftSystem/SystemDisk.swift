@@ -30,6 +30,15 @@ package enum SystemDisk {
     #endif
   }
 
+  /// Returns the free bytes and the size of the file system that contains `path`; nil if the system doesn't say.
+  package static func space(at path: String) -> (free: UInt64, total: UInt64)? {
+    var system = statvfs()
+    guard statvfs(path, &system) == 0 else { return nil }
+    return (
+      UInt64(system.f_bavail) &* UInt64(system.f_frsize), UInt64(system.f_blocks) &* UInt64(system.f_frsize)
+    )
+  }
+
   /// Returns the time of a file's last modification, in seconds since 1970.
   package static func changedAt(_ facts: stat) -> UInt64 {
     #if canImport(Darwin)

@@ -1,0 +1,131 @@
+#if RocksDB
+import RaftCRocksDB
+import RaftCore
+import RaftSystem
+import Synchronization
+
+/// Returns the disk space of removed data, by compactions on a thread of its own.
+///
+/// RocksDB merges files only after further writes, and ignores how much data a removal covers. Counter-example to leaving
+/// it to the library: a client deletes 700 MB, and an idle node keeps all of it.
+///
+/// `@unchecked Sendable` because all threads may use the library's handle.
+final class Compactor: @unchecked Sendable {
+  private struct Work {
+    var removals: [(lower: Bytes, upper: Bytes)] = []
+    var liveBytes: Int?
+  }
+
+  /// The amount of removed data from which a compaction is worthwhile.
+  private static let bytesMin = 4 << 20
+
+  private let handle: OpaquePointer
+  private let path: String
+  private let waiting = Mutex((work: Work(), isRunning: false))
+  /// Whether the database is open. The thread holds this lock while it uses the database.
+  private let isOpen = Mutex(true)
+
+  init(of handle: OpaquePointer, at path: String) { (self.handle, self.path) = (handle, path) }
+
+  /// Notes a removed range for the next ``start(keeping:)``.
+  func noteRemoval(from lower: Bytes, to upper: Bytes) {
+    waiting.withLock { $0.work.removals.append((lower, upper)) }
+  }
+
+  /// Starts to compact the large ranges that were removed.
+  ///
+  /// - Parameter liveBytes: The size of the data, if it has shrunk. If the files are half as large again, all of them are
+  ///   compacted. That writes at most twice as much as it frees.
+  func start(keeping liveBytes: Int? = nil) {
+    let needsThread = waiting.withLock { waiting in
+      waiting.work.liveBytes = liveBytes ?? waiting.work.liveBytes
+      guard waiting.work.liveBytes != nil || !waiting.work.removals.isEmpty else { return false }
+      return !exchange(&waiting.isRunning, with: true)
+    }
+    // Without a thread, the work waits for the next call.
+    if needsThread, !SystemThread.start({ self.run() }) { waiting.withLock { $0.isRunning = false } }
+  }
+
+  /// Ends a running compaction, and returns once the database may be closed.
+  func stop() {
+    rocksdb_disable_manual_compaction(handle)
+    isOpen.withLock { $0 = false }
+  }
+
+  private func run() {
+    SystemThread.name("raftnode.compact")
+    while let work = takeWork() {
+      awaitOlderViews()
+      isOpen.withLock { if $0 { perform(work) } }
+    }
+  }
+
+  /// Waits until no view can see the removed data. Counter-example to compacting at once: a backup or a check reads the
+  /// former state, so the data stays in the last level, and nothing ever compacts that again.
+  private func awaitOlderViews() {
+    let latest = isOpen.withLock { $0 ? rocksdb_get_latest_sequence_number(handle) : 0 }
+    while isOpen.withLock({ $0 && number("num-snapshots") > 0 && number("oldest-snapshot-sequence") < latest }
+    ) {
+      usleep(200_000)
+    }
+  }
+
+  private func takeWork() -> Work? {
+    waiting.withLock { waiting in
+      waiting.isRunning = waiting.work.liveBytes != nil || !waiting.work.removals.isEmpty
+      return waiting.isRunning ? exchange(&waiting.work, with: Work()) : nil
+    }
+  }
+
+  private func perform(_ work: Work) {
+    if let live = work.liveBytes, fileBytes - live >= max(live / 2, Self.bytesMin), hasRoom(toRewrite: live) {
+      return compact(nil)
+    }
+    for range in work.removals {
+      let removed = bytes(from: range.lower, to: range.upper)
+      // Only the newest files, and those at the ends of the range, have data that stays.
+      guard removed >= max(fileBytes / 16, Self.bytesMin),
+        hasRoom(toRewrite: min(fileBytes - removed, 256 << 20))
+      else { continue }
+      compact(range)
+    }
+  }
+
+  /// Whether the disk can take the files of one step, which is at most 2 GiB. A compaction that fills it stops the node.
+  private func hasRoom(toRewrite bytes: Int) -> Bool {
+    (SystemDisk.space(at: path)?.free ?? .max) > UInt64(min(max(bytes, 0), 2 << 30) + Self.bytesMin)
+  }
+
+  private var fileBytes: Int { number("live-sst-files-size") }
+
+  private func number(_ property: String) -> Int {
+    var number: UInt64 = 0
+    return rocksdb_property_int(handle, "rocksdb." + property, &number) == 0 ? Int(clamping: number) : 0
+  }
+
+  private func bytes(from lower: Bytes, to upper: Bytes) -> Int {
+    var (fault, bytes) = (UnsafeMutablePointer<CChar>?.none, UInt64(0))
+    (lower + upper).withUnsafeBytes { bounds in
+      let (start, end) = (bounds.characters, bounds.characters?.advanced(by: lower.count))
+      rocksdb_approximate_sizes(handle, 1, [start], [lower.count], [end], [upper.count], &bytes, &fault)
+    }
+    // This is only an estimate, so a failure must not stop the node.
+    free(fault)
+    return Int(clamping: bytes)
+  }
+
+  /// Compacts a range, or everything for nil. If that fails, the library refuses the next write with the reason.
+  private func compact(_ range: (lower: Bytes, upper: Bytes)?) {
+    let options = rocksdb_compactoptions_create()
+    defer { rocksdb_compactoptions_destroy(options) }
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
+    guard let (lower, upper) = range else {
+      return rocksdb_compact_range_opt(handle, options, nil, 0, nil, 0)
+    }
+    (lower + upper).withUnsafeBytes { bounds in
+      let (start, end) = (bounds.characters, bounds.characters?.advanced(by: lower.count))
+      rocksdb_compact_range_opt(handle, options, start, lower.count, end, upper.count)
+    }
+  }
+}
+#endif
