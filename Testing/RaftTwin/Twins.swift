@@ -64,6 +64,11 @@ struct Twins {
   mutating func transferSnapshot() throws(FuzzFailure) {
     try cold.restore(from: snapshot, after: context)
     try compareStates()
+    // A restore counts everything anew.
+    let (counted, recounted) = (warm.machine.keyspace, cold.machine.keyspace)
+    try Self.expectEqual(
+      "sizes", [counted.countedBytes, counted.figures.keys], [recounted.countedBytes, recounted.figures.keys])
+    try Self.expectEqual("counts of the databases", counted.figures.databases, recounted.figures.databases)
   }
 
   private static func isRandom(_ call: KeyValueCall) -> Bool {

@@ -102,9 +102,10 @@ struct KeyspaceCountsTests {
     #expect(machine.keyspace.figures.databases.isEmpty)
   }
 
-  @Test("clearing a large database subtracts its own size", arguments: ["3", "named"])
-  func clearedDatabase(name: String) {
+  @Test("clearing a large database subtracts its own size", arguments: ["3", "named"], ["default", "other"])
+  func clearedDatabase(name: String, neighbor: String) {
     let bench = CommandBench()
+    bench.namespace = Bytes(neighbor.utf8)
     _ = bench.run("MSET" + (0..<2_000).map { " \($0) v" }.joined())
     let before = bench.keyspace.counts.bytes
     bench.namespace = Bytes(name.utf8)
@@ -112,6 +113,22 @@ struct KeyspaceCountsTests {
     for line in ["HSET h f v", "FLUSHDB"] { _ = bench.run(line) }
     bench.keyspace.reclaimMembers(limit: 16)
     #expect(bench.keyspace.counts.bytes == before)
+  }
+
+  @Test("a size that version 0.4 has left counted is gone after a restart")
+  func mendedSize() throws {
+    let state = MachineState(MemoryDevice(), generation: 1)
+    var log = MachineLog()
+    log.machine.keep(in: state)
+    log.run(["@named SET a 1", "SET b 2"])
+    let size = log.machine.dataBytes
+    log.machine.keyspace.counts.change(Bytes("cleared".utf8), keys: 0, bytes: 60 << 20, expiring: 0)
+    log.run("SET b 3")
+    try state.flush(state.seal())
+    state.didFlush()
+    var restarted = Machine()
+    restarted.keep(in: state)
+    #expect(log.machine.dataBytes > 60 << 20 && restarted.dataBytes == size)
   }
 
   @Test("removing expired keys keeps up with pipelines, even without ticks")

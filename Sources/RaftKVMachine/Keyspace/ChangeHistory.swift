@@ -168,6 +168,9 @@ public struct ChangeHistory: Sendable {
     resumedAfter = index
   }
 
+  /// Notes that the changes up to a revision were never recorded.
+  mutating func forget(through index: UInt64) { forgottenThrough = max(forgottenThrough, index) }
+
   /// Whether the history has all changes from `index` on.
   ///
   /// No client ever received a position between the initial state and the first command after it, so such a

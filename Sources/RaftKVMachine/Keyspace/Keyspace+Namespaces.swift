@@ -65,9 +65,11 @@ extension Keyspace {
       RemovedKeys.note(from: range.lower, to: range.upper, at: revision, in: &backend)
     }
     if count > Self.removedSingly {
+      let bytes =
+        counts.bytes(of: namespace, keys: count) ?? counts.measure(namespace, keys: count, in: backend)
       ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
       backend.delete(from: range.lower, to: range.upper)
-      counts.clear(namespace, keys: count, bytes: nil)
+      counts.clear(namespace, keys: count, bytes: bytes)
     } else {
       var (keys, bytes) = ([Bytes](), 0)
       backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) { stored, value in
@@ -82,7 +84,7 @@ extension Keyspace {
       let isRange = backend.undoLog.isOpen && bytes > 1 << 20
       for key in keys where !isRange || StoredTable(of: key) != .values { backend.delete(key) }
       if isRange { backend.delete(from: range.lower, to: range.upper) }
-      counts.clear(namespace, keys: count, bytes: bytes)
+      counts.clear(namespace, keys: count, bytes: counts.bytes(of: namespace, keys: count) ?? bytes)
     }
     garbage.addAll(of: namespace, in: &backend)
     NamespaceCounts.set(0, of: namespace, in: &backend)
@@ -137,7 +139,10 @@ extension Keyspace {
 // MARK: - Reporting
 
 extension Keyspace {
-  var figures: KeyspaceFigures {
+  /// The size of all keys, values and members, as counted along the way.
+  package var countedBytes: Int { counts.bytes }
+
+  package var figures: KeyspaceFigures {
     let databases = (0..<Databases.count).compactMap { number -> KeyspaceFigures.Database? in
       let keys = Databases.namespace(of: number).map { count(namespace: $0) } ?? 0
       return keys == 0 ? nil : .init(number: number, keys: keys, expiring: counts.expiring[number])

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// Statistics that a replica keeps about its data, so that it can report them at once. No command depends on
 /// them.
@@ -34,17 +35,18 @@ struct KeyspaceCounts: Hashable, Sendable {
   /// Counts a change in the size of a collection's member. The total may have started as an estimate.
   mutating func change(bytes change: Int) { bytes = max(bytes &+ change, 0) }
 
-  /// Subtracts all keys of a namespace. Their size is nil if they were removed without reading them. If the
-  /// namespace has no number, each then counts as an average key of such namespaces.
+  /// Returns the size of a namespace with some number of keys; nil if it shares its count with other namespaces.
   ///
-  /// Counter-example to one average for all: a cache of long values is cleared every day, next to many short keys
-  /// in another database. Most of its size stays counted, until a nearly empty node says that it's full.
-  mutating func clear(_ namespace: Bytes, keys count: Int, bytes cleared: Int?) {
-    if let database = Databases.number(of: namespace) {
-      return change(namespace, keys: -count, bytes: -databaseBytes[database], expiring: -expiring[database])
-    }
-    let size = count >= namedKeys ? namedBytes : cleared ?? namedBytes / namedKeys * count
-    change(namespace, keys: -count, bytes: -size, expiring: 0)
+  /// Counter-example to taking their average then: a cache of long values is cleared every day, next to many short keys.
+  /// Most of its size stays counted, until the short keys are evicted from a nearly empty node.
+  func bytes(of namespace: Bytes, keys count: Int) -> Int? {
+    Databases.number(of: namespace).map { databaseBytes[$0] } ?? (count >= namedKeys ? namedBytes : nil)
+  }
+
+  /// Subtracts all keys of a namespace, and their size.
+  mutating func clear(_ namespace: Bytes, keys count: Int, bytes size: Int) {
+    let expiring = Databases.number(of: namespace).map { self.expiring[$0] } ?? 0
+    change(namespace, keys: -count, bytes: -size, expiring: -expiring)
   }
 
   /// Subtracts all keys.
@@ -109,6 +111,60 @@ extension KeyspaceCounts {
     guard table == .values else { return }
     let expires = StoredValue.Header(value)?.expiry != nil
     add(key, value.count, expires: expires, in: KeyLayout.splitNamespace(key)?.namespace ?? [])
+  }
+
+  /// Mends the size of the namespaces without a number. Up to version 0.4, clearing one of them could leave its size
+  /// counted for good.
+  ///
+  /// A start must be quick. If they are large, they are therefore only read if both the files and a sample suggest that
+  /// half of their counted size isn't there.
+  mutating func recountNamed(in backend: NodeBackend, fileBytes: Int) {
+    guard namedKeys != 0 || namedBytes != 0, namedKeys <= 20_000 || bytes > 2 * fileBytes else { return }
+    var found = Self.measureNamed(in: backend, budget: 64 << 20)
+    if found.keys < namedKeys {
+      guard bytes > 2 * fileBytes, namedBytes / namedKeys > 2 * found.bytes / max(found.keys, 1) else {
+        return
+      }
+      found = Self.measureNamed(in: backend, budget: .max)
+    }
+    change(bytes: found.bytes - namedBytes)
+    namedBytes = found.bytes
+  }
+
+  private static func measureNamed(in backend: NodeBackend, budget: Int) -> (keys: Int, bytes: Int) {
+    var (found, budget) = ((keys: 0, bytes: 0), budget)
+    let names = NamespaceCounts.names(limit: budget / recordCost, in: backend)
+    for namespace in names where budget > 0 && Databases.number(of: namespace) == nil {
+      let part = measure(namespace, in: backend, &budget)
+      found = (found.keys + part.keys, found.bytes + part.bytes)
+    }
+    return found
+  }
+
+  /// The part of a scan's budget that each key takes beyond its bytes.
+  private static let recordCost = 256
+
+  /// Returns the number and size of the first keys of a namespace, as many as a budget of bytes covers.
+  private static func measure(_ namespace: Bytes, in backend: NodeBackend, _ budget: inout Int) -> (
+    keys: Int, bytes: Int
+  ) {
+    let range = KeyLayout.range(of: namespace)
+    var found = (keys: 0, bytes: 0)
+    backend.scan(from: range.lower, to: range.upper, upTo: 0) { stored, value in
+      found = (found.keys + 1, found.bytes + stored.count + value.total)
+      budget -= stored.count + value.total + recordCost
+      return budget > 0
+    }
+    return found
+  }
+
+  /// Returns the size of a namespace by reading it. Applying must be bounded, so beyond 512 MiB or two million keys, the
+  /// other keys count as the average of those.
+  func measure(_ namespace: Bytes, keys count: Int, in backend: NodeBackend) -> Int {
+    var budget = 512 << 20
+    let found = Self.measure(namespace, in: backend, &budget)
+    return min(
+      found.bytes + max(count - found.keys, 0) * (found.bytes / max(found.keys, 1)), max(namedBytes, 0))
   }
 
   /// Counts data stored by an older version. The expiry counts are exact, and `bytes` is the store's

@@ -253,7 +253,7 @@ public enum KeyValueQuery: Hashable, Sendable {
   case changes(ChangeQuery)
   /// All changes from a revision on.
   case changed(from: UInt64)
-  /// The published messages that the replica remembers, from a revision on.
+  /// The published messages from a revision on, unless the replica has forgotten some of them.
   case messages(from: UInt64)
   /// The revision of the current data.
   case position

@@ -141,7 +141,9 @@ public struct KeyValueMachine: StateMachine {
         ?? .forgotten(before: keyspace.history.forgottenThrough + 1)
     case .changed(let first):
       return .changed(keyspace.history.events(from: first), through: revision)
-    case .messages(let first): return .changed(keyspace.messages.remembered(from: first), through: revision)
+    case .messages(let first):
+      let isWhole = first > keyspace.messages.forgottenThrough
+      return .changed(isWhole ? keyspace.messages.remembered(from: first) : nil, through: revision)
     case .position: return .position(revision)
     case .figures: return .figures(keyspace.figures)
     case .users: return .users(users)
@@ -182,6 +184,8 @@ public struct KeyValueMachine: StateMachine {
   public mutating func resume(after revision: UInt64) {
     keyspace.revision = revision
     keyspace.history.restart(after: revision)
+    keyspace.messages = .forMessages
+    keyspace.messages.forget(through: revision)
   }
 }
 
@@ -191,6 +195,7 @@ extension KeyValueMachine: StoredStateMachine {
     self = KeyValueMachine(backend: NodeBackend(in: state), history: keyspace.history)
     if let counts = state.storedCounts.flatMap({ KeyspaceCounts($0, at: keyspace.time) }) {
       keyspace.counts = counts
+      keyspace.counts.recountNamed(in: keyspace.backend, fileBytes: state.estimatedBytes)
     } else {
       keyspace.counts = KeyspaceCounts(recounting: keyspace.backend, bytes: state.estimatedBytes)
     }
