@@ -10,6 +10,8 @@ x-options: &options
   RAFTNODE_PEERS: node1:5000,node2:5000,node3:5000
   RAFTNODE_STORE: database
   RAFTNODE_VOLUME: /var/lib/raftnode/data
+  # Imports and exports need temporary files, and only the volume can be written.
+  TMPDIR: /var/lib/raftnode
   RAFTNODE_KEY: /run/cluster/cluster.key
   # Clients need no TLS, because the ports are published on this machine only.
   RAFTNODE_PLAIN_CLIENTS: all

@@ -100,6 +100,9 @@ spec:
               value: database
             - name: RAFTNODE_VOLUME
               value: /var/lib/raftnode/data
+            # Imports and exports need temporary files, and only the volume can be written.
+            - name: TMPDIR
+              value: /var/lib/raftnode
             - name: RAFTNODE_KEY
               value: /run/cluster/cluster.key
             # Any pod may connect without TLS. Add users, or remove this and let clients dial the pods' names with TLS.

@@ -80,7 +80,7 @@ def full(bench, name):
         with mounted(bench, "6m") as point:
             volume, history = bench.fresh(is_prepared=False)
             small = os.path.join(point, "volume")
-            fill_until_end(start(small), history, outcome, 12000)
+            fill_until_end(start(small, variables={"RAFTNODE_DATA_BYTES_MAX": "1GB"}), history, outcome, 12000)
             shutil.copytree(small, volume)
         check_content(start(volume), history, outcome, "with space:")
 

@@ -5,6 +5,7 @@ import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 /// The settings of a node, with their defaults.
@@ -35,6 +36,7 @@ struct NodeSettings: Settings, Hashable {
   var masterName = "mymaster"
   var verification = Verification.on
   var checks = StateCheckOptions()
+  var firstSettings = FirstSettings()
   var leavesOnStop = false
   var logLevel = Logger.Level.info
 
@@ -52,6 +54,21 @@ struct NodeSettings: Settings, Hashable {
     replica.snapshotBytes = min(replica.snapshotBytes, memory / 16)
     volume.cacheBytes = min(volume.cacheBytes, memory / 16)
     writeBufferBytes = min(writeBufferBytes, max(1 << 20, memory / 64))
+  }
+
+  /// Lowers the same defaults to shares of the disk that holds the volume. Counter-example: on a disk of 200 MiB, the log
+  /// and four new files take all the space.
+  fileprivate mutating func fitIntoDisk() {
+    // The folder may not exist yet.
+    var path = volume.path[...]
+    while access(String(path), F_OK) != 0, let slash = path.lastIndex(of: "/") { path = path[..<slash] }
+    let folder = access(String(path), F_OK) == 0 ? String(path) : volume.path.hasPrefix("/") ? "/" : "."
+    guard let total = SystemDisk.space(at: folder)?.total, total > 0 else { return }
+    let disk = max(Int(clamping: total), 64 << 20)
+    replica.logBytesMax = min(replica.logBytesMax, UInt64(disk / 8))
+    replica.retainedBytesMax = min(replica.retainedBytesMax, UInt64(disk / 32))
+    replica.snapshotBytes = min(replica.snapshotBytes, disk / 32)
+    writeBufferBytes = min(writeBufferBytes, disk / 64)
   }
 
   /// Derives the settings that depend on others.
@@ -122,6 +139,7 @@ struct LaunchPlan: Hashable, Sendable {
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
     settings.fit(into: memory)
+    if settings.store == .durable { settings.fitIntoDisk() }
     try options.set(&settings)
     try settings.complete(memory: memory)
   }

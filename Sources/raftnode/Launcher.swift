@@ -45,7 +45,8 @@ struct Launcher {
       warnOfFewFiles()
       if security == nil { DispatchQueue.global().async { warnOfStrangers() } }
       let returning = Task { await returnMemory(of: replica) }
-      defer { returning.cancel() }
+      let seeding = Task { await settings.firstSettings.follow(replica, logger) }
+      defer { for task in [returning, seeding] { task.cancel() } }
       return await ReplicaService(
         replica, leavesOnStop: settings.leavesOnStop, security: security, logger
       ).run(at: place, until: signals)

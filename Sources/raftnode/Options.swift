@@ -1,7 +1,9 @@
 import ArgumentParser
 import Logging
 import RaftKV
+import RaftKVMachine
 import RaftOperator
+import RaftProcess
 import RaftServer
 import RaftStore
 import RaftTransport
@@ -178,9 +180,30 @@ struct Options: ParsableArguments {
 
   @Option(
     \.replica.dataBytesMax, .bytes(1 << 20...1 << 50),
-    default: "a quarter of the memory with the memory store, no limit with a database",
+    default: "a quarter of the memory with the memory store, the room on the disks with a database",
     "The maximum size of the data. Beyond it, this node rejects writes that add data.")
   var dataBytesMax: Setting?
+
+  @Option(\.firstSettings, .dataLimit, "the size of the data")
+  var maxmemory: Setting?
+
+  @Option(\.firstSettings, .evictionPolicy, "the keys to evict")
+  var maxmemoryPolicy: Setting?
+
+  @Option(\.firstSettings, .notices, "the changes that nodes publish")
+  var notifyKeyspaceEvents: Setting?
+
+  @Option(\.firstSettings, .workLimit, "the work of one command")
+  var workLimit: Setting?
+
+  @Option(\.firstSettings, .workMemoryLimit, "the memory of one command")
+  var workMemoryLimit: Setting?
+
+  @Option(\.firstSettings, .replyLimit, "the size of a reply")
+  var replyLimit: Setting?
+
+  @Option(\.firstSettings, .valueLimit, "the size of a value")
+  var protoMaxBulkLen: Setting?
 
   @Option(
     \.replica.snapshotBytesPerSecond, .bytes(64 << 10...1 << 40), default: "no limit",

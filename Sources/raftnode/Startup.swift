@@ -58,7 +58,7 @@ extension LaunchPlan {
       "write-buffer-bytes": "\(settings.writeBufferBytes)",
       "log-bytes-max": "\(settings.replica.logBytesMax)",
       "request-bytes-max": "\(settings.clients.requestBytesMax)",
-      "data-bytes-max": settings.replica.dataBytesMax.map { "\($0)" } ?? "no limit",
+      "data-bytes-max": settings.replica.dataBytesMax.map { "\($0)" } ?? "the room on the disks",
     ]
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftKV
 import RaftServer
 
@@ -69,6 +70,9 @@ struct EntryMaker {
       let schedule = BackupState.Schedule(place: "file:///backups", seconds: 60, keep: 2)
       return .backup(random.one(of: .schedule(schedule), .schedule(nil), .now))
     case 5...6: return forwarded()
+    case 7 where random.isOne(in: 4):
+      let change = SettingChange(random.one(of: .dataLimit, .notices, .workLimit), to: 1 + random.below(50))
+      return .run([ReservedCall.start([change]).call])
     default: return run(for: machine)
     }
   }
@@ -170,7 +174,9 @@ struct EntryMaker {
     let (namespace, key, text) = (
       Self.namespaces[0], CommandMaker.key(&random), CommandMaker.argument(&random)
     )
-    let value = random.isOne(in: 2) ? [0x22] + text + (random.isOne(in: 2) ? [0x22] : []) : text
+    var value = random.isOne(in: 2) ? [0x22] + text + (random.isOne(in: 2) ? [0x22] : []) : text
+    // Version 0.2 trusted the proposer to send JSON. Otherwise, it stored a value that no snapshot may contain.
+    if level == 0, !JSONParser.accepts(value) { value = [0x30] }
     if random.isOne(in: 3) { return .put(namespace: namespace, key: key, value: value) }
     if random.isOne(in: 5) { return .delete(namespace: namespace, key: key) }
     var condition = KeyCondition()

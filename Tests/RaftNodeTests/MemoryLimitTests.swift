@@ -33,6 +33,12 @@ struct MemoryLimitTests {
     #expect(MemoryLimit().dataShare > 0)
   }
 
+  @Test("heeds ulimit -d")
+  func dataSegment() throws {
+    let line = "Max data size             268435456            unlimited            bytes\n"
+    #expect(try limit(["proc/self/limits": "Max cpu time  5  5  seconds\n" + line]) == 256 << 20)
+  }
+
   @Test("is the lowest limit of its control group and the groups above it, in either version")
   func groups() throws {
     let second = [

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import RaftCore
 import RaftKV
+import RaftKVMachine
 import RaftServer
 import RaftStore
 import RaftTransport
@@ -39,6 +40,31 @@ struct OptionSourceTests {
       Set(spellings.filter { $0.hasPrefix("--") }).subtracting(names) == [
         "--help", "--version", "--check-config",
       ])
+  }
+
+  @Test("every setting of the cluster has an option for its first value")
+  func firstSettings() throws {
+    let variables = ClusterSetting.allCases.map { setting in
+      (OptionSources.variable(of: setting.name), setting.text(of: setting.range.upperBound))
+    }
+    let plan = try node(["--ip", "a:1"], Dictionary(uniqueKeysWithValues: variables))
+    let expected = ClusterSetting.allCases.map { SettingChange($0, to: $0.range.upperBound) }
+    #expect(Set(plan.settings.firstSettings.changes) == Set(expected))
+    let typed = try node(["--ip", "a:1"], file: Bytes("maxmemory 1.5 GB\nmaxmemory-policy ALLKEYS-LRU".utf8))
+    #expect(
+      typed.settings.firstSettings.changes == [.init(.dataLimit, to: 3 << 29), .init(.evictionPolicy, to: 1)])
+    #expect(throws: (any Error).self) { try node(["--ip", "a:1", "--maxmemory-policy", "allkeys-lfu"]) }
+  }
+
+  @Test("a variable may have a comment, unless a folder has that name, and a switch may be false")
+  func comments() throws {
+    let plan = try node(
+      [], ["RAFTNODE_IP": "'a:1' # mine", "RAFTNODE_VOLUME": "/data  # disk", "RAFTNODE_VERIFY": "false"])
+    #expect(plan.settings.volume.path == "/data" && plan.settings.verification == .off)
+    let folder = FileManager.default.temporaryDirectory.appending(path: "\(UUID().uuidString)  # disk")
+    try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+    defer { try? FileManager.default.removeItem(at: folder) }
+    #expect(try node(["--ip", "a:1"], ["RAFTNODE_VOLUME": folder.path]).settings.volume.path == folder.path)
   }
 
   @Test("RAFTNODE_KEY protects a node, unless the command line has a certificate")

@@ -19,12 +19,18 @@ protocol ChangeFollower: AnyObject, Sendable {
 
   /// Closes the connections of the clients that wait for changes, so that they turn to another node. By default,
   /// it does nothing.
-  func dismissClients()
+  func dismissClients(because reason: String)
+
+  /// Handles a gap in the changes, after ``tell(_:from:through:)`` has passed on the messages. By default, it does nothing.
+  ///
+  /// - Parameter isWhole: Whether messages are missing too.
+  func didMissChanges(isWhole: Bool)
 }
 
 extension ChangeFollower {
   var wantsMessages: Bool { false }
-  func dismissClients() {}
+  func dismissClients(because reason: String) {}
+  func didMissChanges(isWhole: Bool) {}
 }
 
 /// Passes the changes that the replica has applied to the followers. While there are none, it ignores
@@ -32,10 +38,17 @@ extension ChangeFollower {
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class ChangeFeed: @unchecked Sendable {
+  static let withdrawnReason =
+    "this node's data differs from the others', or is being repaired; use another node, and see raftnode status"
+
   var followers: [any ChangeFollower] = []
   /// The revision of the next change; nil while there are no followers.
   private var next: UInt64?
   private var isAttached = false
+
+  func dismissClients(because reason: String) {
+    for follower in followers { follower.dismissClients(because: reason) }
+  }
 
   /// Starts to pass on changes, unless it has started already. Changes applied before the start don't count.
   func start(on replica: KeyValueReplica) {
@@ -55,8 +68,7 @@ final class ChangeFeed: @unchecked Sendable {
       // Otherwise, they would wait forever, and take the silence for a lack of changes.
       guard !replica.isWithdrawn else {
         next = nil
-        for follower in followers { follower.dismissClients() }
-        return
+        return dismissClients(because: Self.withdrawnReason)
       }
       replica.read(.changed(from: next ?? 0), .stale, within: nil) { [self] result in
         guard case .success(.changed(let events, let last)) = result else { return }
@@ -70,6 +82,7 @@ final class ChangeFeed: @unchecked Sendable {
           replica.read(.messages(from: first), .stale, within: nil) {
             if case .success(.changed(let messages, _)) = $0 {
               follower.tell(messages, from: first, through: last)
+              follower.didMissChanges(isWhole: messages == nil)
             }
           }
         }

@@ -18,6 +18,7 @@ final class ClientContext: @unchecked Sendable {
   let access = AccessControl()
   let feed = ChangeFeed()
   let limiter = DataLimiter()
+  let outage = Outage()
   /// The start time by the loop's clock, in milliseconds.
   let startedAt = SystemClock.microseconds(SystemClock.continuous) / 1_000
   /// The start time in seconds since 1970.

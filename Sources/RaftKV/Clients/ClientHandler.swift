@@ -21,6 +21,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
   @exclusivity(unchecked) private(set) var isOver = false
+  /// Whether a request has failed in an ``Outage``, so that the connection closes after its answer.
+  @exclusivity(unchecked) var isDismissed = false
 
   init(
     _ language: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,
@@ -31,6 +33,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     context.statistics.connect(language, to: replica)
     context.access.attach(to: replica)
     context.limiter.attach(to: replica)
+    context.outage.attach(to: replica, dismissing: context.feed)
     account = context.memory.open(for: self, from: connection.origin)
   }
 
@@ -124,12 +127,31 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     }
   }
 
+  /// Notes that a request for data has failed.
+  func noteFailure() { if context.outage.isOn { isDismissed = true } }
+
+  /// Returns whether a request for data must fail at once.
+  func dismissesRequest() -> Bool {
+    noteFailure()
+    return isDismissed
+  }
+
+  /// Runs a linearizable read.
+  func read(_ query: KeyValueQuery, then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void) {
+    guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
+    replica.read(query, .linearizable, within: nil) { [weak self] result in
+      if case .failure = result { self?.noteFailure() }
+      handler(result)
+    }
+  }
+
   /// Proposes a command when it's this client's turn. The handler stays alive until the answer arrives, which
   /// always happens.
   func propose(
     _ command: KeyValueCommand, once stamp: SessionStamp = .none,
     then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
   ) {
+    guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
     guard context.limiter.holdsBack(command) else {
       return proposeInTurn(command, once: stamp, then: handler)
     }
@@ -155,8 +177,9 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
         writes.end(bytes, from: origin, at: loop.milliseconds)
         return handler(.failure(.notExecuted(.dataFull)))
       }
-      replica.propose(command, once: stamp, within: nil) { result in
+      replica.propose(command, once: stamp, within: nil) { [weak self] result in
         writes.end(bytes, from: origin, at: loop.milliseconds)
+        if case .failure = result { self?.noteFailure() }
         // Below feature level 6, a full node runs no scripts.
         let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
         handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result)

@@ -51,6 +51,14 @@ final class DataLimiter: @unchecked Sendable {
     return evictor.excess(of: replica) != nil
   }
 
+  /// Whether the limit on the data is that of the disks.
+  var isLimitedByDisks: Bool {
+    guard let replica, replica.chosenDataBytesMax == nil, let room = replica.dataSize.limit else {
+      return false
+    }
+    return evictor.settings.dataBytesMax(own: room) == room
+  }
+
   // MARK: - Writes
 
   /// Whether a write has to go through ``whenRoom(_:)``. If others wait, it must not overtake them.

@@ -9,8 +9,15 @@ extension HTTPClientHandler {
     // one, all nodes are restarted again and again, and never elect one.
     case "/livez": send(HTTPResponse(.ok, "ok"), to: request)
     case "/readyz":
-      let reason = replica.unreadyReason
-      send(HTTPResponse(reason == nil ? .ok : .unavailable, reason ?? "ok"), to: request)
+      if let reason = replica.unreadyReason { return send(HTTPResponse(.unavailable, reason), to: request) }
+      // Only a read shows how far the leader is ahead. Counter-example to going by the own commit index: a node restarts
+      // 60 MB behind on a slow link, and has applied all that it knows to be committed.
+      replica.read(.position, .linearizable, within: 900) { [self] result in
+        guard case .failure(let error) = result else { return send(HTTPResponse(.ok, "ok"), to: request) }
+        send(
+          HTTPResponse(.unavailable, "the node can't answer a read now: \(error.reason.explanation)"),
+          to: request)
+      }
     default:
       admit(request) { [self] refusal in send(refusal ?? page(at: request.path), to: request) }
     }

@@ -32,7 +32,9 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
 
   var isFollowing: Bool { watches > 0 }
 
-  func dismissClients() { for handler in Array(followers.values) { handler.end(.withdrawn) } }
+  func dismissClients(because reason: String) {
+    for handler in Array(followers.values) { handler.end(RequestRefusal(.notReady, reason)) }
+  }
 
   /// Makes room for one more watch. If necessary, it closes the connection with the most watches, from the
   /// origin with the most watches.

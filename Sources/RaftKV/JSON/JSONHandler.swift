@@ -179,6 +179,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
       var stamp = stamp
       stamp.owner = login.owner
       propose(command, once: stamp) { [self] in answer(number, .written($0)) }
+    case .session where dismissesRequest(): answer(number, .session(.failure(.notExecuted(.noLeader))))
     case .session(nil):
       let now = connection.loop.milliseconds
       if let refusal = clients.refusalOfSession(from: connection.origin, at: now) {
@@ -193,7 +194,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
       }
     case .read(let query):
       context.limiter.noteUse(by: query)
-      replica.read(query, .linearizable, within: nil) { [weak self] in self?.answer(number, .read($0)) }
+      read(query) { [weak self] in self?.answer(number, .read($0)) }
     case .readStale(let query):
       context.limiter.noteUse(by: query)
       let age = replica.ageMilliseconds
@@ -232,7 +233,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     guard clients.makeRoom(forWatchFrom: connection.origin) else {
       return handler(.failure(.notExecuted(.busy)))
     }
-    replica.read(.position, .linearizable, within: nil) { result in
+    read(.position) { result in
       handler(result.map { if case .position(let index) = $0 { request.from ?? index + 1 } else { 1 } })
     }
   }
@@ -285,7 +286,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     countMemory()
     guard !isOver else { return }
     noteWatches()
-    if client.isFinished { return finish() }
+    if client.isFinished || isDismissed && isIdle { return finish() }
     settle(wantsReading: client.wantsReading, deadline: client.nextDeadline)
   }
 }

@@ -121,8 +121,5 @@ extension ClientOperation {
 
 extension RequestRefusal {
   /// The error of a node that is outvoted or being repaired.
-  static let withdrawn = RequestRefusal(
-    .notReady,
-    "this node's data differs from the others', or is being repaired; use another node, and see raftnode status"
-  )
+  static let withdrawn = RequestRefusal(.notReady, ChangeFeed.withdrawnReason)
 }

@@ -48,6 +48,15 @@ package final class Channels: @unchecked Sendable {
   /// The clients that subscribe to any pattern.
   var patternClients: Set<UInt64> { Set(patterns.flatMap(\.clients)) }
 
+  /// Returns the clients that may get messages on a channel whose name starts with some bytes.
+  func clients(ofChannelsFrom start: Bytes) -> Set<UInt64> {
+    let byPattern = patterns.filter {
+      $0.pattern.prefix.starts(with: start) || start.starts(with: $0.pattern.prefix)
+    }
+    return Set(
+      clients.filter { $0.key.name.starts(with: start) }.flatMap(\.value) + byPattern.flatMap(\.clients))
+  }
+
   func add(_ client: UInt64, to channel: Channel) { clients[channel, default: []].append(client) }
 
   func remove(_ client: UInt64, from channel: Channel) {

@@ -19,6 +19,8 @@ struct RESPClientState: Sendable {
   var lastCommand: CommandInfo?
   /// Whether the data has reached its limit.
   var isDataFull = false
+  /// Whether the disks are the reason for that.
+  var areDisksFull = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
   /// Whether an ``RDBTransfer`` takes over once all earlier requests are answered.
@@ -53,7 +55,7 @@ struct RESPClientState: Sendable {
     if let refusal = discarded ?? subscriptions.fault(of: info, version: session.version) { return refusal }
     if let denial = gate.denial(of: request, info, session) { return denial.text }
     if isDataFull, info.name == "exec" ? transaction.mayGrowData : info.addsData(with: request) {
-      return Reply.dataFullText
+      return areDisksFull ? Reply.disksFullText : Reply.dataFullText
     }
     let longest = request.longest
     if longest > options.valueBytesMax { return RESPParser.tooLong(longest, limit: options.valueBytesMax) }

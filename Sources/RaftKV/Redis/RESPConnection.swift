@@ -11,33 +11,8 @@ import RaftServer
 /// The shell calls ``received(_:at:)``. After that, and after each answer, it calls ``next(_:)`` until that
 /// returns nil. It then sends ``takeOutput()``, and follows ``wantsReading`` and ``isFinished``.
 package struct RESPConnection: Sendable {
-  /// An operation for the replica.
-  package enum Step: Hashable, Sendable {
-    /// Commands that change data, each with its own answer.
-    case write([KeyValueCall])
-    /// Read-only commands.
-    case read([KeyValueCall])
-    /// Commands that run atomically if no watched key has changed.
-    case transaction([KeyValueCall], watched: [WatchedKey])
-    /// Gets the versions of keys.
-    case watch([WatchedKey])
-    /// Gets the names of all namespaces.
-    case namespaces
-    /// A step that needs the list of users.
-    case access(AccessStep)
-  }
-
-  /// The step in progress.
-  enum Underway: Hashable, Sendable {
-    case group([KeyValueCall], isWrite: Bool)
-    /// A transaction. If it runs, the session has these settings afterwards.
-    case transaction([Transaction.Queued], RESPSession)
-    case watch
-    case namespaces
-    /// A step on behalf of this request, which is then answered or checked again.
-    case access(Words)
-    case config(ConfigChange)
-  }
+  package typealias Step = RESPStep
+  typealias Underway = UnderwayStep
 
   private(set) var state: RESPClientState
   private var reader: RequestReader
@@ -83,6 +58,10 @@ package struct RESPConnection: Sendable {
   package var isDataFull: Bool {
     get { state.isDataFull }
     set { state.isDataFull = newValue }
+  }
+  var areDisksFull: Bool {
+    get { state.areDisksFull }
+    set { state.areDisksFull = newValue }
   }
 
   /// The users, if requests need checks. The shell sets this before ``next(_:)``.
@@ -329,7 +308,7 @@ package struct RESPConnection: Sendable {
       if keepsWaiting(after: error) { return }
       waiting = nil
       guard case .group(let calls, isWrite: true) = ended, hasReadsAmongWrites else {
-        for _ in 0..<count { state.writer.write(.failure(error)) }
+        for _ in 0..<count { state.writer.write(reply(for: error)) }
         return
       }
       // Reads after the last write run again as queries. Reads between writes certainly had no effect.
@@ -337,7 +316,7 @@ package struct RESPConnection: Sendable {
       let end = (isWrite.lastIndex(of: true) ?? 0) + 1
       for position in 0..<end {
         let refusal = ReplicaError.notExecuted(error.reason == .dataFull ? .busy : error.reason)
-        state.writer.write(.failure(isWrite[position] ? error : refusal))
+        state.writer.write(reply(for: isWrite[position] ? error : refusal))
       }
       remainder.prepend(reads: calls[end...])
     }
@@ -404,6 +383,10 @@ package struct RESPConnection: Sendable {
     return replies
   }
 
+  private func reply(for error: ReplicaError) -> Reply {
+    error == .notExecuted(.dataFull) && areDisksFull ? .error(Reply.disksFullText) : .failure(error)
+  }
+
   private mutating func answerUnreadable(_ count: Int) {
     for _ in 0..<count { state.writer.write(.error("ERR the answer cannot be read")) }
   }
@@ -444,14 +427,6 @@ package struct RESPConnection: Sendable {
   }
 }
 
-extension RESPConnection.Underway {
-  /// The memory use in addition to the request itself, in bytes.
-  fileprivate var bytes: Int {
-    guard case .transaction(let items, _) = self else { return 0 }
-    return items.reduce(0) { if case .answered(let bytes, _) = $1 { $0 + bytes.count + 64 } else { $0 + 64 } }
-  }
-}
-
 // MARK: - Waiting
 
 extension RESPConnection {
@@ -477,6 +452,13 @@ extension RESPConnection {
     guard let waiting, !isUnderway, !waiting.isWoken else { return false }
     endWaiting(with: isError ? .error("UNBLOCKED client unblocked via CLIENT UNBLOCK") : .nullArray)
     return true
+  }
+
+  /// Closes the connection after the answers so far, and that of a step in progress. Later requests don't run.
+  mutating func dismiss(because reason: String) {
+    if waiting != nil, !isUnderway { endWaiting(with: .error("UNBLOCKED \(reason)")) }
+    remainder = PipelineRemainder()
+    state.close()
   }
 
   /// Ends the wait if it has timed out.

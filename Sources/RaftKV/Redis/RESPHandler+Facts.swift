@@ -19,7 +19,7 @@ extension RESPHandler {
     facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
     facts.clientsMax = replica.clientConnectionsMax
     facts.dataBytes = status.dataBytes
-    facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: status.dataBytesMax)
+    facts.dataBytesMax = context.limiter.currentSettings().dataBytesMax(own: replica.chosenDataBytesMax)
     facts.uptimeSeconds =
       (connection.loop.milliseconds - min(context.startedAt, connection.loop.milliseconds)) / 1_000
     facts.wallMicroseconds = context.wallMicroseconds()

@@ -121,6 +121,15 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// Whether the client is subscribed to channels, or blocked until a key changes.
   var awaitsChanges: Bool { client.subscriptions.count > 0 || waiter != nil }
 
+  /// Closes the connection of a client that awaits changes. A blocked client gets the error with which Redis ends a wait.
+  func dismiss(because reason: String) {
+    guard waiter != nil else { return end(telling: [], reason) }
+    // If its command is in progress and finds nothing, it must not wait again.
+    isDismissed = true
+    client.dismiss(because: reason)
+    pump()
+  }
+
   /// Sends the queued messages.
   func sendMessages() {
     guard hasMessages, !isOver else { return }
@@ -189,7 +198,9 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     while connection.pendingBytes < client.options.outputBytesMax || client.waiting?.isWoken == true {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, client.waiting == nil { noteWaiting() }
+      if isDismissed { client.dismiss(because: Outage.reason) }
       client.isDataFull = context.limiter.isFull
+      if client.isDataFull { client.areDisksFull = context.limiter.isLimitedByDisks }
       client.users = context.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)
       if let loan = client.lendOutput() { encode(loan) }
@@ -270,7 +281,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
     case .read(let calls):
       let count = calls.count
-      replica.read(login.marking(.run(calls)), .linearizable, within: nil) { answer in
+      read(login.marking(.run(calls))) { answer in
         self.answered(
           answer.map { if case .replies(let replies) = $0 { .replies(replies) } else { .done } }, count,
           reads: count, proposedAt: FeatureLevel.highest)
@@ -279,13 +290,13 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       if replica.currentStatus.level >= WatchedKey.levelOfAbsence {
         for index in keys.indices { keys[index].version = WatchedKey.absence }
       }
-      replica.read(login.marking(.versions(keys)), .linearizable, within: nil) { [self] answer in
+      read(login.marking(.versions(keys))) { [self] answer in
         guard !isOver else { return }
         client.answer(versions: answer.map { if case .versions(let keys) = $0 { keys } else { [] } })
         pump()
       }
     case .namespaces:
-      replica.read(login.marking(.namespaces), .linearizable, within: nil) { [self] answer in
+      read(login.marking(.namespaces)) { [self] answer in
         guard !isOver else { return }
         client.answer(namespaces: answer.map { if case .namespaces(let names) = $0 { names } else { nil } })
         pump()
@@ -338,6 +349,9 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     latest = []
     client.answerTime = connection.loop.milliseconds
     isServed = false
+    if case .failure(.notExecuted(.dataFull)) = result {
+      client.areDisksFull = context.limiter.isLimitedByDisks
+    }
     if waiter != nil, case .success(.replies(let replies)) = result {
       switch replies.first {
       // A client that found nothing may be woken again, and leave before it looks.
@@ -433,6 +447,7 @@ extension RESPHandler: InPlaceHandler {
     client.takeOver(calls, isWrite: step.isWrite, hasResult: result != nil)
     (latest, arrival, laterArrival) = (calls, step.arrival, nil)
     guard let result else { return pump() }
+    if case .failure = result { noteFailure() }
     answered(result, calls.count, reads: step.isWrite ? 0 : calls.count, proposedAt: step.committedLevel)
   }
 

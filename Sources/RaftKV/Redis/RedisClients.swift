@@ -58,13 +58,19 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   var isFollowing: Bool { !channels.isEmpty }
   var wantsMessages: Bool { true }
 
-  func dismissClients() {
-    for handler in all where handler.awaitsChanges {
-      handler.end(telling: [], "the node's data needs repair")
+  func dismissClients(because reason: String) {
+    for handler in all where handler.awaitsChanges { handler.dismiss(because: reason) }
+  }
+
+  /// Closes the connections of the subscribers that may have missed something, because nothing else tells them.
+  func didMissChanges(isWhole: Bool) {
+    guard isWhole || !settings.notices.isEmpty else { return }
+    for client in channels.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8)) {
+      handlers[client]?.end(telling: [], "it has missed messages")
     }
   }
 
-  /// Delivers published messages. Messages that the replica has forgotten are lost.
+  /// Delivers published messages, and the notices of changes.
   func tell(_ events: [KeyEvent]?, from first: UInt64, through last: UInt64) {
     let notices = settings.notices
     var round = Round()

@@ -13,7 +13,9 @@ extension KeyValueMachine {
       victims.noteUse(of: digests, at: keyspace.revision)
       return .done
     case .marks(let marks): return perform(calls.dropFirst(), watched: watched, marks, with: rights)
-    case .set, .victims, nil: return perform(calls[...], watched: watched, [], with: rights)
+    case .start(let changes) where keyspace.rules.hasFirstSettings:
+      return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
+    case .set, .start, .victims, nil: return perform(calls[...], watched: watched, [], with: rights)
     }
   }
 

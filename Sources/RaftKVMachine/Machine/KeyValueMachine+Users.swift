@@ -19,7 +19,7 @@ extension KeyValueMachine {
       calls.reduce(FeatureLevel.lowest) {
         max(
           $0,
-          CommandTable.command(of: $1.arguments)?.level ?? ($1.isReserved ? FeatureLevel.ofReservedCalls : $0)
+          CommandTable.command(of: $1.arguments)?.level ?? ($1.isReserved ? ReservedCall.level(of: $1) : $0)
         )
       }
     case .put, .delete, .tick, .change: FeatureLevel.lowest
@@ -47,7 +47,7 @@ extension KeyValueMachine {
     // Nodes evict by themselves, without a user.
     case .evict, .used: return perform(command)
     case .marks(let marks): return perform(calls.dropFirst(), watched: watched, marks, by: entry)
-    case .set, .victims, nil: return perform(calls[...], watched: watched, [], by: entry)
+    case .set, .start, .victims, nil: return perform(calls[...], watched: watched, [], by: entry)
     }
   }
 

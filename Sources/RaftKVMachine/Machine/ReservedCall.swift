@@ -1,15 +1,18 @@
 import RaftCore
+import RaftServer
 
-/// An operation of feature level 6 that travels as a call of ``KeyValueCommand/run(_:watched:)``, because that public
+/// An operation of feature level 6 or later that travels as a call of ``KeyValueCommand/run(_:watched:)``, because that public
 /// enum can't grow. Clients can't send one, since no command has such a name.
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
-/// 5 victims), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``.
+/// 5 victims, 7 start), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
   case marks(RunMarks)
   /// Changes settings: their count (4 bytes), and for each its raw value (1 byte) and number (8 bytes).
   case set([SettingChange])
+  /// Changes those of some settings that were never set, with the same fields. It needs feature level 7.
+  case start([SettingChange])
   /// Removes keys to make room.
   case evict(Eviction)
   /// Says that keys were read: their count (4 bytes), and the ``KeyRecency/digest(namespace:key:)`` of each (8 bytes).
@@ -17,6 +20,14 @@ package enum ReservedCall: Hashable, Sendable {
   /// A query for the ``Eviction`` that brings the data below a size (8 bytes). The reply is the word of its call, 0 if
   /// none is needed, or null if no key can be evicted.
   case victims(bytesMax: Int)
+
+  private static var startKind: UInt8 { 7 }
+
+  /// Returns the lowest feature level at which a log may contain a call of this form.
+  static func level(of call: KeyValueCall) -> UInt8 {
+    call.arguments.slice(0).dropFirst().first == startKind
+      ? FeatureLevel.ofFirstSettings : FeatureLevel.ofReservedCalls
+  }
 
   /// The call that carries it.
   package var call: KeyValueCall { KeyValueCall(namespace: [], arguments: [word]) }
@@ -28,8 +39,8 @@ package enum ReservedCall: Hashable, Sendable {
     case .marks(let marks):
       writer.write(1 as UInt8)
       writer.write(marks.rawValue)
-    case .set(let changes):
-      writer.write(2 as UInt8)
+    case .set(let changes), .start(let changes):
+      writer.write(self == .set(changes) ? 2 : Self.startKind)
       writer.write(UInt32(changes.count))
       for change in changes {
         writer.write(change.setting.rawValue)
@@ -60,9 +71,10 @@ package enum ReservedCall: Hashable, Sendable {
   }
 
   private static func read(from reader: inout ByteReader) throws(MalformedBytes) -> ReservedCall? {
-    switch try reader.readUInt8() {
+    let kind = try reader.readUInt8()
+    switch kind {
     case 1: return .marks(RunMarks(rawValue: try reader.readUInt8()))
-    case 2:
+    case 2, startKind:
       var changes: [SettingChange] = []
       for _ in 0..<(try reader.readCount(elementBytes: 9)) {
         guard let setting = ClusterSetting(rawValue: try reader.readUInt8()),
@@ -70,7 +82,7 @@ package enum ReservedCall: Hashable, Sendable {
         else { return nil }
         changes.append(SettingChange(setting, to: number))
       }
-      return .set(changes)
+      return kind == startKind ? .start(changes) : .set(changes)
     case 3: return .evict(try Eviction(from: &reader))
     case 4:
       var digests: [UInt64] = []

@@ -3,6 +3,8 @@ import RaftServer
 extension FeatureLevel {
   /// The level from which a log may contain reserved calls, such as settings and the marks of transactions.
   package static var ofReservedCalls: UInt8 { 6 }
+  /// The level from which options can give settings their first values.
+  package static var ofFirstSettings: UInt8 { 7 }
 }
 
 /// The rules by which a log entry runs, which are those of the time when it was written.
@@ -104,4 +106,9 @@ struct Rules: Hashable, Sendable {
   var notesRemovals: Bool { level >= WatchedKey.levelOfAbsence }
   /// Whether a range of ranks ignores the offset of LIMIT. Before, it skipped that many members.
   var ignoresOffsetOfRanks: Bool { level >= 6 }
+
+  // MARK: - Since version 0.5
+
+  /// Whether a call can give settings their first values. Before, it was an unknown command.
+  var hasFirstSettings: Bool { level >= FeatureLevel.ofFirstSettings }
 }

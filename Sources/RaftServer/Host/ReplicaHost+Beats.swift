@@ -2,7 +2,7 @@ import RaftCore
 import RaftTransport
 
 extension FrameKind {
-  /// A beat, the liveness message between any two nodes. It has no body.
+  /// A beat, the liveness message between any two nodes. Its body has the sender's ``DiskRoom``, if it has a disk.
   package static let beat = FrameKind(rawValue: 25)
 }
 
@@ -20,12 +20,20 @@ extension ReplicaHost {
     measurements.beats &+= 1
     if measurements.beats % (1_000 / LinkTable.beatMilliseconds) == 0 { shareVitals() }
     guard withDriver({ _ in }) != nil else { return }
+    note(room: room.own, of: identity.node)
+    countLeaderlessBeat()
     for peer in cluster.around.linked where peer.cluster == identity.cluster {
       let header = FrameHeader(
         kind: .beat, trafficClass: .consensus, target: peer.node, sender: identity.node, boot: identity.boot)
-      var writer = ByteWriter(capacity: FrameHeader.byteCount)
-      writer.writeFrame(header) { _ in }
+      var writer = ByteWriter(capacity: FrameHeader.byteCount + 8)
+      writer.writeFrame(header) { if let bytes = room.own { $0.write(UInt64(bytes)) } }
       _ = transport.send(writer.bytes, to: peer.node, class: .consensus)
     }
+  }
+
+  func receiveBeat(_ frame: Frame, from peer: NodeID) {
+    var reader = frame.bodyReader()
+    note(room: (try? reader.readUInt64()).map { Int(clamping: $0) }, of: peer)
+    _ = withDriver { $0.receive(frame, from: peer) }
   }
 }

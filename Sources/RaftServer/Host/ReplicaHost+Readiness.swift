@@ -57,19 +57,40 @@ extension ReplicaHost {
     if cluster.around.isJoining { return "the node is joining its cluster" }
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if replay != nil { return "the node applies its log again after a start" }
-    guard running.driver.hasLeader else { return "the node knows no leader" }
+    if let reason = leaderlessReason { return reason }
     let status = running.driver.status
-    // Learners don't campaign, so they keep following a leader that is gone.
-    let silenceMax = max(
-      options.unreachableMilliseconds,
-      UInt64(options.raft.electionTimeoutTicksMax * options.tickMilliseconds))
-    if let silence = status.silenceMilliseconds, silence > silenceMax {
-      return "the node has not heard from its leader, or from a majority, for \(silence) ms"
-    }
     if status.receivedSnapshotBytes != nil { return "the node is receiving a snapshot" }
     let backlog =
       status.commitIndex.rawValue &- min(status.appliedIndex.rawValue, status.commitIndex.rawValue)
     return backlog > Self.backlogMax ? "the node has \(backlog) committed entries to apply" : nil
+  }
+
+  /// The reason why a member counts as having no leader; nil if it has one.
+  private var leaderlessReason: String? {
+    guard let running else { return nil }
+    guard running.driver.hasLeader else { return "the node knows no leader" }
+    // Learners don't campaign, so they keep following a leader that is gone.
+    let silenceMax = max(options.unreachableMilliseconds, electionMillisecondsMax)
+    guard let silence = running.driver.status.silenceMilliseconds, silence > silenceMax else { return nil }
+    return "the node has not heard from its leader, or from a majority, for \(silence) ms"
+  }
+
+  private var electionMillisecondsMax: UInt64 {
+    UInt64(options.raft.electionTimeoutTicksMax * options.tickMilliseconds)
+  }
+
+  /// Whether the node has been without a leader for longer than any ordinary failover takes.
+  ///
+  /// It counts beats, not time. Counter-example: the process is suspended for a minute, and sends its clients away
+  /// a moment before it hears from the leader again.
+  var isCutOff: Bool {
+    let patience = max(4_000, 4 * electionMillisecondsMax, options.requestMilliseconds / 5 * 2)
+    return leaderlessBeats > patience / LinkTable.beatMilliseconds && leaderlessReason != nil
+  }
+
+  func countLeaderlessBeat() {
+    leaderlessBeats = leaderlessReason == nil ? 0 : leaderlessBeats + 1
+    if isCutOff { for handler in whileCutOff { handler() } }
   }
 
   /// The result for callers that wait until the replica is ready; nil while it is still unknown.

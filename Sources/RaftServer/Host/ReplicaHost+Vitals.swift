@@ -17,7 +17,7 @@ extension ReplicaHost {
     status.space = space
     status.founders = cluster.founders
     status.dataBytes = running?.driver.dataBytes ?? 0
-    status.dataBytesMax = options.dataBytesMax
+    status.dataBytesMax = dataBytesMax
     addVitals(to: &status)
     if let awaited = cluster.awaited { status.awaited = awaited }
     status.joinObstacle = cluster.joinObstacle

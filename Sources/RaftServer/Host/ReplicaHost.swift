@@ -54,6 +54,10 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// The space on the file system of the node's directory.
   var space: VolumeSpace?
   var spaceTimer: LoopTimer?
+  var room = DiskRoom()
+  /// The number of beats since the node last had a leader, and the handlers for when that has lasted too long.
+  var leaderlessBeats: UInt64 = 0
+  var whileCutOff: [() -> Void] = []
   /// Copies of the state that callers have requested.
   var held = HeldSnapshots()
   var heldTimer: LoopTimer?
@@ -391,6 +395,7 @@ extension ReplicaHost: TransportDelegate {
     guard cluster.isFellow(peer) else { return withCluster { $0.reportStranger(frame) } }
     switch frame.header.kind {
     case .vitals: receiveVitals(frame, from: peer)
+    case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }
   }

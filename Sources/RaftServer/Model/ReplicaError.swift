@@ -86,7 +86,8 @@ extension ReplicaError.Reason {
     case .sessionExpired: "the client session is unknown or has expired"
     case .notReady:
       "the node is in no cluster yet, or its data differs from the others' and needs repair; use another node"
-    case .dataFull: "the data has reached the limit of this node; delete something, or raise --data-bytes-max"
+    case .dataFull:
+      "the data has reached its limit, which is maxmemory, --data-bytes-max, or the room on the disks; delete something, or raise it"
     case .diskFull: "the disk of this node has no room for a copy of its data"
     }
   }

@@ -54,7 +54,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// commands. Default 16 MiB.
   public var stateBytes = 16 << 20
   /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
-  /// default, nil, means no limit. See ``Replica/isDataFull``.
+  /// default, nil, means as much as the disks of a majority have room for, and no limit in memory. See ``Replica/isDataFull``.
   public var dataBytesMax: Int?
   /// The maximum number of snapshot bytes that this node sends per second, to all other nodes together; at
   /// least 65,536. The default, nil, means no limit.

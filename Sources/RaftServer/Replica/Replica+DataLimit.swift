@@ -12,10 +12,13 @@ extension Replica {
   /// that may make it grow. The replica itself rejects none because it can't tell which ones do.
   public var isDataFull: Bool { onLoop { host.isDataFull } }
 
-  /// The size of the data in bytes, and ``ReplicaOptions/dataBytesMax``.
+  /// The size of the data in bytes, and its limit.
   package var dataSize: (bytes: Int, limit: Int?) {
-    onLoop { (host.running?.driver.dataBytes ?? 0, host.options.dataBytesMax) }
+    onLoop { (host.running?.driver.dataBytes ?? 0, host.dataBytesMax) }
   }
+
+  /// The limit on the data that was chosen; nil if it's left to the disks.
+  package var chosenDataBytesMax: Int? { host.options.dataBytesMax }
 
   /// The maximum number of client connections that the options and the system's open file limit allow.
   public var clientConnectionsMax: Int { onLoop { host.transport.clientConnectionsMax } }

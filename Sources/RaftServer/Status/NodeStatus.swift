@@ -25,7 +25,7 @@ public struct NodeStatus: Hashable, Sendable {
   public var store = StoreKind.memory
   /// The size of the data, as reported by ``StateMachine/dataBytes``.
   public var dataBytes = 0
-  /// The size beyond which clients can't make the data grow, as set by ``ReplicaOptions/dataBytesMax``.
+  /// The size beyond which clients can't make the data grow, as set by ``ReplicaOptions/dataBytesMax`` or by the disks.
   public var dataBytesMax: Int?
   /// The program's version, as set by ``ReplicaOptions/version``.
   public var version = ""

@@ -1,6 +1,4 @@
-import Dispatch
 import RaftSystem
-import RaftTransport
 
 /// The space on the file system of a node's directory.
 public struct VolumeSpace: Hashable, Sendable {
@@ -27,14 +25,12 @@ public struct VolumeSpace: Hashable, Sendable {
   /// other programs have nearly filled could never be backed up.
   public func hasRoom(for count: Int) -> Bool {
     let count = UInt64(max(count, 0))
-    return freeBytes > count + min(count, 1 << 30) + 64 << 20
+    return freeBytes > count + min(count, 1 << 30) + min(bytes / 16, 64 << 20)
   }
 
   /// Measures the file system that contains `path`. Returns nil if the system doesn't provide the numbers.
   init?(at path: String) {
-    var system = statvfs()
-    guard statvfs(path, &system) == 0 else { return nil }
-    freeBytes = UInt64(system.f_bavail).multipliedReportingOverflow(by: UInt64(system.f_frsize)).partialValue
-    bytes = UInt64(system.f_blocks).multipliedReportingOverflow(by: UInt64(system.f_frsize)).partialValue
+    guard let space = SystemDisk.space(at: path) else { return nil }
+    (freeBytes, bytes) = (space.free, space.total)
   }
 }

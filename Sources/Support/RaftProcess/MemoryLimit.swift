@@ -1,7 +1,7 @@
 import RaftKV
 import RaftSystem
 
-/// The memory available to this process: that of the machine, or less if control groups limit it.
+/// The memory available to this process: that of the machine, or less if control groups or `ulimit -d` limit it.
 package struct MemoryLimit {
   /// The root of the system's files: `/`, or a folder of a test.
   private let root: String
@@ -9,7 +9,7 @@ package struct MemoryLimit {
   package init(root: String = "/") { self.root = root }
 
   /// The limit in bytes.
-  package var bytes: Int { ([machineBytes] + groupLimits).min() ?? machineBytes }
+  package var bytes: Int { ([machineBytes] + groupLimits + processLimits).min() ?? machineBytes }
 
   /// The part of it that the data of a memory store may use by default. The rest is for the log, clients, and
   /// a snapshot, which is as long as the data, and needs twice that while it is assembled.
@@ -18,6 +18,11 @@ package struct MemoryLimit {
   private var machineBytes: Int {
     let (pages, pageBytes) = (sysconf(Int32(_SC_PHYS_PAGES)), sysconf(Int32(_SC_PAGESIZE)))
     return pages > 0 && pageBytes > 0 ? pages * pageBytes : 1 << 30
+  }
+
+  private var processLimits: [Int] {
+    SystemFile.text("\(root)proc/self/limits").split(separator: "\n").filter { $0.hasPrefix("Max data size") }
+      .compactMap { $0.split(separator: " ").dropFirst(3).first.flatMap { Int($0) } }.filter { $0 > 0 }
   }
 
   /// The limits of the groups that the process belongs to. The groups above them limit the process as well.

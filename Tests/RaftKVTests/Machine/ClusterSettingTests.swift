@@ -8,6 +8,21 @@ import Testing
 
 @Suite("Settings of the cluster")
 struct ClusterSettingTests {
+  @Test("a first value counts only for a setting that was never set, and only from level 7 on")
+  func firstValues() {
+    var log = MachineLog()
+    let first = [SettingChange(.dataLimit, to: 5 << 20), SettingChange(.evictionPolicy, to: 1)]
+    let command = KeyValueCommand.run([ReservedCall.start(first).call])
+    #expect(KeyValueMachine.level(of: command) == 7)
+    log.level = 6
+    log.apply(command)
+    #expect(log.machine.settings == ClusterSettings())
+    log.set(.dataLimit, 0)
+    log.level = 7
+    log.apply(command)
+    #expect(log.machine.settings[.dataLimit] == 0 && log.machine.settings.policy == .allKeysLRU)
+  }
+
   @Test("values are read as Redis reads them, and shown so that they can be read again")
   func texts() throws {
     let cases: [(ClusterSetting, String, Int?)] = [

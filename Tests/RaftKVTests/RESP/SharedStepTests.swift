@@ -146,6 +146,37 @@ struct SharedStepTests {
     await stage.stop()
   }
 
+  @Test(
+    "a node without a leader sends away the clients that need one, after an error", .timeLimit(.minutes(1)))
+  func outage() async throws {
+    let stage = try await Stage(clients: 5, hasMajority: false)
+    stage.send([0: ["SUBSCRIBE news"]])
+    #expect(stage.replies(to: 0, isOpen: false) == "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
+    stage.send([1: ["SET a 1", "PING"], 2: ["GET a"], 3: ["BLPOP q 0"]])
+    let error = "-TRYAGAIN not executed: no leader was found before the deadline\r\n"
+    #expect([1, 2].map { stage.replies(to: $0, isOpen: false) } == [error, error])
+    #expect(stage.replies(to: 3, isOpen: false) == error)
+    #expect(stage.ask(4, "PING") == "+PONG\r\n")
+    await stage.stop()
+  }
+
+  @Test("a subscriber that misses keyspace events is disconnected, and others stay")
+  func missedEvents() async throws {
+    let stage = try await Stage(clients: 3)
+    #expect(stage.ask(0, "CONFIG SET notify-keyspace-events Eg") == "+OK\r\n")
+    for (client, line) in [(1, "PSUBSCRIBE __key*"), (2, "SUBSCRIBE news")] {
+      _ = stage.ask(client, "HELLO 3")
+      _ = stage.ask(client, line)
+    }
+    // The history of changes holds fewer than these.
+    let keys = (0..<140_000).flatMap { [Bytes("\($0)".utf8), []] }
+    let call = KeyValueCall(namespace: MachineLog.namespace, arguments: [Bytes("MSET".utf8)] + keys)
+    _ = try await stage.replica.propose(.run([call]))
+    #expect(stage.replies(to: 1, isOpen: false) == "")
+    #expect(stage.ask(0, "PUBLISH news x") == ":1\r\n")
+    await stage.stop()
+  }
+
   @Test("replies and statistics are those that connections give on their own", arguments: [false, true])
   func sameAsAlone(isDurable: Bool) async throws {
     let stages = [

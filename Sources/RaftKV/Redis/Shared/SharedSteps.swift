@@ -70,7 +70,9 @@ final class SharedSteps: @unchecked Sendable {
   }
 
   private func mayJoin(_ seat: SharedSeat, at now: UInt64) -> Bool {
-    guard underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty, !seat.sitsOut() else {
+    guard underwayBytes < Self.underwayBytesMax, channels.monitors.clients.isEmpty, !seat.sitsOut(),
+      !context.outage.isOn
+    else {
       return false
     }
     guard !seat.login.isAnonymous else { return context.access.users(for: seat.login, at: now) == nil }

@@ -18,7 +18,8 @@ struct ProfileFile {
         var name = line[..<sign].trimmed.lowercased()
         let rest = line[line.index(after: sign)...]
         // A command may contain anything.
-        let value = (name == "credential_process" ? rest : Self.withoutComment(rest)).trimmed
+        let value = (name == "credential_process" ? rest : Self.unquoted(Self.withoutComment(rest).trimmed))
+          .trimmed
         let indent = whole.prefix(while: \.isWhitespace).count
         if let parent, indent > parent.indent {
           name = "\(parent.name).\(name)"
@@ -36,6 +37,13 @@ struct ProfileFile {
     let value = text[start...]
     let end = zip(value.indices, value.dropFirst()).first { value[$0].isWhitespace && "#;".contains($1) }
     return value[..<(end?.0 ?? value.endIndex)]
+  }
+
+  private static func unquoted(_ text: Substring) -> Substring {
+    guard text.count >= 2, let quote = text.first, "\"'".contains(quote), text.last == quote else {
+      return text
+    }
+    return text.dropFirst().dropLast()
   }
 
   /// The fields of a section, or nil if it does not exist.

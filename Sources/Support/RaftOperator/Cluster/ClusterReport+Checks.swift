@@ -49,7 +49,10 @@ extension ClusterReport {
       code: "data_full", node: view.address,
       what:
         "The data of \(view.address) has reached its limit of \(Words.bytes(UInt64(limit))): writes that add data are rejected.",
-      advice: "Delete some data, or restart the node with a larger --data-bytes-max.")
+      advice: view.space == nil
+        ? "Delete some data, or restart the node with a larger --data-bytes-max."
+        : "Delete some data. The limit is the node's --data-bytes-max, or without that, the room on the disks of a majority."
+    )
   }
 
   // MARK: - Logs

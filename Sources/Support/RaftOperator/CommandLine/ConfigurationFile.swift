@@ -61,7 +61,7 @@ struct ConfigurationFile {
   }
 
   /// Removes a comment, which begins with `#` at the start of a word and outside of quotes.
-  private static func withoutComment(_ line: String) -> String {
+  static func withoutComment(_ line: String) -> String {
     guard !line.hasPrefix(";"), !line.hasPrefix("//") else { return "" }
     var (quote, previous) = (Character?.none, Character(" "))
     for position in line.indices {

@@ -101,8 +101,7 @@ package struct OptionSources {
     environment.sorted { $0.key < $1.key }.compactMap { variable, value in
       guard variable.hasPrefix(Self.prefix) else { return nil }
       if let name = names.first(where: { Self.variable(of: $0) == variable }) {
-        // Docker keeps the quotes of a file of variables.
-        return Given(name: name, value: TypedText.unquoted(TextFile.trimmed(value)), origin: variable)
+        return Given(name: name, value: Self.content(of: value), origin: variable)
       }
       if !Self.hasOtherUse(variable, value) {
         let advice = similar(to: variable).map { "; did you mean \(Self.variable(of: $0))?" } ?? ""
@@ -110,6 +109,18 @@ package struct OptionSources {
       }
       return nil
     }
+  }
+
+  /// Returns a value without the quotes and the comment that Docker and systemd keep from a file of variables.
+  ///
+  /// A path that exists as written stays. Counter-example: version 0.4 stored a node's data in a folder whose name ends
+  /// with the comment, and after an upgrade the node starts empty.
+  private static func content(of value: String) -> String {
+    let whole = TypedText.unquoted(TextFile.trimmed(value))
+    guard whole.contains(where: \.isWhitespace), whole.contains("#"), access(whole, F_OK) != 0 else {
+      return whole
+    }
+    return TypedText.unquoted(ConfigurationFile.withoutComment(TextFile.trimmed(value)))
   }
 
   /// Whether a variable is for commands, the service or tests, or describes a service of Kubernetes.

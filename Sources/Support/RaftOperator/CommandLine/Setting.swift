@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftKVMachine
 import RaftProcess
 
 /// A set of values that options change. A new instance has the defaults, which the help shows.
@@ -73,12 +74,35 @@ extension Option {
     let list = words.dropLast().joined(separator: ", ") + " or " + (words.last ?? "")
     let fallback = fallback ?? Target()[keyPath: path].rawValue
     self.init(help: "\(help) (\(list); default: \(fallback))", completion: .list(words)) { text in
-      Setting(value: TypedText.word(text)) { option, target throws(UsageError) in
+      // Templates write a switch as true or false.
+      let word =
+        (words == ["on", "off"] ? TypedText.isOn(text) : nil).map { $0 ? "on" : "off" }
+        ?? TypedText.word(text)
+      return Setting(value: word) { option, target throws(UsageError) in
         try need?.check(option, target)
-        guard let choice = Choice(rawValue: TypedText.word(text)) else {
+        guard let choice = Choice(rawValue: word) else {
           throw UsageError("\(option) is '\(text)'; it must be \(list)")
         }
         target[keyPath: path] = choice
+      }
+    }
+  }
+
+  /// Creates the option that gives a setting of the cluster its first value.
+  package init<Target: Settings>(
+    _ path: any WritableKeyPath<Target, FirstSettings> & Sendable, _ setting: ClusterSetting, _ what: String
+  ) where Value == Setting<Target>? {
+    let standard = ConfigCommand.words(setting.text(of: setting.standard), of: setting)
+    let help =
+      "The first value of the cluster's setting for \(what). (default: \(standard.isEmpty ? "none" : standard))"
+    self.init(help: ArgumentHelp(help, valueName: "value")) { text in
+      Setting(value: (try? setting.number(typed: text)).map(setting.text)) {
+        option, target throws(UsageError) in
+        do throws(UsageError) {
+          target[keyPath: path].changes.append(SettingChange(setting, to: try setting.number(typed: text)))
+        } catch {
+          throw UsageError("\(option) is '\(text)'; \(error)")
+        }
       }
     }
   }

@@ -60,20 +60,10 @@ struct ConfigCommand: ParsableCommand {
     /// Returns the setting, and its value in the form that nodes show.
     private func change() throws(ValidationError) -> (setting: ClusterSetting, text: String) {
       let setting = try setting(named: name)
-      let text: String
       do throws(UsageError) {
-        switch setting.kind {
-        case .bytes: text = "\(try Quantity.bytes(value))"
-        case .milliseconds: text = "\(try Quantity.milliseconds(value))"
-        case .policy, .letters: text = value
-        }
+        return (setting, setting.text(of: try setting.number(typed: value)))
       } catch {
         throw ValidationError("\(setting.name) is '\(value)'; \(error)")
-      }
-      do throws(CommandError) {
-        return (setting, setting.text(of: try setting.number(of: Array(text.utf8))))
-      } catch {
-        throw ValidationError("\(setting.name) is '\(value)'; the \(error.text)")
       }
     }
 

@@ -25,7 +25,10 @@ struct RedisSource {
     }
     isEncrypted = scheme == "rediss" || scheme == "valkeys"
     var rest = parts[1].dropFirst(2)
-    password = Environment.value(of: Self.passwordVariable).map { Bytes($0.utf8) }
+    // A template may leave the variable empty, and a secret from a file often ends with a line break.
+    var secret = Environment.value(of: Self.passwordVariable) ?? ""
+    while secret.last?.isNewline == true { secret.removeLast() }
+    password = secret.isEmpty ? nil : Bytes(secret.utf8)
     if let end = rest.lastIndex(of: "@") {
       let login = rest[..<end].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(
         Self.decoded)

@@ -1,0 +1,79 @@
+import Logging
+import RaftCore
+import RaftKV
+import RaftKVMachine
+import RaftServer
+
+/// The first values of the cluster's settings, from the options of a node.
+package struct FirstSettings: Hashable, Sendable {
+  package var changes: [SettingChange] = []
+
+  package init() {}
+
+  /// Proposes the values that the cluster lacks, and logs those that have lost against another one. It goes on until the
+  /// task is cancelled, because a cluster of memory nodes can start over while this process runs.
+  package func follow(_ replica: KeyValueReplica, _ logger: Logger) async {
+    var (told, hasWarned) = (ClusterSettings(), false)
+    while !changes.isEmpty, !Task.isCancelled {
+      do throws(ReplicaError) {
+        try await replica.ready()
+        var current = try await Self.settings(of: replica)
+        if changes.contains(where: { !current.isSet($0.setting) }) {
+          _ = try await replica.propose(.by(.keyHolder, .run([ReservedCall.start(changes).call])))
+          current = try await Self.settings(of: replica)
+        }
+        report(current, since: told, logger)
+        told = current
+      } catch {
+        if error.reason == .notSupportedYet, !exchange(&hasWarned, with: true) {
+          let names = changes.map { "--\($0.setting.name)" }.joined(separator: ", ")
+          logger.warning(
+            "\(names) can take effect only at feature level \(FeatureLevel.ofFirstSettings); until then, use raftnode config set"
+          )
+        }
+      }
+      try? await Task.sleep(for: .seconds(1))
+    }
+  }
+
+  private static func settings(of replica: KeyValueReplica) async throws(ReplicaError) -> ClusterSettings {
+    guard case .figures(let figures) = try await replica.read(.figures, .stale) else {
+      throw .unknown(.unreadable)
+    }
+    return figures.settings
+  }
+
+  private func report(_ current: ClusterSettings, since told: ClusterSettings, _ logger: Logger) {
+    for change in changes {
+      let (setting, number) = (change.setting, current[change.setting])
+      guard current.isSet(setting), !told.isSet(setting) || told[setting] != number else { continue }
+      guard number != change.number else {
+        logger.info(
+          "the cluster's \(setting.name) is '\(setting.text(of: number))', as --\(setting.name) says")
+        continue
+      }
+      logger.notice(
+        """
+        the cluster's \(setting.name) is '\(setting.text(of: number))', which wins over --\(setting.name) \
+        '\(setting.text(of: change.number))'; to change it, use raftnode config set
+        """)
+    }
+  }
+}
+
+extension ClusterSetting {
+  /// Parses a value as people type it in options, with their units for sizes and times.
+  ///
+  /// - Throws: The reason why it's invalid.
+  package func number(typed value: String) throws(UsageError) -> Int {
+    let text =
+      switch kind {
+      case .bytes: "\(try Quantity.bytes(value))"
+      case .milliseconds: "\(try Quantity.milliseconds(value))"
+      case .policy, .letters: value
+      }
+    do throws(CommandError) { return try number(of: Bytes(text.utf8)) } catch {
+      throw UsageError("the \(error.text)")
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import RaftCore
+import Testing
+
+@testable import RaftServer
+
+@Suite("The room that the disks have for data")
+struct DiskRoomTests {
+  @Test("the limits in the manual", arguments: [(200, 53), (10 << 10, 4_565), (1 << 20, 696_789)])
+  func sizes(disk: Int, limit: Int) {
+    #expect(DiskRoom.dataBytes(fitting: disk << 20, ReplicaOptions()) >> 20 == limit)
+  }
+
+  @Test("files of other programs lower the room after a quarter of an hour, or once the disk is almost full")
+  func otherFiles() {
+    var room = DiskRoom()
+    func measure(free: UInt64, minute: UInt64) -> Int? {
+      let space = VolumeSpace(freeBytes: free << 20, bytes: 10 << 30)
+      room.measure(space, folderBytes: 3 << 30, ReplicaOptions(), at: minute * 60_000)
+      return room.own.map { $0 >> 20 }
+    }
+    let course = [(7_168, 0), (7_100, 20), (1_024, 34), (1_024, 35), (7_168, 36), (100, 37)]
+    let rooms = course.map { measure(free: UInt64($0), minute: UInt64($1)) }
+    #expect(rooms == [4_565, 4_520, 4_520, 1_100, 4_565, 845])
+  }
+
+  @Test("the majority of the voters decides, and a member that hasn't told limits nothing")
+  func majority() throws {
+    let ids = (1...4).map { NodeID(UInt64($0)) }
+    let members = ids.map { Member(id: $0, address: "\($0):1", store: .durable) }
+    let configuration = try Configuration(members: members, voters: Array(ids[..<3]), learners: [ids[3]])
+    var room = DiskRoom()
+    var limits: [Int?] = []
+    for (number, bytes) in [(0, 10), (3, 5), (1, 500), (2, 300), (0, 0), (2, nil)] as [(Int, Int?)] {
+      room.note(bytes, of: ids[number], in: configuration)
+      limits.append(room.limit)
+    }
+    #expect(limits == [nil, nil, 500, 300, 300, 500])
+  }
+}
