@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-sanitized test-long api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -96,6 +96,10 @@ redis-compare: release ## Compare with redis-server 7.0 on 100,000 generated com
 apps: release ## Run Redis libraries and redis-py's tests against three nodes, and kill a node halfway; ONLY=NAME runs one
 	@Scripts/prerequisites.sh python3 python3-venv sidekiq=ruby-sidekiq php=php-cli php-predis php-redis
 	@python3 Scripts/apps.py .build/release/raftnode $(ONLY)
+
+life: release ## Check that a node's writes, files and memory follow its clients' work, with 1 GiB (needs root); ARGUMENTS: --short, --only SCENE
+	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2
+	@Scripts/life.py .build/release/raftnode $(ARGUMENTS)
 
 ##@ Search for bugs
 

@@ -43,7 +43,7 @@ LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftServiceTests")
 # The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
 PARTS = {"RaftKVTests": 3}
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("release builds", "embedding builds", "simulations", "NewcomerLongTests", "RedisComparisonTests", "RaftKVTests",
+FIRST = ("release builds", "embedding builds", "simulations", "life", "NewcomerLongTests", "RedisComparisonTests", "RaftKVTests",
          "RaftSimulationTests", "Raft", "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "BackupTests", "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
@@ -218,11 +218,13 @@ def plan(options):
     release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
     server = ["Scripts/test-embedding.py", "--build", ".build/embedding"]
     embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
+    life = ["Scripts/life.py", ".build/release/raftnode", "--short"]
     return (
         [release, embedding,
          Job("EmbeddingTests", prefix + ["Scripts/test-embedding.py", "--run", ".build/embedding"], after=embedding),
          Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
          Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]
+        + [Job("life", prefix + life, seconds_max=1_500, after=release)]
         + test_jobs(processes, prefix, "database", release=release)
         + test_jobs([test for test in processes if re.search(r"/(Soak|Failover|RealSize)LongTests/|LongTest\(", test)],
                     prefix, "memory", release=release)

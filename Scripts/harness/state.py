@@ -13,8 +13,8 @@ def header_length(snapshot: bytes) -> int:
     return 33 if snapshot[0] & 0x80 else 25
 
 
-def data_digest(snapshot: bytes) -> str:
-    """Returns the SHA-256 of all that clients have stored, sessions included, at whatever time and level."""
+def contents(snapshot: bytes) -> tuple[object, list[tuple[bytes, bytes]]]:
+    """Returns the sessions, and the pairs of keys and values."""
     stream = io.BytesIO(snapshot[header_length(snapshot) :])
 
     def number(layout: str) -> int:
@@ -24,9 +24,17 @@ def data_digest(snapshot: bytes) -> str:
         return stream.read(number("<I"))
 
     sessions = [(stream.read(24), [(number("<Q"), text()) for _ in range(number("<Q"))]) for _ in range(number("<Q"))]
-    digest = hashlib.sha256(repr(sessions).encode())
+    pairs = []
     while number("B"):
-        key, value = text(), text()
+        pairs.append((text(), text()))
+    return sessions, pairs
+
+
+def data_digest(snapshot: bytes) -> str:
+    """Returns the SHA-256 of all that clients have stored, sessions included, at whatever time and level."""
+    sessions, pairs = contents(snapshot)
+    digest = hashlib.sha256(repr(sessions).encode())
+    for key, value in pairs:
         if key[4] not in RESTLESS_TABLES:
             digest.update(struct.pack("<II", len(key), len(value)) + key + value)
     return digest.hexdigest()

@@ -1,0 +1,1 @@
+"""The scenes of `life.py`, and the accounts that judge them."""

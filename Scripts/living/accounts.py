@@ -1,0 +1,114 @@
+"""What a node costs, as the system sees it, and what its data is, as a recount sees it."""
+
+import os
+import random
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from harness.clients import Command, RedisClient, Refused
+from harness.cluster import Node
+from harness.state import contents
+
+MEBIBYTE = 1 << 20
+VALUE_BYTES = 4_000
+# The tables of values and of members, as in Docs/internals/disk-format.md.
+COUNTED_TABLES = (1, 8)
+
+
+@dataclass
+class Trial:
+    """The program and the sizes for a scene, and the lines that it has checked."""
+
+    executable: Path
+    mebibytes: int
+    # The share of the full durations and repetitions.
+    share: float
+    lines: list[tuple[bool, str]] = field(default_factory=list)
+
+    def scaled(self, full: int, least: int) -> int:
+        return max(int(full * self.share), least)
+
+    def at_most(self, what: str, value: float, limit: float, unit: str = "") -> None:
+        self.expect(value <= limit, f"{what}: {value:.2f}{unit}, at most {limit:.2f}")
+
+    def expect(self, is_met: bool, what: str) -> None:
+        self.lines.append((is_met, what))
+
+
+def process_file(node: Node, name: str) -> Path:
+    assert node.process
+    return Path(f"/proc/{node.process.pid}/{name}")
+
+
+def figure(node: Node, file: str, name: str) -> int:
+    lines = process_file(node, file).read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith(name + ":"))
+
+
+def written_bytes(node: Node) -> int:
+    return figure(node, "io", "write_bytes")
+
+
+def processor_seconds(node: Node) -> float:
+    fields = process_file(node, "stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def file_sizes(node: Node, pattern: str = "**/*") -> dict[Path, int]:
+    sizes = {}
+    for path in node.volume.glob(pattern):
+        with suppress(FileNotFoundError):
+            if path.is_file():
+                sizes[path] = path.stat().st_size
+    return sizes
+
+
+def stored_mebibytes(node: Node) -> float:
+    """The size of the folder without the log."""
+    return sum(size for path, size in file_sizes(node).items() if path.parent.name != "consensus") / MEBIBYTE
+
+
+def holdings(node: Node) -> dict[str, float]:
+    """Everything that must not grow while the data stays the same."""
+    sizes = file_sizes(node)
+    return {
+        "MiB of memory": figure(node, "status", "VmRSS") / 1_024,
+        "threads": figure(node, "status", "Threads"),
+        "descriptors": len(list(process_file(node, "fd").iterdir())),
+        "files": len(sizes),
+        "MiB of files": sum(sizes.values()) / MEBIBYTE,
+    }
+
+
+def miscounted_bytes(node: Node) -> int:
+    """The difference between the size that a quiet node reports, and the size of the pairs in its snapshot."""
+    with node.json() as client:
+        snapshot = client.snapshot()[1]
+    recounted = sum(len(key) + len(value) for key, value in contents(snapshot)[1] if key[4] in COUNTED_TABLES)
+    return abs(int(node.status()["data_bytes"]) - recounted)
+
+
+def run_all(client: RedisClient, commands: Iterable[Command], depth: int = 200) -> None:
+    """Runs commands that must succeed, in pipelines."""
+    batch: list[Command] = []
+
+    def send() -> None:
+        if refused := next((reply for reply in client.pipeline(batch) if reply.is_error), None):
+            raise Refused(refused.text)
+        batch.clear()
+
+    for command in commands:
+        batch.append(command)
+        if len(batch) == depth:
+            send()
+    send()
+
+
+def fill(client: RedisClient, mebibytes: int, prefix: str = "key", options: Sequence[str] = ()) -> list[str]:
+    """Stores values that can't be compressed, under names in random order. Returns the names."""
+    draw = random.Random(prefix)
+    keys = [f"{prefix}:{draw.getrandbits(64):016x}" for _ in range(mebibytes * MEBIBYTE // VALUE_BYTES)]
+    run_all(client, (["SET", key, draw.randbytes(VALUE_BYTES), *options] for key in keys))
+    return keys

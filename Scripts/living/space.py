@@ -1,0 +1,109 @@
+"""Scenes in which a node's writes and files must follow its clients' work."""
+
+import random
+import subprocess
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from harness.cluster import Cluster, NeverHappened, Node, eventually
+from recording.level5 import back_up
+
+from . import accounts
+from .accounts import MEBIBYTE, Trial
+
+
+def await_quiet(node: Node) -> None:
+    """Waits until the node's table files have stayed the same for three seconds."""
+
+    def is_quiet() -> bool:
+        before = accounts.file_sizes(node, "*/*.sst")
+        time.sleep(3)
+        return accounts.file_sizes(node, "*/*.sst") == before
+
+    eventually("the compactions end", is_quiet, 300)
+
+
+def await_at_most(trial: Trial, what: str, measure: Callable[[], float], limit: float) -> None:
+    """Checks that a size in MiB falls below a limit within two minutes."""
+    start = time.monotonic()
+    with suppress(NeverHappened):
+        eventually(what, lambda: measure() <= limit, 120)
+    trial.at_most(f"{what}, after {time.monotonic() - start:.0f} s", measure(), limit, " MiB")
+
+
+def writes(trial: Trial) -> None:
+    """An idle node with a key that expires tomorrow, one small write a second, and a restart after a crash."""
+    # A flush follows every 4,096 entries, unless the last one is less than ten seconds old. The option drops that wait.
+    with Cluster(trial.executable, 1, arguments=["--flush-entries", "4096"]) as cluster:
+        node = cluster.nodes[0]
+        with node.redis() as client:
+            keys = accounts.fill(client, trial.mebibytes)
+            client.insist("SET", "tomorrow", 1, "EX", 86_400)
+            await_quiet(node)
+
+            def per_minute(action: Callable[[], object]) -> float:
+                seconds, before = trial.scaled(120, 25), accounts.written_bytes(node)
+                for _ in range(seconds):
+                    action()
+                    time.sleep(1)
+                return (accounts.written_bytes(node) - before) / MEBIBYTE * 60 / seconds
+
+            draw = random.Random(1)
+            idle = per_minute(lambda: None)
+            trickle = per_minute(lambda: client.insist("SET", draw.choice(keys) + "+", "small"))
+            # Three entries stand for a second: a write, and the two that carry the time.
+            seconds, tables = trial.scaled(28_000, 7_000), accounts.file_sizes(node, "*/*.sst")
+            known = set(tables)
+            for second in range(seconds):
+                client.insist("SET", draw.choice(keys) + "+", "small")
+                for _ in range(2):
+                    client.insist("DEL", "none")
+                if second % 100 == 0:
+                    tables |= accounts.file_sizes(node, "*/*.sst")
+            await_quiet(node)
+            tables |= accounts.file_sizes(node, "*/*.sst")
+            merged = sum(size for path, size in tables.items() if path not in known) / MEBIBYTE * 60 / seconds
+        trial.at_most("idle, MiB written in a minute", idle + merged * 2 / 3, 1)
+        trial.at_most("one write a second, MiB written in a minute", trickle + merged, 3)
+        if trial.share == 1:
+            node.kill()
+            start = time.monotonic()
+            cluster.start()
+            trial.at_most("a restart after kill -9", time.monotonic() - start, 2, " s")
+
+
+def removals(trial: Trial) -> None:
+    """Nine tenths of the data are deleted, or expire, while the node checks its data."""
+
+    def remove(command: str, *options: str) -> None:
+        # A check reads the former state for eight seconds.
+        arguments = ["--verify-bandwidth", str(trial.mebibytes * MEBIBYTE // 8)]
+        with Cluster(trial.executable, 1, arguments=arguments) as cluster, cluster.nodes[0].redis() as client:
+            node = cluster.nodes[0]
+            keys = accounts.fill(client, trial.mebibytes)
+            await_quiet(node)
+            verify = [str(trial.executable), "verify", "--ip", node.address]
+            with subprocess.Popen(verify, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+                accounts.run_all(client, ([command, key, *options] for key in keys[len(keys) // 10 :]))
+            what = f"the folder without the log after {command}"
+            await_at_most(trial, what, lambda: accounts.stored_mebibytes(node), trial.mebibytes / 10 * 2)
+
+    remove("DEL")
+    remove("PEXPIRE", "1000")
+
+
+def backups(trial: Trial) -> None:
+    """The copy for a backup leaves the disk again."""
+    with Cluster(trial.executable, 1) as cluster:
+        node = cluster.nodes[0]
+        with node.redis() as client:
+            accounts.fill(client, trial.mebibytes)
+        # This writes the last changes to files.
+        node.stop()
+        cluster.start()
+        await_quiet(node)
+        before = accounts.stored_mebibytes(node)
+        with node.json() as operator:
+            back_up(node, operator)
+        await_at_most(trial, "the folder after a backup", lambda: accounts.stored_mebibytes(node), before + 4)
