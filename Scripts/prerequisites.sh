@@ -4,7 +4,7 @@
 set -euo pipefail
 
 missing=()
-for need in git "$@"; do
+for need in git pkg-config "$@"; do
   case $need in
     python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
     php-predis) php -r 'require "Predis/Autoloader.php";' >/dev/null 2>&1 ;;
