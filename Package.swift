@@ -44,10 +44,16 @@ func program(_ path: String, _ imports: String) -> Target {
     name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
 }
 
-func tests(_ folder: String, _ imports: String, exclude: [String] = []) -> Target {
+/// Compiles a module as a whole also in a debug build. That takes two fifths less time for tests, whose macros are
+/// otherwise expanded twice, but an edit compiles the module again.
+let asWhole = SwiftSetting.unsafeFlags(
+  ["-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode"], .when(configuration: .debug))
+
+/// With `isLarge`, an edit compiles only the files that it affects, because the module would take a minute.
+func tests(_ folder: String, _ imports: String, exclude: [String] = [], isLarge: Bool = false) -> Target {
   .testTarget(
     name: name(folder), dependencies: dependencies(imports), path: "Tests/" + folder, exclude: exclude,
-    swiftSettings: settings)
+    swiftSettings: settings + (isLarge ? [] : [asWhole]))
 }
 
 /// SwiftPM links all tests into one program. To build fewer, a script lists their folders in `RAFTNODE_TESTS`.
@@ -170,8 +176,8 @@ let package = Package(
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest RaftTwin"
-    ),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest RaftTwin",
+      isLarge: true),
     tests(
       "RaftNodeTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator ArgumentParser Logging"
@@ -190,7 +196,8 @@ let package = Package(
     tests(
       "EndToEndTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftSmokeTests",
-      exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"]),
+      exclude: ["Programs", "Redis/cases", "Redis/differences.txt", "Redis/differences-redis-py.txt"],
+      isLarge: true),
     tests("StyleTests", ""),
   ].filter(isWanted)
 )
