@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test-fresh test test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -66,9 +66,9 @@ test-long: ## Run the other tests: real clusters, soaks, simulations, release bu
 	@Scripts/prerequisites.sh $(CLIENTS)
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
 
-test-sanitized: ## Run the tests of code that works with pointers, optimized and with the address sanitizer
-	@Scripts/prerequisites.sh
-	Scripts/test-sanitized.sh
+test-sanitized: ## Run code with pointers under the address sanitizer, and nodes under the thread sanitizer; WHAT is address or thread; OPTIMIZED=1
+	@Scripts/prerequisites.sh python3
+	@OPTIMIZED=$(OPTIMIZED) Scripts/test-sanitized.sh $(or $(WHAT),address thread)
 
 test-upgrade: ## Upgrade clusters under load from earlier releases, which it builds once, and take them back; OLD=PATH names the executable of one
 	@Scripts/prerequisites.sh python3
@@ -80,6 +80,10 @@ api: ## Check that programs written for the releases still work: compare the bui
 	Scripts/build.sh
 	cd Scripts && python3 -m unittest api.test_checker
 	@Scripts/check-api.py check
+
+test-fresh: ## Follow the README's "Try it" in a minimal Debian that has only Swift, git and make (needs root)
+	@Scripts/prerequisites.sh mmdebstrap systemd-nspawn=systemd-container
+	@Scripts/test-fresh.sh
 
 test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
 	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
@@ -134,13 +138,14 @@ fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alo
 
 ##@ Check the checks
 
-mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored or machine; BUGS selects some
-	@python3 Scripts/mutants/$(or $(MUTANTS_$(or $(WHAT),core)),$(error WHAT is core, simulated, explored or machine)) $(BUGS)
+mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored, machine or sanitized; BUGS selects some
+	@python3 Scripts/mutants/$(or $(MUTANTS_$(or $(WHAT),core)),$(error WHAT is core, simulated, explored, machine or sanitized)) $(BUGS)
 
 MUTANTS_core = mutants.py
 MUTANTS_simulated = simulate.py
 MUTANTS_explored = simulate.py --requests
 MUTANTS_machine = machine.py
+MUTANTS_sanitized = sanitized.py
 
 classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
 	@python3 Scripts/explore/classics.py
