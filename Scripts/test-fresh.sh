@@ -36,6 +36,8 @@ install_debian() {
     grep -E " $release(-updates|-security)? main$" | sort -u |
     mmdebstrap --quiet --variant=minbase --include="git,ca-certificates,make,$(libraries)" "${settings[@]}" "$release" "$system" -
   cp /etc/ssl/certs/ca-certificates.crt "$system/etc/ssl/certs"
+  # An installer or a container's engine writes this file, and no package does.
+  printf '127.0.0.1 localhost\n::1 localhost\n' >"$system/etc/hosts"
 }
 
 share_settings() {
