@@ -46,7 +46,8 @@ struct Launcher {
       if security == nil { DispatchQueue.global().async { warnOfStrangers() } }
       let returning = Task { await returnMemory(of: replica) }
       let seeding = Task { await settings.firstSettings.follow(replica, logger) }
-      defer { for task in [returning, seeding] { task.cancel() } }
+      let noting = Task { await StatusNotes.follow(replica, logger) }
+      defer { for task in [returning, seeding, noting] { task.cancel() } }
       return await ReplicaService(
         replica, leavesOnStop: settings.leavesOnStop, security: security, logger
       ).run(at: place, until: signals)

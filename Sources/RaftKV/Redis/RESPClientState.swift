@@ -21,6 +21,8 @@ struct RESPClientState: Sendable {
   var isDataFull = false
   /// Whether the disks are the reason for that.
   var areDisksFull = false
+  /// Whether the node is in an ``Outage``.
+  var isCutOff = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
   /// Whether an ``RDBTransfer`` takes over once all earlier requests are answered.
@@ -116,6 +118,10 @@ struct RESPClientState: Sendable {
     case "watch": return watch(request)
     case "namespaces": return (.namespaces, .namespaces)
     case "reset": reset()
+    // Counter-example to accepting it and closing later: libraries subscribe again and again, and report nothing.
+    case "subscribe" where isCutOff, "psubscribe" where isCutOff, "ssubscribe" where isCutOff:
+      refuse("TRYAGAIN not executed: \(Outage.reason)")
+      close()
     case "subscribe", "unsubscribe", "psubscribe", "punsubscribe", "ssubscribe", "sunsubscribe":
       writer.pieceBytes = .max
       subscriptions.change(request, name, &writer)

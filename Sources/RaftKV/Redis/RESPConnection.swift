@@ -59,6 +59,10 @@ package struct RESPConnection: Sendable {
     get { state.isDataFull }
     set { state.isDataFull = newValue }
   }
+  var isCutOff: Bool {
+    get { state.isCutOff }
+    set { state.isCutOff = newValue }
+  }
   var areDisksFull: Bool {
     get { state.areDisksFull }
     set { state.areDisksFull = newValue }

@@ -199,7 +199,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, client.waiting == nil { noteWaiting() }
       if isDismissed { client.dismiss(because: Outage.reason) }
-      client.isDataFull = context.limiter.isFull
+      (client.isDataFull, client.isCutOff) = (context.limiter.isFull, context.outage.isOn)
       if client.isDataFull { client.areDisksFull = context.limiter.isLimitedByDisks }
       client.users = context.access.users(for: client.session.login, at: client.arrival)
       let step = client.next(facts)

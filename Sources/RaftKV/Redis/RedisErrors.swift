@@ -6,7 +6,7 @@ import RaftServer
 extension Reply {
   static let dataFullText = CommandError.dataFull.text
   static let disksFullText =
-    "OOM command not allowed when the disks have no room for more data; delete something, or enlarge them"
+    "OOM command not allowed when the data has reached its share of the disks; see raftnode status"
 
   /// Returns an error that programs can act on. `TRYAGAIN` guarantees that nothing was done, and `UNKNOWN`
   /// means that the outcome is unknown.

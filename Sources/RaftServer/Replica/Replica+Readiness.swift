@@ -34,8 +34,8 @@ extension Replica {
   /// The reason not to send requests to this replica right now, for load balancers; nil if it can serve them.
   public var unreadyReason: String? { onLoop { host.unreadyReason } }
 
-  /// Whether the replica has been without a leader for some seconds. Call this on ``loop``.
-  package var isCutOff: Bool { host.isCutOff }
+  /// Whether the replica has been without a leader for some seconds.
+  package var isCutOff: Bool { onLoop { host.isCutOff } }
 
   /// Adds a handler that runs several times a second while the replica ``isCutOff``. Call this on ``loop``.
   package func whileCutOff(_ handler: @escaping () -> Void) { host.whileCutOff.append(handler) }

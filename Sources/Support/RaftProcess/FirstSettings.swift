@@ -73,7 +73,9 @@ extension ClusterSetting {
       case .policy, .letters: value
       }
     do throws(CommandError) { return try number(of: Bytes(text.utf8)) } catch {
-      throw UsageError("the \(error.text)")
+      // These are the words of Redis, which starts only some of them as a sentence.
+      let reason = error.text.replacing("argument(s)", with: "argument")
+      throw UsageError(reason.hasPrefix("argument") ? "the \(reason)" : reason)
     }
   }
 }

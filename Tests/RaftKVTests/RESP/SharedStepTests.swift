@@ -149,13 +149,15 @@ struct SharedStepTests {
   @Test(
     "a node without a leader sends away the clients that need one, after an error", .timeLimit(.minutes(1)))
   func outage() async throws {
-    let stage = try await Stage(clients: 5, hasMajority: false)
+    let stage = try await Stage(clients: 6, hasMajority: false)
     stage.send([0: ["SUBSCRIBE news"]])
     #expect(stage.replies(to: 0, isOpen: false) == "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n")
     stage.send([1: ["SET a 1", "PING"], 2: ["GET a"], 3: ["BLPOP q 0"]])
     let error = "-TRYAGAIN not executed: no leader was found before the deadline\r\n"
     #expect([1, 2].map { stage.replies(to: $0, isOpen: false) } == [error, error])
     #expect(stage.replies(to: 3, isOpen: false) == error)
+    stage.send([5: ["SUBSCRIBE news"]])
+    #expect(stage.replies(to: 5, isOpen: false) == "-TRYAGAIN not executed: \(Outage.reason)\r\n")
     #expect(stage.ask(4, "PING") == "+PONG\r\n")
     await stage.stop()
   }

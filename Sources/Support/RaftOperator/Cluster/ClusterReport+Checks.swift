@@ -51,7 +51,8 @@ extension ClusterReport {
         "The data of \(view.address) has reached its limit of \(Words.bytes(UInt64(limit))): writes that add data are rejected.",
       advice: view.space == nil
         ? "Delete some data, or restart the node with a larger --data-bytes-max."
-        : "Delete some data. The limit is the node's --data-bytes-max, or without that, the room on the disks of a majority."
+        : "Delete some data, enlarge the disks, or let a cache evict with maxmemory-policy. Unless --data-bytes-max sets "
+          + "the limit, it is the share of the disks that leaves room for the log and for compactions."
     )
   }
 
