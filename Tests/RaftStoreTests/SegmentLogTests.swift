@@ -67,7 +67,7 @@ private final class Trial {
   }
 
   private func watch() {
-    folder.beforeChange = { [unowned self] in
+    folder.beforeChange = { [unowned self] _ in
       let found = try? pairs(of: SegmentLog(in: folder.remains(&batches.random), segmentBytes: segmentBytes))
       let position = try possible.lastIndex { try pairs(of: $0) == found }
       #expect(position != nil, "cut \(cuts) leaves \(found == nil ? "a refusal" : "other pairs")")
@@ -129,7 +129,7 @@ struct SegmentLogTests {
     }
     let file = try #require(folder.files.values.first)
     var versions: [Bytes] = []
-    folder.beforeChange = { versions.append(file.live) }
+    folder.beforeChange = { _ in versions.append(file.live) }
     try log.write(batch, isSynced: true)
     var tried = 0
     // One sector keeps an earlier version, in which it was only partly written.
@@ -160,7 +160,7 @@ struct SegmentLogTests {
     var random = RandomSource(seed: 1)
     let (first, shorter) = (PowerlessFolder(), source(entries: 6))
     var leftovers: [PowerlessFolder] = []
-    first.beforeChange = { [unowned first] in leftovers.append(first.remains(&random)) }
+    first.beforeChange = { [unowned first] _ in leftovers.append(first.remains(&random)) }
     _ = try SegmentLog(copying: source(entries: 14), to: first, segmentBytes: segmentBytes)
     #expect(first.files.count > 2 && leftovers.count > 30)
     for folder in leftovers {
@@ -228,7 +228,7 @@ struct SegmentLogTests {
     let log = try SegmentLog(copying: MemoryBackend(), to: folder, segmentBytes: 40_000)
     #expect(folder.files.values.map(\.live.count).reduce(0, +) <= 4_096)
     var changes = 0
-    folder.beforeChange = { changes += 1 }
+    folder.beforeChange = { _ in changes += 1 }
     for index in UInt64(1)...500 {
       var batch = WriteBatch()
       batch.put(Bytes(repeating: 1, count: 150), for: StoredKey.entry(LogIndex(index)))

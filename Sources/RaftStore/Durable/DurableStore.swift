@@ -40,11 +40,11 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   /// The location of the state machine's states, or nil if it starts from snapshots.
   let states: (any StateHome)?
   /// The file that records the number of synced writes, or nil if there is none.
-  let synced: SyncedCount?
+  let synced: (any SyncedCount)?
   /// The mark that detects the loss of unsynced writes, or nil if there is none.
   let unsynced: UnsyncedMark?
   /// The log of a volume, and the feature level at which it moves into segments; nil if no move is due.
-  var move: (log: VolumeLog, level: UInt8)?
+  package var move: (log: VolumeLog, level: UInt8)?
   /// The number of writes of term, vote and entries so far.
   var writes: UInt64 = 0
   /// The newest generation of a state.
@@ -72,8 +72,8 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
     self.init(consensus: consensus, data: data, states: states, isSynced: isSynced, synced: nil)
   }
 
-  init(
-    consensus: Backend, data: Backend, states: (any StateHome)?, isSynced: Bool, synced: SyncedCount?,
+  package init(
+    consensus: Backend, data: Backend, states: (any StateHome)?, isSynced: Bool, synced: (any SyncedCount)?,
     unsynced: UnsyncedMark? = nil
   ) {
     self.synced = synced

@@ -3,7 +3,7 @@ import RaftSystem
 
 /// The keys of a replica's records. A key consists of the Raft group (4 bytes, big-endian, always 0 so far),
 /// the table (1 byte), and a part that depends on the table.
-enum StoredKey {
+package enum StoredKey {
   /// The only Raft group so far.
   private static let group: UInt32 = 0
 
@@ -45,7 +45,7 @@ enum StoredKey {
     return (number(in: key, at: 5), number(in: key, at: 13))
   }
 
-  static func isEntry(_ key: Bytes) -> Bool {
+  package static func isEntry(_ key: Bytes) -> Bool {
     key.count == 13 && key[4] == Table.entry.rawValue && key[0] | key[1] | key[2] | key[3] == 0
   }
 

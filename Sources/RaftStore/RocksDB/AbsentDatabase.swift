@@ -21,7 +21,7 @@ package final class RocksDatabase {
   ) throws(StoreError) -> Bool { false }
   func checkpoint(to folder: String) throws(StoreError) {}
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
-  func syncLog() throws(StoreError) {}
+  package func syncLog() throws(StoreError) {}
   func noteRemovals(in batch: WriteBatch) {}
   func reclaimSpace(keeping liveBytes: Int? = nil) {}
   package func leave() {}

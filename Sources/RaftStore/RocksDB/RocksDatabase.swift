@@ -311,7 +311,7 @@ package final class RocksDatabase: @unchecked Sendable {
     try VolumeFolder.makePrivateFolder(folder)
   }
 
-  func syncLog() throws(StoreError) {
+  package func syncLog() throws(StoreError) {
     var fault: UnsafeMutablePointer<CChar>?
     rocksdb_flush_wal(handle, 1, &fault)
     try check(fault, "syncing")

@@ -1,10 +1,13 @@
 import RaftCore
 import RaftSystem
 
-/// The folder of a ``SegmentLog``. Tests replace it with one that can lose power.
+/// The folder of a ``SegmentLog``. Tests and the simulator replace it with a ``PowerlessFolder``.
 package protocol SegmentFolder: Sendable {
   /// The path, for messages.
   var path: String { get }
+
+  /// Returns a random number other than zero for a new segment.
+  func drawSalt() -> UInt32
 
   /// Returns the names of all files.
   func names() throws(StoreError) -> [String]
@@ -36,6 +39,8 @@ package struct SystemFolder: SegmentFolder {
   package let path: String
 
   package init(path: String) { self.path = path }
+
+  package func drawSalt() -> UInt32 { UInt32.random(in: 1 ... .max) }
 
   package func names() throws(StoreError) -> [String] { try VolumeFolder.names(in: path) }
 

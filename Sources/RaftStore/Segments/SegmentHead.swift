@@ -15,9 +15,9 @@ struct SegmentHead {
   let previousEnd: Int
 
   /// Creates the head that follows `previous`, whose frames end at `end`.
-  init(after previous: SegmentHead?, endingAt end: Int) {
+  init(after previous: SegmentHead?, endingAt end: Int, salt: UInt32) {
     number = (previous?.number ?? 0) + 1
-    salt = UInt32.random(in: 1 ... .max)
+    self.salt = salt
     previousSalt = previous?.salt ?? 0
     previousEnd = end
   }

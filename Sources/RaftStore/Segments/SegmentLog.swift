@@ -29,7 +29,8 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     self.segmentBytes = segmentBytes
     try Self.removeSegments(in: folder)
     writer = try SegmentWriter(
-      SegmentHead(after: nil, endingAt: 0), first: WriteBatch(), oldest: 1, in: folder)
+      SegmentHead(after: nil, endingAt: 0, salt: folder.drawSalt()), first: WriteBatch(), oldest: 1,
+      in: folder)
     var (batch, bytes, fault) = (WriteBatch(), 0, StoreError?.none)
     // These come last, so that a copy that is cut later also lacks the count of writes, which reveals it.
     var records: [(key: Bytes, value: Bytes)] = []
@@ -96,7 +97,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
     let next: String
     let offset: Int
     /// Whether the remains of an interrupted write follow.
-    let isTorn: Bool
+    package let isTorn: Bool
 
     /// A description of the files to blame if the log should be longer.
     var cause: String {
@@ -157,7 +158,7 @@ package final class SegmentLog: OrderedView, @unchecked Sendable {
       try open.sync()
       var records = WriteBatch()
       for (key, value) in index.records { records.put(value, for: key) }
-      let head = SegmentHead(after: open.head, endingAt: open.end)
+      let head = SegmentHead(after: open.head, endingAt: open.end, salt: folder.drawSalt())
       open = try SegmentWriter(head, first: records, oldest: oldest, in: folder)
     }
     var offsets = try open.append(batch, oldest: oldest, isSynced: isSynced).makeIterator()

@@ -2,32 +2,23 @@ import RaftCore
 
 /// The consensus store of a volume of format 1, which keeps it in RocksDB.
 enum ConsensusDatabase {
-  /// Opens the database, unless synced writes are missing from it.
+  /// Checks that no synced writes are missing from the database.
   ///
   /// Opening it for writing moves its log into a table, and so makes a shortened log permanent. It is therefore
   /// read first. Counter-example: a copy of the folder was interrupted. The node refuses to start, and still
   /// does after the file has been copied again.
-  static func open(
-    at path: String, writeBufferBytes: Int, holding volume: VolumeFolder, _ synced: SyncedCount
-  ) throws(StoreError) -> RocksDatabase {
-    let options = RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
-    if synced.value > 0 {
-      let files = VolumeFolder.isFolder(path) ? try LogFiles(in: path) : nil
-      let ending = files?.ending ?? "the folder \(path) is missing"
-      if let files, !files.isEmpty {
-        let database = try read(path, options, files)
-        try synced.expectAll(in: database, ending)
-        guard try isWhole(database) else {
-          throw .corrupt(
-            "\(ending): the log lacks records. Put the current file back, or replace this member")
-        }
-      } else {
-        try synced.expectAll(in: MemoryBackend(), ending)
-      }
+  static func check(
+    at path: String, _ options: RocksDatabase.Options, against synced: any SyncedCount
+  ) throws(StoreError) {
+    guard synced.value > 0 else { return }
+    let files = VolumeFolder.isFolder(path) ? try LogFiles(in: path) : nil
+    let ending = files?.ending ?? "the folder \(path) is missing"
+    guard let files, !files.isEmpty else { return try synced.expectAll(in: MemoryBackend(), ending) }
+    let database = try read(path, options, files)
+    try synced.expectAll(in: database, ending)
+    guard try isWhole(database) else {
+      throw .corrupt("\(ending): the log lacks records. Put the current file back, or replace this member")
     }
-    // Any segments are left from an interrupted move, and may have filled the disk.
-    if VolumeFolder.isFolder(path) { try SegmentLog.removeSegments(in: SystemFolder(path: path)) }
-    return try LogFiles.openDatabase(at: path, options, holding: volume)
   }
 
   /// Whether all entries are there. A shortened manifest loses tables, whereas the latest writes are in the log.
@@ -44,7 +35,7 @@ enum ConsensusDatabase {
   }
 
   /// Removes the files of a closed database, and nothing else in their folder.
-  static func remove(from folder: SystemFolder) throws(StoreError) {
+  static func remove(from folder: any SegmentFolder) throws(StoreError) {
     for name in try folder.names()
     where ["CURRENT", "IDENTITY", "LOCK", "LOG"].contains(name)
       || ["LOG.old.", "MANIFEST-", "OPTIONS-"].contains(where: name.hasPrefix)

@@ -8,7 +8,35 @@ import RaftSystem
 /// the difference, unless it was lost along with the log. It always survives if the machine kept running, and
 /// usually survives otherwise. It can only lag behind, because the number only grows and is written after the
 /// sync has returned.
-final class SyncedCount: Sendable {
+package protocol SyncedCount: Sendable {
+  /// The number, or 0 if none was recorded or it cannot be read.
+  var value: UInt64 { get }
+
+  /// Records the number of synced writes. If that fails, no harm is done.
+  func note(_ value: UInt64)
+}
+
+extension SyncedCount {
+  /// Checks that a consensus store holds all synced writes.
+  ///
+  /// - Parameters:
+  ///   - consensus: The store.
+  ///   - cause: The files that are to blame if it doesn't.
+  /// - Throws: ``StoreError/corrupt(_:)``.
+  package func expectAll(
+    in consensus: some OrderedView, _ cause: @autoclosure () -> String
+  ) throws(StoreError) {
+    let (synced, writes) = (value, try StateRecord.read(in: consensus)?.writes ?? 0)
+    guard synced > writes else { return }
+    throw .corrupt(
+      "\(cause()): the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced, and may "
+        + "have been acknowledged. Put the current file back, or remove this member from its cluster and start it anew "
+        + "with an empty folder")
+  }
+}
+
+/// The file `SYNCED` of a volume.
+final class SyncedFile: SyncedCount {
   private let descriptor: Int32
   private let path: String
 
@@ -33,7 +61,6 @@ final class SyncedCount: Sendable {
 
   deinit { close(descriptor) }
 
-  /// The number, or 0 if none was recorded or it cannot be read.
   var value: UInt64 {
     var record = Bytes(repeating: 0, count: 12)
     guard pread(descriptor, &record, record.count, 0) == record.count else { return 0 }
@@ -44,22 +71,6 @@ final class SyncedCount: Sendable {
     return value
   }
 
-  /// Checks that a consensus store holds all synced writes.
-  ///
-  /// - Parameters:
-  ///   - consensus: The store.
-  ///   - cause: The files that are to blame if it doesn't.
-  /// - Throws: ``StoreError/corrupt(_:)``.
-  func expectAll(in consensus: some OrderedView, _ cause: @autoclosure () -> String) throws(StoreError) {
-    let (synced, writes) = (value, try StateRecord.read(in: consensus)?.writes ?? 0)
-    guard synced > writes else { return }
-    throw .corrupt(
-      "\(cause()): the last \(synced - writes) of \(synced) writes to the log are gone, though they were synced, and may "
-        + "have been acknowledged. Put the current file back, or remove this member from its cluster and start it anew "
-        + "with an empty folder")
-  }
-
-  /// Records the number of synced writes. If that fails, no harm is done.
   func note(_ value: UInt64) {
     var writer = ByteWriter(capacity: 12)
     writer.write(value)

@@ -6,7 +6,7 @@ import RaftSystem
 /// may be lost.
 ///
 /// If only the process dies, nothing is lost, because the system still writes the data it was given.
-final class UnsyncedMark: Sendable {
+package final class UnsyncedMark: Sendable {
   private let folder: String
   private let isSynced: Bool
   private let boot: String

@@ -47,8 +47,9 @@ public enum Volume {
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     guard isSupported else { throw unsupported }
     let folder = try VolumeFolder(at: options.path)
-    let synced = try SyncedCount(in: options.path)
-    let log = try VolumeLog(in: folder, writeBufferBytes: options.writeBufferBytes, synced)
+    let synced = try SyncedFile(in: options.path)
+    let log = try VolumeLog(
+      in: SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes), synced)
     let snapshots = try LogFiles.openDatabase(
       at: options.path + "/snapshots", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20),
       holding: folder)

@@ -5,7 +5,7 @@ import RaftSystem
 /// `@unchecked Sendable` because nothing in it changes once it is open, and the lock belongs to the open file.
 package final class VolumeFolder: @unchecked Sendable {
   /// The formats, which differ in the files of the consensus store.
-  enum Format: Int {
+  package enum Format: Int, Sendable {
     /// The format of new volumes, and the only one that versions 0.2 and 0.3 read.
     case database = 1
     case segments = 2
@@ -254,6 +254,6 @@ extension VolumeFolder {
   /// Returns the number of synced writes, if it was recorded.
   static func syncedCount(in path: String) -> UInt64? {
     guard access("\(path)/SYNCED", F_OK) == 0 else { return nil }
-    return try? SyncedCount(reading: path).value
+    return try? SyncedFile(reading: path).value
   }
 }

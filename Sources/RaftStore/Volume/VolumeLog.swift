@@ -3,47 +3,52 @@ import Synchronization
 
 /// The consensus store of a volume, in the folder `consensus`. It is a RocksDB database in format 1, and
 /// a ``SegmentLog`` in format 2.
-final class VolumeLog: Sendable {
+package final class VolumeLog: Sendable {
   private enum Storage {
-    case database(RocksDatabase)
+    case database(any LogDatabase)
     case segments(SegmentLog)
   }
 
-  private let path: String
-  private let volume: VolumeFolder
+  private let volume: any LogVolume
   private let storage: Mutex<Storage>
 
   /// Opens the store, unless it is damaged or lacks synced writes.
-  init(in volume: VolumeFolder, writeBufferBytes: Int, _ synced: SyncedCount) throws(StoreError) {
-    let path = "\(volume.path)/consensus"
-    let folder = SystemFolder(path: path)
+  package init(in volume: any LogVolume, _ synced: any SyncedCount) throws(StoreError) {
     let opened: Storage
     switch volume.format {
-    case .database:
-      if VolumeFolder.isFolder(path) { try Self.expectDatabase(in: folder, volume) }
-      opened = .database(
-        try ConsensusDatabase.open(at: path, writeBufferBytes: writeBufferBytes, holding: volume, synced))
-    case .segments: opened = .segments(try Self.openSegments(in: folder, volume, synced))
+    case .database: opened = .database(try Self.openDatabase(in: volume, synced))
+    case .segments: opened = .segments(try Self.openSegments(in: volume, synced))
     }
-    self.path = path
     self.volume = volume
     storage = Mutex(opened)
   }
 
+  private static func openDatabase(
+    in volume: any LogVolume, _ synced: any SyncedCount
+  ) throws(StoreError) -> any LogDatabase {
+    if volume.hasLogFolder { try expectDatabase(in: volume.logFolder, volume) }
+    try volume.checkDatabase(against: synced)
+    // Any segments are left from an interrupted move, and may have filled the disk.
+    if volume.hasLogFolder { try SegmentLog.removeSegments(in: volume.logFolder) }
+    return try volume.openDatabase()
+  }
+
   private static func openSegments(
-    in folder: SystemFolder, _ volume: VolumeFolder, _ synced: SyncedCount
+    in volume: any LogVolume, _ synced: any SyncedCount
   ) throws(StoreError) -> SegmentLog {
-    let log = try SegmentLog(in: folder) { log, ending throws(StoreError) in
-      try synced.expectAll(in: log, ending.cause)
+    let folder = volume.logFolder
+    let log = try SegmentLog(in: folder, segmentBytes: volume.segmentBytes) { log, end throws(StoreError) in
+      try synced.expectAll(in: log, end.cause)
       return true
     }
     // The former process may have ended before the new format was durable.
-    try VolumeFolder.syncFolder(volume.path)
+    try volume.syncMark()
     try ConsensusDatabase.remove(from: folder)
     return log
   }
 
-  private static func expectDatabase(in folder: SystemFolder, _ volume: VolumeFolder) throws(StoreError) {
+  private static func expectDatabase(in folder: any SegmentFolder, _ volume: any LogVolume) throws(StoreError)
+  {
     let names = try folder.names()
     // Without the database, the segments are the only log.
     guard names.contains("CURRENT") || names.allSatisfy({ SegmentName.number(in: $0) == nil }) else {
@@ -58,12 +63,12 @@ final class VolumeLog: Sendable {
   /// The file `VOLUME` switches. Until it does, the segments mean nothing, and afterwards the database doesn't.
   /// The next start removes whichever is left over.
   func moveToSegments() throws(StoreError) {
-    let folder = SystemFolder(path: path)
+    let folder = volume.logFolder
     let hasMoved = try storage.withLock { storage throws(StoreError) in
       guard case .database(let database) = storage else { return false }
       let log: SegmentLog
       do throws(StoreError) {
-        log = try SegmentLog(copying: database, to: folder)
+        log = try SegmentLog(copying: database, to: folder, segmentBytes: volume.segmentBytes)
       } catch {
         try? SegmentLog.removeSegments(in: folder)
         // The database is intact. Counter-example to stopping: no member has room for the copy, so all stop at
@@ -78,7 +83,7 @@ final class VolumeLog: Sendable {
     if hasMoved { try ConsensusDatabase.remove(from: folder) }
   }
 
-  func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
+  package func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError) {
     try storage.withLock { storage throws(StoreError) in
       switch storage {
       case .database(let database): try database.write(batch, isSynced: isSynced)
@@ -87,7 +92,7 @@ final class VolumeLog: Sendable {
     }
   }
 
-  func sync() throws(StoreError) {
+  package func sync() throws(StoreError) {
     try storage.withLock { storage throws(StoreError) in
       switch storage {
       case .database(let database): try database.syncLog()
@@ -97,7 +102,7 @@ final class VolumeLog: Sendable {
   }
 
   /// Calls `body` with the pairs. It must not use this store in any other way.
-  func read<Value>(_ body: (any OrderedView) throws(StoreError) -> Value) throws(StoreError) -> Value
+  package func read<Value>(_ body: (any OrderedView) throws(StoreError) -> Value) throws(StoreError) -> Value
   where Value: Sendable {
     try storage.withLock { storage throws(StoreError) in
       switch storage {

@@ -1,0 +1,67 @@
+import RaftCore
+
+/// The parts of a volume that a ``VolumeLog`` uses. The simulator replaces them with ones that can lose power.
+package protocol LogVolume: Sendable {
+  /// The path of the volume, for messages.
+  var path: String { get }
+  /// The format at the time of opening.
+  var format: VolumeFolder.Format { get }
+  /// The folder with the files of the database, or the segments, or both during a move.
+  var logFolder: any SegmentFolder { get }
+  /// Whether that folder exists.
+  var hasLogFolder: Bool { get }
+  /// The length from which the next write begins a new segment.
+  var segmentBytes: Int { get }
+
+  /// Checks that the database holds all synced writes, without opening it for writing.
+  func checkDatabase(against synced: any SyncedCount) throws(StoreError)
+
+  /// Opens the database, or creates it. Everything in it is durable afterwards.
+  func openDatabase() throws(StoreError) -> any LogDatabase
+
+  /// Changes the format atomically and durably.
+  func mark(as format: VolumeFolder.Format) throws(StoreError)
+
+  /// Makes the format durable.
+  func syncMark() throws(StoreError)
+}
+
+/// The consensus store of a volume of format 1.
+package protocol LogDatabase: OrderedView {
+  /// Applies a batch atomically. If it `isSynced`, it and all earlier ones are durable afterwards.
+  func write(_ batch: WriteBatch, isSynced: Bool) throws(StoreError)
+
+  /// Makes all batches durable.
+  func syncLog() throws(StoreError)
+}
+
+extension RocksDatabase: LogDatabase {}
+
+/// A volume in the file system.
+struct SystemVolume: LogVolume {
+  let folder: VolumeFolder
+  let writeBufferBytes: Int
+
+  var path: String { folder.path }
+  var format: VolumeFolder.Format { folder.format }
+  var logFolder: any SegmentFolder { SystemFolder(path: logPath) }
+  var hasLogFolder: Bool { VolumeFolder.isFolder(logPath) }
+  var segmentBytes: Int { SegmentLog.segmentBytes }
+
+  private var logPath: String { "\(path)/consensus" }
+  private var options: RocksDatabase.Options {
+    RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
+  }
+
+  func checkDatabase(against synced: any SyncedCount) throws(StoreError) {
+    try ConsensusDatabase.check(at: logPath, options, against: synced)
+  }
+
+  func openDatabase() throws(StoreError) -> any LogDatabase {
+    try LogFiles.openDatabase(at: logPath, options, holding: folder)
+  }
+
+  func mark(as format: VolumeFolder.Format) throws(StoreError) { try folder.mark(as: format) }
+
+  func syncMark() throws(StoreError) { try VolumeFolder.syncFolder(path) }
+}
