@@ -138,6 +138,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
         .hintFailed(
           reason:
             "\(memberFile.path) is empty or damaged. This node joins a running cluster, and founds none; "
+            + "it needs the address of a member in --peers; "
             + "if there is no data left anywhere, remove the file and start the node again"))
     }
     withCluster { $0.start() }
