@@ -19,7 +19,7 @@ if [ -x .build/debug/raftsim ]; then
   echo "a debug and a release build live through the same runs"
 fi
 
-for profile in calm rough disk membership; do
+for profile in calm rough disk membership memory mixed; do
   $raftsim 1..10 --profile $profile --ticks 4000
 done
 $raftsim 1..30 --ticks 5000
@@ -34,5 +34,6 @@ first=$(($(date +%s) * 1000))
 echo "fresh seeds, from $first on"
 while [ $SECONDS -lt $deadline ]; do
   $raftsim $first..$((first + 19)) --ticks 10000 --nodes $((first / 20 % 4 * 2 + 1))
+  $raftsim $first..$((first + 9)) --ticks 10000 --nodes $((first / 20 % 3 + 3)) --profile mixed
   first=$((first + 20))
 done

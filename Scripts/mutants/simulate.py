@@ -33,7 +33,7 @@ import RaftSimulation
 
 let worlds: [(SimulationProfile, Int)] = [
   (.hostile, 5), (.ambush, 3), (.membership, 5), (.ambush, 5), (.disk, 3), (.ambush, 7), (.rough, 3), (.ambush, 3),
-  (.membership, 3), (.ambush, 5), (.hostile, 1), (.ambush, 4), (.memory, 3), (.memory, 4),
+  (.membership, 3), (.ambush, 5), (.hostile, 1), (.ambush, 4), (.memory, 3), (.memory, 4), (.mixed, 5), (.disk, 5),
 ]
 let numbers = CommandLine.arguments.compactMap { Int($0) }
 plantedBug = numbers[0]

@@ -5,7 +5,7 @@ import Testing
 struct DifferenceSimulationTests {
   @Test("checks find them and repairs remove them, while clients get right answers")
   func planted() {
-    var plan = SimulationPlan(seed: 1, profile: .rough, nodes: 3, ticks: 2_500)
+    var plan = SimulationPlan(seed: 3, profile: .rough, nodes: 3, ticks: 2_500)
     plan.checksStates = true
     let report = RegisterSimulation(plan).run()
     #expect(report.violations == [])

@@ -25,4 +25,39 @@ struct OperatorTests {
     #expect(world.wantsVoter)
     #expect(replacements > 20)
   }
+
+  @Test("a memory node that founded its cluster alone rejoins it after its member file is damaged")
+  func damagedFileOfLoneFounder() throws {
+    let worlds = (1...50 as ClosedRange<UInt64>).lazy.map { seed in
+      var plan = SimulationPlan(seed: seed, profile: .memory, nodes: 3, ticks: 600)
+      plan.schedule = []
+      return SimulatedWorld(RegisterSimulation.program, plan: plan)
+    }
+    let world = try #require(worlds.first { $0.nodes[0].peers == [$0.nodes[0].address] })
+    while world.now < 500 { world.step() }
+    try #require(world.newest?.voters.count == 3)
+    world.crash(0)
+    world.nodes[0].file = Cluster.Record(note: nil, isDamaged: true)
+    #expect(world.run().violations == [])
+    #expect(world.clusters.count == 1)
+  }
+
+  @Test("members with and without disks serve together, and hosts change their store")
+  func mixedStores() {
+    var (mixedCommits, changes) = (0, 0)
+    for seed in 1...3 as ClosedRange<UInt64> {
+      let plan = SimulationPlan(seed: seed, profile: .mixed, nodes: 5, ticks: 2_000)
+      let world = SimulatedWorld(RegisterSimulation.program, plan: plan)
+      while world.now < plan.ticks {
+        let (kinds, committed) = (world.nodes.map(\.kind), world.safety.committed.count)
+        world.step()
+        if world.nodes.map(\.kind) != kinds { changes += 1 }
+        guard let members = world.newest, world.safety.committed.count > committed else { continue }
+        let stores = members.voters.compactMap { members.member($0)?.store }
+        if stores.contains(.memory), stores.contains(.durable) { mixedCommits += 1 }
+      }
+      #expect(world.run().violations == [], "seed \(seed)")
+    }
+    #expect(mixedCommits > 100 && changes > 0)
+  }
 }

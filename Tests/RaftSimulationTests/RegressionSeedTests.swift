@@ -46,6 +46,13 @@ struct RegressionSeedTests {
     Seed(
       seed: 1_798_265_901_858, nodes: 3, ticks: 10_000,
       found: "a host without a log lost power, and the operator never trusted it with a vote"),
+    Seed(
+      seed: 190, profile: .memory, nodes: 4, ticks: 4_000,
+      found: "a host that had founded alone lost its member file, and was restarted without an address to ask"
+    ),
+    Seed(
+      seed: 889_072_486_365, nodes: 3, ticks: 10_000,
+      found: "the healed quorum relied on a configuration that its only member then lost in a crash"),
   ]
 
   @Test("no rule is broken any more", arguments: seeds)

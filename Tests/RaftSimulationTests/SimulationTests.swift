@@ -14,6 +14,22 @@ struct SimulationTests {
     }
   }
 
+  @Test("logs move into segments, which fill, tear and are removed, and moves are cut short")
+  func segments() {
+    var coverage = Coverage()
+    for seed in 1...4 as ClosedRange<UInt64> {
+      let report = RegisterSimulation(SimulationPlan(seed: seed, profile: .disk, nodes: 5, ticks: 2_000))
+        .run()
+      #expect(report.violations == [], "seed \(seed)")
+      coverage.add(report.coverage)
+    }
+    let events = [
+      "segment begun", "segment removed", "segment frame torn", "start from segments", "start interrupted",
+      "log moved", "log move interrupted", "log move postponed",
+    ]
+    for event in events { #expect(coverage.all.contains { $0.name == event && $0.count > 0 }, "\(event)") }
+  }
+
   @Test("an overloaded cluster breaks no rule")
   func overloaded() {
     var plan = SimulationPlan(seed: 1, profile: .rough, nodes: 3, ticks: 1_000)

@@ -91,6 +91,9 @@ enum CoveragePoint: Int, CaseIterable {
   case memberFounded, memberJoined, memberMoved, memberLeft
   case startFromLog, startFromSnapshot, startFromState, startAsNewIncarnation, startRefusedDamage
   case unsyncedWritesLost, processStoppedByItsDisk, processStoppedByFullDisk
+  // The files of the log.
+  case segmentBegun, segmentRemoved, segmentFrameTorn, startFromSegments, startInterrupted
+  case logMoved, logMoveInterrupted, logMovePostponed
   // Clients.
   case clientWriteAnswered, clientReadAnswered, clientWriteForwarded, clientSessionOpened,
     clientSessionExpired

@@ -10,6 +10,8 @@ struct ProcessWatch {
   var hinderedAt: UInt64 = 0
   /// The latest batches sent to the process. A batch is void if its sender may have given up on it.
   var batches: [(frame: Frame, term: Term, isVoid: Bool)] = []
+  /// The votes that have reached the process in its latest campaigns.
+  var votes: [(voter: NodeID, term: Term, isCertain: Bool)] = []
   /// The applied index at which the state was last stored; nil until the first time.
   var storedAt: LogIndex?
   /// The number of consecutive log writes while the state was due to be stored.

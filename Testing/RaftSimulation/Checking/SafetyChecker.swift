@@ -9,6 +9,8 @@ struct SafetyChecker {
   private var leaders: [UInt64: NodeID] = [:]
   /// The first entry observed as committed at each index.
   private(set) var committed: [Entry<Bytes>] = []
+  /// The configurations among them.
+  private var configurations: [IndexedConfiguration] = []
   /// The predecessor's term and the content of each entry that any node has written (log matching).
   private var written: [EntryID: (before: Term, content: UInt32)] = [:]
   /// The last observed state of each life of a node.
@@ -35,6 +37,9 @@ struct SafetyChecker {
     if violations.count < 20 { violations.append((checker, text)) }
   }
 
+  /// Forgets a life whose process has become a new node.
+  mutating func forget(life: UInt64) { seen[life] = nil }
+
   /// Checks one node.
   mutating func inspect(_ node: borrowing RaftNode<Bytes>, life: UInt64) {
     let now = Seen(
@@ -47,7 +52,13 @@ struct SafetyChecker {
     if now.term < before.term { report("monotony", "the term of \(node.id) went back") }
     if now.commit < before.commit { report("monotony", "the commit index of \(node.id) went back") }
     if now.applied < before.applied { report("monotony", "the applied index of \(node.id) went back") }
-    if now.commit > before.commit { compareCommitted(node, after: before.commit) }
+    guard now.commit > before.commit else { return }
+    compareCommitted(node, after: before.commit)
+    if let expected = configurations.last(where: { $0.index <= now.commit }),
+      node.configuration(at: now.commit)?.configuration != expected.configuration
+    {
+      report("configuration", "\(node.id) has other members at entry \(now.commit) than the committed log")
+    }
   }
 
   private mutating func inspectLeader(_ node: borrowing RaftNode<Bytes>, before: Seen) {
@@ -63,6 +74,19 @@ struct SafetyChecker {
         node.lastEntry.index >= before.last.index
         && (before.last.index < node.baseIndex || node.term(at: before.last.index) == before.last.term)
       if !isKept { report("leader append-only", "leader \(node.id) has removed \(before.last) from its log") }
+    }
+    inspectChange(by: node, after: before.last.index)
+  }
+
+  /// Checks that a leader appends a configuration only after it has committed the previous one, and an entry of its
+  /// own term (thesis §4.1, scenario 45).
+  private mutating func inspectChange(by leader: borrowing RaftNode<Bytes>, after: LogIndex) {
+    guard let index = leader.configuration(at: leader.lastEntry.index)?.index, index > after,
+      index > leader.commitIndex, leader.term(at: index) == leader.term
+    else { return }
+    let previous = leader.configuration(at: index.previous)?.index ?? .zero
+    if previous > leader.commitIndex || leader.term(at: leader.commitIndex) != leader.term {
+      report("one change at a time", "\(leader.id) appends the configuration at \(index) too early")
     }
   }
 
@@ -82,6 +106,9 @@ struct SafetyChecker {
         }
       } else if position == committed.count {
         committed.append(entry)
+        if case .configuration(let configuration) = entry.content {
+          configurations.append(IndexedConfiguration(index: entry.id.index, configuration: configuration))
+        }
       } else {
         report(
           "state-machine safety", "\(node.id) commits \(entry.id) before anybody committed the one before")

@@ -22,10 +22,14 @@ extension SimulatedWorld {
     }
   }
 
-  /// Checks, on a copy of the node, that it releases no entries for applying while it installs a snapshot.
+  /// Checks that a node whose snapshot isn't written yet counts no entries as durable, because its disk has only the
+  /// log that the snapshot replaces. Also checks, on a copy of the node, that it releases no entries for applying.
   func inspectInstalling(at slot: Int) {
     guard let process = nodes[slot].process, process.driver.withNode({ $0.isInstallDue }) else { return }
     var core = process.driver.node
+    if core.durableIndex > .zero {
+      report("backlog", "\(nodes[slot].address) counts entries of a replaced log as durable")
+    }
     if core.takeCommitted(bytesMax: options.applyBytesMax, aheadOfDisk: true) != nil {
       report("backlog", "\(nodes[slot].address) releases entries while it installs a snapshot")
     }

@@ -124,9 +124,11 @@ public struct SimulationProfile: Hashable, Sendable {
   /// The range for the shortest election timeout of a run, in ticks; nil for the core's default. If the
   /// timeout is close to the latency of messages and disks, candidates compete.
   var electionTicks: ClosedRange<Int>?
-  /// Whether the nodes keep their data in memory. If so, a node's data is gone when its process ends, and the
-  /// whole cluster can be lost.
-  var isInMemory = false
+  /// The places where the nodes keep their data. The data of a memory node is gone when its process ends, so a
+  /// cluster with such nodes can be lost.
+  var stores = Stores.durable
+
+  enum Stores { case durable, memory, mixed }
 
   /// Creates a profile without faults.
   public init(name: String) {
@@ -231,12 +233,26 @@ public struct SimulationProfile: Hashable, Sendable {
       (.pause, 10), (.transfer, 10), (.removeMember, 6), (.addMember, 20),
     ])
     (profile.lossPerMille, profile.duplicatePerMille) = (5, 5)
-    profile.isInMemory = true
+    profile.stores = .memory
+    return profile
+  }()
+
+  /// Members with disks next to members in memory. A host that has lost its data may return with the other store.
+  package static let mixed: SimulationProfile = {
+    var profile = SimulationProfile(name: "mixed").with([
+      (.crash, 15), (.crashAll, 2), (.crashInWrite, 15), (.syncFailure, 4), (.diskFull, 3), (.diskStall, 4),
+      (.rot, 3), (.diskLoss, 6), (.isolate, 12), (.cut, 8), (.breakLink, 20), (.heal, 50), (.pause, 10),
+      (.transfer, 10), (.removeMember, 6), (.addMember, 20), (.replaceMember, 4),
+    ])
+    (profile.lossPerMille, profile.duplicatePerMille) = (5, 5)
+    profile.stores = .mixed
     return profile
   }()
 
   /// All named profiles.
-  public static let all: [SimulationProfile] = [calm, rough, hostile, disk, membership, ambush, memory]
+  public static let all: [SimulationProfile] = [
+    calm, rough, hostile, disk, membership, ambush, memory, mixed,
+  ]
 
   /// Draws all faults of a run of `ticks` ticks.
   func schedule(ticks: UInt64, seed: UInt64) -> [ScheduledFault] {

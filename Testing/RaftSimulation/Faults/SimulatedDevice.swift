@@ -1,25 +1,54 @@
 import RaftCore
 import RaftStore
 
-/// The storage of one simulated host, below the shipped store. It consists of two ordered stores that lose
-/// unsynced data in a crash, fail on demand, and can have corrupted records.
+/// The storage of one simulated host, below the shipped store. It holds the files of the log, and ordered stores
+/// for snapshots and states. All of them lose unsynced data in a crash, fail on demand, and can be corrupted.
 ///
 /// `@unchecked Sendable` because a simulation runs on one thread.
 final class SimulatedDevice: @unchecked Sendable {
   /// An ordered store.
-  final class Area {
+  final class Area: @unchecked Sendable {
     /// The data that the running process sees.
     fileprivate(set) var live = MemoryBackend()
     /// The data that is certain to survive a crash.
     fileprivate var synced = MemoryBackend()
     /// The unsynced batches, in order. A crash preserves some of the first ones.
     fileprivate var unsynced: [WriteBatch] = []
+
+    /// Flips a bit in a durable record. Returns the record in its corrupted form, or nil if there is none.
+    func rot(_ random: inout RandomSource) -> (key: Bytes, record: Bytes)? {
+      guard let (key, found) = records.randomElement(using: &random), !found.isEmpty else { return nil }
+      var record = found
+      let bit = Int.random(in: 0..<(8 * record.count), using: &random)
+      record[bit / 8] ^= 1 << UInt8(bit % 8)
+      synced.put(record, for: key)
+      // An unsynced write may already have replaced the record.
+      if live.get(key) == found { live.put(record, for: key) }
+      return (key, record)
+    }
+
+    /// Loses the last durable entry of a log. Returns whether there was one.
+    func loseLastEntry() -> Bool {
+      guard let key = records.last(where: { StoredKey.isEntry($0.key) })?.key else { return false }
+      synced.delete(key)
+      live.delete(key)
+      return true
+    }
+
+    private var records: [(key: Bytes, record: Bytes)] {
+      var records: [(key: Bytes, record: Bytes)] = []
+      synced.scan(from: [], to: nil) { key, record in
+        records.append((key, record))
+        return true
+      }
+      return records
+    }
   }
 
-  let consensus = Area()
-  let data = Area()
+  private(set) lazy var volume = SimulatedVolume(on: self, seed: volumeRandom.next())
+  private(set) var data = Area()
   /// The stored states of the state machine, by generation.
-  fileprivate var states: [(generation: UInt64, area: Area)] = []
+  var states: [(generation: UInt64, area: Area)] = []
   /// Whether the host's state machine keeps its state on the device.
   let keepsState: Bool
   /// Whether the device is full, so that nothing on it can grow.
@@ -28,15 +57,21 @@ final class SimulatedDevice: @unchecked Sendable {
   var fuse: Int?
   /// Whether the next sync fails after it has written an unknown part of its data.
   var failsNextSync = false
-  /// Whether the device has lost power. Every operation fails until ``crash(_:)``.
+  /// Whether the device has failed. Every operation fails until ``crash(_:)``.
   private(set) var isDead = false
-  /// The records with a flipped bit, in their corrupted form.
-  private var rotten: [(area: Area, key: Bytes, record: Bytes)] = []
-  private(set) var syncs = 0
+  /// The events on this device.
+  var coverage = Coverage()
+  /// The chunks of snapshots with a flipped bit, in their corrupted form.
+  private var rotten: [(key: Bytes, record: Bytes)] = []
+  private var volumeRandom: RandomSource
 
-  init(keepsState: Bool) { self.keepsState = keepsState }
+  init(keepsState: Bool, seed: UInt64) {
+    self.keepsState = keepsState
+    volumeRandom = RandomSource(seed: seed)
+  }
 
-  fileprivate func begin(_ isGrowing: Bool) throws(StoreError) {
+  /// Begins an operation, or fails it.
+  func begin(_ isGrowing: Bool) throws(StoreError) {
     if isDead { throw .failed("the device is gone") }
     if let left = fuse {
       guard left > 0 else {
@@ -48,64 +83,50 @@ final class SimulatedDevice: @unchecked Sendable {
     if isGrowing, isFull { throw .failed("no space left on device") }
   }
 
-  fileprivate func apply(_ batch: WriteBatch, to area: Area) throws(StoreError) {
+  /// Begins a sync, or fails it.
+  func beginSync() throws(StoreError) {
+    try begin(false)
+    guard failsNextSync else { return }
+    failsNextSync = false
+    isDead = true
+    throw .failed("the sync failed")
+  }
+
+  func write(_ batch: WriteBatch, to area: Area, isSynced: Bool) throws(StoreError) {
     try begin(batch.operations.contains { if case .put = $0 { true } else { false } })
     area.live.apply(batch)
     area.unsynced.append(batch)
+    if isSynced { try sync(area) }
   }
 
-  fileprivate func sync(_ area: Area) throws(StoreError) {
-    try begin(false)
-    if failsNextSync {
-      failsNextSync = false
-      isDead = true
-      throw .failed("the sync failed")
-    }
-    syncs += 1
+  func sync(_ area: Area) throws(StoreError) {
+    try beginSync()
     area.synced = area.live
     area.unsynced.removeAll(keepingCapacity: true)
   }
 
-  /// Simulates the end of the process. In each area, a random number of the first unsynced batches survives.
-  /// The next batch is torn, and therefore lost.
-  ///
-  /// - Returns: The number of lost batches.
-  func crash(_ random: inout RandomSource) -> Int {
-    var lost = 0
-    for area in [consensus, data] + states.map(\.area) where !area.unsynced.isEmpty {
+  /// Simulates the end of the process, which is a power failure two times in three. In each area, a random number
+  /// of the first unsynced batches survives. The next batch is torn, and therefore lost.
+  func crash(_ random: inout RandomSource) {
+    for area in [volume.database, data] + states.map(\.area) where !area.unsynced.isEmpty {
       let survivors = Int.random(in: 0...area.unsynced.count, using: &random)
       for batch in area.unsynced[..<survivors] { area.synced.apply(batch) }
-      lost += area.unsynced.count - survivors
+      if survivors < area.unsynced.count { coverage.count(.unsyncedWritesLost) }
       area.unsynced = []
       area.live = area.synced
     }
+    volume.crash(isPowerFailure: Int.random(in: 0..<3, using: &random) > 0, &random)
     isDead = false
     fuse = nil
     failsNextSync = false
-    return lost
   }
 
-  /// Flips a bit in a durable record.
+  /// Corrupts the log or a snapshot.
   ///
-  /// - Returns: Whether there was a record.
+  /// - Returns: Whether there was anything to corrupt.
   func rot(_ random: inout RandomSource) -> Bool {
-    let area = Bool.random(using: &random) && data.synced.count > 0 ? data : consensus
-    guard area.synced.count > 0 else { return false }
-    var left = Int.random(in: 0..<area.synced.count, using: &random)
-    var chosen: (key: Bytes, record: Bytes)?
-    area.synced.scan(from: [], to: nil) { key, record in
-      chosen = (key, record)
-      left -= 1
-      return left >= 0
-    }
-    guard let (key, found) = chosen, !found.isEmpty else { return false }
-    var record = found
-    let bit = Int.random(in: 0..<(8 * record.count), using: &random)
-    record[bit / 8] ^= 1 << UInt8(bit % 8)
-    area.synced.put(record, for: key)
-    // An unsynced write may already have replaced the record.
-    if area.live.get(key) == found { area.live.put(record, for: key) }
-    rotten.append((area, key, record))
+    guard Bool.random(using: &random), let chunk = data.rot(&random) else { return volume.rot(&random) }
+    rotten.append(chunk)
     return true
   }
 
@@ -113,102 +134,18 @@ final class SimulatedDevice: @unchecked Sendable {
   /// the run. If you add a fault, add its state here, and clear it in ``crash(_:)``.
   var excusesFailures: Bool { isDead || isFull || hasRot }
 
-  /// Whether the device still holds a record with a flipped bit.
-  var hasRot: Bool { rottenKey != nil }
+  /// Whether the device may still hold corrupted data.
+  var hasRot: Bool { volume.isDamaged || rottenKey != nil }
 
-  /// The key of a record with a flipped bit that is still on the device.
-  var rottenKey: Bytes? { rotten.first { $0.area.live.get($0.key) == $0.record }?.key }
+  /// The key of a chunk with a flipped bit that is still on the device.
+  var rottenKey: Bytes? { rotten.first { data.live.get($0.key) == $0.record }?.key }
 
   /// Removes everything, as if the disk had been replaced.
   func erase() {
-    for area in [consensus, data] {
-      area.live = MemoryBackend()
-      area.synced = MemoryBackend()
-      area.unsynced = []
-    }
+    volume = SimulatedVolume(on: self, seed: volumeRandom.next())
+    data = Area()
     states = []
     rotten = []
     isFull = false
   }
-}
-
-/// One area of a device, in the form that the shipped store uses.
-struct SimulatedStore: OrderedStore {
-  private let device: SimulatedDevice
-  private let area: SimulatedDevice.Area
-
-  init(_ device: SimulatedDevice, _ area: SimulatedDevice.Area) {
-    self.device = device
-    self.area = area
-  }
-
-  func get(_ key: Bytes) -> Bytes? { area.live.get(key) }
-
-  mutating func apply(_ batch: WriteBatch) throws(StoreError) { try device.apply(batch, to: area) }
-
-  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    area.live.scan(from: lower, to: upper, visit)
-  }
-
-  mutating func sync() throws(StoreError) { try device.sync(area) }
-
-  mutating func flush() throws(StoreError) { try device.sync(area) }
-
-  mutating func checkpoint() -> MemoryBackend { area.live }
-}
-
-extension SimulatedDevice {
-  /// Returns the shipped store on top of this device.
-  func store(isSynced: Bool = true) -> DurableStore<SimulatedStore> {
-    DurableStore(
-      consensus: SimulatedStore(self, consensus), data: SimulatedStore(self, data),
-      states: keepsState ? SimulatedStates(self) : nil, isSynced: isSynced)
-  }
-}
-
-/// Sendable because the device shares the area by reference on one thread.
-extension SimulatedDevice.Area: @unchecked Sendable {}
-
-/// The states on a device, in the form that the shipped store uses. Creating and removing a state is durable
-/// at once.
-///
-/// `@unchecked Sendable` because a simulation runs on one thread.
-private final class SimulatedStates: StateHome, @unchecked Sendable {
-  private let device: SimulatedDevice
-
-  init(_ device: SimulatedDevice) { self.device = device }
-
-  func open(_ generation: UInt64) -> any StateDevice {
-    if let known = device.states.first(where: { $0.generation == generation }) {
-      return SimulatedState(device, known.area)
-    }
-    let area = SimulatedDevice.Area()
-    device.states.append((generation, area))
-    return SimulatedState(device, area)
-  }
-
-  func removeAll(but generation: UInt64) { device.states.removeAll { $0.generation != generation } }
-}
-
-/// `@unchecked Sendable` because a simulation runs on one thread.
-private final class SimulatedState: StateDevice, @unchecked Sendable {
-  private let device: SimulatedDevice
-  private let area: SimulatedDevice.Area
-
-  init(_ device: SimulatedDevice, _ area: SimulatedDevice.Area) {
-    self.device = device
-    self.area = area
-  }
-
-  func get(_ key: Bytes) -> Bytes? { area.live.get(key) }
-
-  func apply(_ batch: WriteBatch) throws(StoreError) { try device.apply(batch, to: area) }
-
-  func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    area.live.scan(from: lower, to: upper, visit)
-  }
-
-  func flush() throws(StoreError) { try device.sync(area) }
-
-  func view() -> any OrderedView { area.live }
 }

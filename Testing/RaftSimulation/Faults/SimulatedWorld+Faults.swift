@@ -54,8 +54,11 @@ extension SimulatedWorld {
       crash(slot)
     case .crashAll: for slot in nodes.indices { crash(slot) }
     case .crashInWrite:
-      guard node.isRunning else { return false }
-      node.device.fuse = Int.random(in: 0...8, using: &choice)
+      // On a stopped host, the power fails during the next start.
+      node.device.fuse = Int.random(in: 0...(node.isRunning ? 8 : 3), using: &choice)
+      for node in nodes where Bool.random(using: &choice) {
+        node.device.volume.moveFault = .powerFailure(after: Int.random(in: 0...24, using: &choice))
+      }
     case .upgrade:
       guard !node.isUpgraded else { return false }
       upgrade(slot)
@@ -132,6 +135,7 @@ extension SimulatedWorld {
     case .diskStall: node.stalledUntil = now + UInt64.random(in: 20...600, using: &choice)
     case .diskFull:
       node.device.isFull = true
+      node.device.volume.moveFault = .noRoom(after: Int.random(in: 0...12, using: &choice))
       node.fullUntil = now + UInt64.random(in: 20...400, using: &choice)
     case .syncFailure:
       guard node.isRunning else { return false }
@@ -151,7 +155,7 @@ extension SimulatedWorld {
     case .diskLoss where node.kind == .memory:
       crash(slot)
       // Only the member file remains, and it is empty.
-      node.file = Cluster.Record(note: nil, isDamaged: true)
+      if node.kind == .memory { node.file = Cluster.Record(note: nil, isDamaged: true) }
     case .diskLoss:
       guard canLose(slot) else { return false }
       crash(slot)

@@ -29,7 +29,7 @@ final class SimulatedNode<Machine: StateMachine> {
   final class Shell {
     var cluster: Cluster
     /// The initial state machine, in case the process enters a cluster.
-    let applier: Applier<Machine>
+    var applier: Applier<Machine>
     let boot: UInt64
     /// The tick at which its `Cluster` checks the clock again.
     var wakeAt = UInt64.max
@@ -47,9 +47,14 @@ final class SimulatedNode<Machine: StateMachine> {
 
   var address: String
   /// The kind of store for the log. A log in memory is lost when the process ends.
-  let kind: StoreKind
+  var kind: StoreKind {
+    didSet { file = kind == .memory ? Cluster.Record(note: nil, isDamaged: false) : nil }
+  }
   let device: SimulatedDevice
+  /// The store that the last process opened.
   var store: DurableStore<SimulatedStore>
+  /// The feature level at which the log moves into segments; nil while the operator holds the format.
+  var segmentsLevel: UInt8?
   /// The id of the current incarnation. A new disk means a new incarnation.
   var id: NodeID
   /// The process running on this host; nil if there is none.
@@ -113,6 +118,8 @@ final class SimulatedNode<Machine: StateMachine> {
   var leadsSince: UInt64 = 0
   /// The tick at which this process last received a message from each host.
   @exclusivity(unchecked) var heardAt: [UInt64] = []
+  /// The last vote that this incarnation has sent, for itself or another node.
+  var vote: HardState?
   /// The node's term when last observed.
   var term = Term.zero
   /// The node's configuration when last observed.
@@ -121,11 +128,12 @@ final class SimulatedNode<Machine: StateMachine> {
   init(id: NodeID, address: String, kind: StoreKind, configuration: Configuration, keepsState: Bool) {
     self.kind = kind
     if kind == .memory { file = Cluster.Record(note: nil, isDamaged: false) }
-    device = SimulatedDevice(keepsState: keepsState && Machine.self is any StoredStateMachine.Type)
+    device = SimulatedDevice(
+      keepsState: keepsState && Machine.self is any StoredStateMachine.Type, seed: id.rawValue)
     self.id = id
     self.address = address
     self.configuration = configuration
-    store = device.store()
+    store = DurableStore(consensus: SimulatedStore(device), data: SimulatedStore(device))
   }
 
   /// The driver's state when the process last ran; nil if there is no process.

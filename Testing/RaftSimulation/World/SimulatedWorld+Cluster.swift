@@ -37,10 +37,7 @@ extension SimulatedWorld {
     case .enter(let beginning): begin(.enter(beginning), at: slot)
     case .settle(let identity):
       do throws(StoreError) { try node.store.setIdentity(identity) } catch { didFail(slot, error) }
-    case .beginAgain:
-      // This is equivalent to a process restart, except for the connections.
-      crash(slot)
-      start(slot)
+    case .beginAgain: beginAgain(slot)
     case .propose(let proposal):
       let refusal = begin(proposal.changes, at: slot)
       tell(slot) { $0.proposed(proposal, refusal: refusal) }
@@ -113,7 +110,7 @@ extension SimulatedWorld {
   /// Checks that a new cluster may be bootstrapped. While a majority of a cluster is alive, its hosts must
   /// not bootstrap another one. If the cluster was lost, the new one starts empty, and all checkers start
   /// again.
-  private func didFound(_ cluster: ClusterID, at slot: Int) {
+  func didFound(_ cluster: ClusterID, at slot: Int) {
     guard !clusters.contains(cluster) else { return }
     if let former = clusters.last, isAlive(former) {
       report("one cluster", "\(nodes[slot].address) founds \(cluster), and a majority of \(former) lives")
@@ -159,7 +156,7 @@ extension SimulatedWorld {
   /// cluster by themselves. The operator removes the member files only if one is damaged, or if the files may
   /// differ because members have joined or left.
   func reviveLostCluster() {
-    guard isInMemory, !(clusters.last.map(isAlive) ?? false) else {
+    guard hasMemoryNodes, !(clusters.last.map(isAlive) ?? false) else {
       deathOfCluster = nil
       return
     }
@@ -167,8 +164,11 @@ extension SimulatedWorld {
       deathOfCluster = now
       return
     }
-    guard now > death + 400 else { return }
+    // Only its disk can tell whether a stopped host would bring the cluster back.
+    guard now > death + 400, !nodes.contains(where: { $0.kind == .durable && $0.isStopped && !$0.isOff })
+    else { return }
     deathOfCluster = now
+    guard plan.profile.stores == .memory else { return wipeAllHosts() }
     revivals += 1
     let needsHelp = hasOtherMembers && revivals > 1 || nodes.contains { $0.file?.isDamaged == true }
     for slot in nodes.indices {

@@ -127,7 +127,7 @@ extension SimulatedWorld {
     node.tasks = []
     node.held = []
     node.pausedUntil = 0
-    if node.device.crash(&diskRandom) > 0 { coverage.count(.unsyncedWritesLost) }
+    node.device.crash(&diskRandom)
     if node.isUnsynced { (node.isUnsynced, node.mayLackEntries) = (false, true) }
     breakLinks(of: slot)
     abandonClients(of: slot)
@@ -146,19 +146,17 @@ extension SimulatedWorld {
     node.life = lastLife
     node.wakeAt = .max
     node.toldAt = .max
-    node.store = node.device.store(isSynced: !node.isUnsynced)
     do {
       let (identity, found, applier) = try open(slot)
-      if let key = node.device.rottenKey {
-        report("store", "\(node.address): the damaged record of key \(key) was not noticed")
-      }
+      inspectRecovery(found, at: slot)
+      node.device.volume.isDamaged = false
       node.isSuspect = node.isUnsynced || node.mayLackEntries
       if node.isUnsynced {
         let tick = now + UInt64.random(in: 50...600, using: &diskRandom)
         wheel.schedule(.end(slot, life: node.life), at: tick)
       }
       let cluster = Cluster(
-        identity, boot: nodeRandom.next(), store: node.kind, isMember: found != nil, peers: node.peers,
+        identity, boot: nodeRandom.next(), store: node.kind, isMember: found != nil, peers: peers(of: node),
         file: node.file, options: options(isUpgraded: node.isUpgraded), seed: nodeRandom.next())
       node.shell = .init(cluster, applier, boot: cluster.identity.boot)
       node.cluster = cluster.identity.cluster
@@ -170,6 +168,8 @@ extension SimulatedWorld {
           recovered.appliedIndex == .zero
             ? .startFromLog : recovered.snapshot == nil ? .startFromState : .startFromSnapshot)
         guard run(slot, from: recovered) else { return }
+        // A founder may have crashed after its log was written, and before it reported the cluster.
+        if let cluster = identity.cluster { didFound(cluster, at: slot) }
         tell(slot) { $0.start() }
         tell(slot) { $0.resumed(from: recovered) }
       } else {
@@ -189,6 +189,8 @@ extension SimulatedWorld {
     _ slot: Int
   ) throws(StoreError) -> (NodeIdentity, RecoveredState<Bytes>?, Applier<Machine>) {
     let node = nodes[slot]
+    chooseFormat(for: node)
+    node.store = try node.device.openStore(isSynced: !node.isUnsynced, segmentsLevel: node.segmentsLevel)
     var found = try node.store.recover()
     var identity =
       try node.store.identity() ?? NodeIdentity(node: node.id, cluster: nil, address: node.address)
@@ -199,6 +201,39 @@ extension SimulatedWorld {
     if try node.store.identity() != identity { try node.store.setIdentity(identity) }
     let applier = try Applier.starting(from: blank(of: node), &found, in: &node.store)
     return (identity, found, applier)
+  }
+
+  /// Returns the addresses that the operator starts a process with. A node whose member file is damaged gets those of
+  /// all hosts. Counter-example to its usual ones: it founded the cluster alone, and so has nobody to ask.
+  private func peers(of node: SimulatedNode<Machine>) -> [String] {
+    node.file?.isDamaged == true ? nodes.map(\.address) : node.peers
+  }
+
+  /// Lets the operator release the format of a host's log at every other start. The log then moves into segments at
+  /// once, or when the upgraded cluster reaches its new level.
+  private func chooseFormat(for node: SimulatedNode<Machine>) {
+    guard node.kind == .durable, node.segmentsLevel == nil, Bool.random(using: &diskRandom) else { return }
+    let waitsForUpgrade = plan.profile[.upgrade] > 0 && Bool.random(using: &diskRandom)
+    node.segmentsLevel = waitsForUpgrade ? program.levels.new : program.levels.old
+  }
+
+  /// Turns a memory node into a new, empty one, while its process keeps running.
+  func beginAgain(_ slot: Int) {
+    let node = nodes[slot]
+    (node.process, node.glance) = (nil, nil)
+    for pending in node.tasks { pending.task.take()?.abandon() }
+    node.tasks = []
+    breakLinks(of: slot)
+    abandonClients(of: slot)
+    safety.forget(life: node.life)
+    eraseDisk(slot)
+    do throws(StoreError) {
+      let (_, _, applier) = try open(slot)
+      node.shell?.applier = applier
+    } catch {
+      return didFail(slot, error)
+    }
+    tell(slot) { $0.beginAgain(as: node.id) }
   }
 
   /// Starts the driver of a process that is a member. Returns whether it runs.
@@ -231,15 +266,23 @@ extension SimulatedWorld {
       // The operator replaces the disk, and the node fetches the damaged data from the others.
       coverage.count(.startRefusedDamage)
       replaceDisk(slot)
+    } else if node.device.isDead {
+      coverage.count(.startInterrupted)
     } else if !node.device.isFull {
       report("store", "\(node.address) cannot start from its own disk: \(error)")
     }
+    node.device.crash(&diskRandom)
     wheel.schedule(.start(slot), at: now + 50)
   }
 
   /// Replaces a host's disk with an empty one. If the process has to join a cluster, it starts with the
   /// members' addresses.
   func replaceDisk(_ slot: Int) {
+    eraseDisk(slot)
+    if plan.profile.stores == .mixed { reconsiderStore(of: slot) }
+  }
+
+  private func eraseDisk(_ slot: Int) {
     let node = nodes[slot]
     node.device.erase()
     deadIncarnations.append(node.id)
@@ -248,6 +291,6 @@ extension SimulatedWorld {
     node.cluster = nil
     if node.kind == .durable { node.peers = nodes.map(\.address) }
     (node.isSuspect, node.isUnsynced, node.mayLackEntries) = (false, false, false)
-    node.hiddenLossEnd = nil
+    (node.hiddenLossEnd, node.segmentsLevel, node.vote) = (nil, nil, nil)
   }
 }

@@ -28,7 +28,7 @@ extension SimulatedWorld {
     guard !isBroken else { return }
     // Only the disk can tell what a stopped node will know after its restart.
     for slot in nodes.indices where nodes[slot].isStopped {
-      nodes[slot].device.isFull = false
+      (nodes[slot].device.isFull, nodes[slot].device.fuse) = (false, nil)
       start(slot)
     }
     isFinale = true
@@ -64,7 +64,7 @@ extension SimulatedWorld {
   private func quorum() -> [Int] {
     // A cluster that isn't bootstrapped yet needs all hosts. A cluster in memory may have lost more than a
     // quorum can spare.
-    guard !isInMemory, nodes.contains(where: { $0.process != nil }) else { return Array(nodes.indices) }
+    guard !hasMemoryNodes, nodes.contains(where: { $0.process != nil }) else { return Array(nodes.indices) }
     // A node that is leaving changes the voters by itself. Counter-example to a quorum of the present ones: two of three
     // stay up, one of them leaves just after the third has stopped, and the other can't be elected alone.
     guard !nodes.contains(where: { $0.shell?.isLeaving == true }) else { return Array(nodes.indices) }
@@ -74,7 +74,7 @@ extension SimulatedWorld {
     let needed = nodes.indices.filter {
       nodes[$0].process != nil && (members?.member(nodes[$0].id) != nil || members == nil || $0 == leader)
     }
-    .map { configurationNow(of: $0) }
+    .flatMap { possibleConfigurations(of: $0) }
     var chosen = Array(nodes.indices)
     for slot in nodes.indices.shuffled(using: &finaleRandom) {
       let rest = chosen.filter { $0 != slot }
@@ -94,6 +94,20 @@ extension SimulatedWorld {
     nodes[slot].process?.driver.glance().configuration ?? nodes[slot].configuration
   }
 
+  /// Returns a host's latest configuration, and those that it would return to if it lost its unwritten entries.
+  /// Counter-example to using only the latest: a leader has just become the only voter, and all others are stopped.
+  /// Its sync fails, and it restarts as one of two voters.
+  private func possibleConfigurations(of slot: Int) -> [Configuration] {
+    guard let core = nodes[slot].process?.driver.node else { return [] }
+    var configurations = [core.configuration]
+    var since = core.configuration(at: core.lastEntry.index)?.index ?? LogIndex.zero
+    while since > core.durableIndex, let earlier = core.configuration(at: since.previous) {
+      configurations.append(earlier.configuration)
+      since = earlier.index
+    }
+    return configurations
+  }
+
   /// Ends all faults of the hosts that should recover, and stops all other hosts.
   private func heal() {
     network.calmDown()
@@ -104,7 +118,7 @@ extension SimulatedWorld {
       if !reachable.contains(slot) {
         crash(slot)
       } else {
-        node.device.fuse = nil
+        (node.device.fuse, node.device.volume.moveFault) = (nil, nil)
         if node.pausedUntil > now {
           node.pausedUntil = now
           wheel.schedule(.wake(slot, life: node.life), at: now + 1)
@@ -230,6 +244,7 @@ extension SimulatedWorld {
       }
     }
     report.coverage = coverage
+    for node in nodes { report.coverage.add(node.device.coverage) }
     for node in nodes { for pending in node.tasks { pending.task.take()?.abandon() } }
     return report
   }

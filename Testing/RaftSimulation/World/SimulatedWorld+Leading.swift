@@ -4,12 +4,15 @@ import RaftServer
 // Checks on nodes that believe they lead.
 
 extension SimulatedWorld {
+  /// The number of ticks after which a leader knows that a node is silent. It allows for the slowest clock, and for
+  /// the time until the next heartbeat.
+  private var patience: UInt64 {
+    UInt64(options.raft.electionTimeoutTicksMin + options.raft.heartbeatTicks) * 1000 / 850 + 4
+  }
+
   /// Checks that a leader without contact to a majority notices and steps down. Its followers may still hear
   /// it, and would then never elect another leader (thesis §6.2).
   func inspectLeading() {
-    // Allow for the slowest clock, and for the time until the next heartbeat.
-    let patience =
-      UInt64(options.raft.electionTimeoutTicksMin + options.raft.heartbeatTicks) * 1000 / 850 + 4
     // A node that has just lost its disk was heard until then under another id.
     guard lastReplacement + patience < now else { return }
     for node in nodes where node.pausedUntil + patience < now && node.cluster == clusters.last {
@@ -26,6 +29,42 @@ extension SimulatedWorld {
       }
     }
   }
+
+  /// Checks that a leader gives no vote to a learner that it doesn't hear (thesis §4.2.1).
+  func inspectPromotions(among changes: [ConfigurationChange], by leader: Int) {
+    for (slot, node) in nodes.enumerated()
+    where slot != leader && changes.contains(.promote(node.id))
+      && nodes[leader].heardAt[slot] + patience < now
+    {
+      report("promotion", "\(nodes[leader].address) promotes \(node.address), which it doesn't hear")
+    }
+  }
+
+  /// Checks that a leader whose disk hangs resigns only if the others can go on without it.
+  func inspectResignation(of slot: Int) {
+    let known = [nodes[slot].glance?.configuration, nodes[slot].process?.driver.glance().configuration]
+    guard known.allSatisfy({ $0?.voters.count ?? 0 <= 2 && $0?.voters.contains(nodes[slot].id) == true })
+    else {
+      return
+    }
+    report("availability", "\(nodes[slot].address) resigns for its disk, and no majority exists without it")
+  }
+
+  /// Checks that no other node can be elected while a leader answers reads under its lease. The read and the
+  /// campaigns are tried on copies of the nodes.
+  func inspectLeases() {
+    for node in nodes where node.cluster == clusters.last {
+      guard let glance = node.glance, glance.isLeader, glance.configuration.usesLeaseReads,
+        probe(of: node)?.answersReadAtOnce == true
+      else { continue }
+      let free = nodes.filter { $0 !== node && probe(of: $0)?.followsCampaign == true }.map(\.id)
+      for voters in [glance.configuration.voters, glance.configuration.outgoingVoters]
+      where !voters.isEmpty && 2 * voters.count(where: free.contains) >= voters.count {
+        report("lease", "\(node.address) reads under a lease, while \(free) would vote for another node")
+      }
+    }
+  }
+
   /// Sends a read to every leader that lacks committed entries, as a client might at this moment. The leader
   /// hears from no other node, so it must not answer. The read goes to a copy of the node, so the run itself
   /// isn't affected.

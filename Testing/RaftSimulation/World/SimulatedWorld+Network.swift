@@ -29,6 +29,7 @@ extension SimulatedWorld {
     noteSent(frame, number, from: from, to: to)
     if frame.header.kind == .batch { keepBatch(frame, from: from, to: to) }
     let isMessage = frame.header.kind == .message
+    if isMessage, let tag = tag(of: frame), tag <= 2 || tag == 12 { inspectPromise(in: frame, of: from) }
     let tag = keepsMessages && isMessage ? promisingTag(of: frame) : nil
     if let tag { keep(frame, tag: tag, from: from, to: to) }
     guard !network.blocked[place] else {
@@ -113,6 +114,7 @@ extension SimulatedWorld {
       let tag = tag(of: frame) ?? 0
       coverage.count(messageTag: tag)
       hash.add(UInt64(tag))
+      if tag == 2 { noteVote(in: frame, for: to) }
       if tag == 3 || tag == 4 { noteAppend(frame, to: to) }
       if !ambushes.isEmpty, let tag = promisingTag(of: frame) { waylay(.receiving(tag), of: to, other: from) }
     } else if frame.header.kind == .batch {

@@ -167,6 +167,7 @@ extension SimulatedWorld {
       nodes[slot].isOff = true
       crash(slot)
     }
+    if plan.profile.stores == .mixed { tendStores(configuration) }
     if replaceMembers(configuration, at: leader) { return }
     for changes in steps(towardsWanted: configuration) where change(changes, at: leader) { return }
   }
@@ -275,6 +276,7 @@ extension SimulatedWorld {
     do throws(ConfigurationChangeError) {
       if let ticket = try nodes[leader].process?.driver.changeConfiguration(changes, deadline: deadline) {
         changeTickets = changeTickets.suffix(20) + [(leader, nodes[leader].life, ticket)]
+        inspectPromotions(among: changes, by: leader)
       }
       if let pair = replacement, changes.contains(.promote(nodes[pair.coming].id)) {
         endReplacement(pair)

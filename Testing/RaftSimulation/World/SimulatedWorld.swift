@@ -143,15 +143,13 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     return options
   }
 
-  var isInMemory: Bool { plan.profile.isInMemory }
+  var hasMemoryNodes: Bool { plan.profile.stores != .durable }
   var isOverloaded: Bool { plan.isOverloaded && !isFinale }
 
   /// Sets up the hosts. Either all of them bootstrap the cluster, or the first few do and the others join it.
   private func found() {
     let members = (1...plan.nodes).map {
-      Member(
-        id: NodeID(nodeRandom.next() | 1), address: "10.0.0.\($0):5000",
-        store: isInMemory ? .memory : .durable)
+      Member(id: NodeID(nodeRandom.next() | 1), address: "10.0.0.\($0):5000", store: drawStore())
     }
     let foundersCount =
       Bool.random(using: &clusterRandom) ? plan.nodes : Int.random(in: 1...plan.nodes, using: &clusterRandom)
@@ -195,11 +193,13 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       if plan.checksStates { tendDifferences() }
       watchForTrouble()
       inspectWaitingWrites()
+      inspectLeases()
     }
     if now % 64 == 0 {
       for node in nodes { node.process?.driver.withNode { $0.checkInvariants() } }
       inspectLeading()
       inspectBacklogs()
+      probeCores()
     }
     for slot in nodes.indices where nodes[slot].isDirty { serve(slot) }
     if now % 2 == 0 { askDeposedLeaders() }
@@ -381,6 +381,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   private func noteTraces(_ slot: Int) {
     for trace in nodes[slot].process?.driver.effects.takeTraces() ?? [] {
       if let point = CoveragePoint(trace) { coverage.count(point) }
+      if case .steppedDown(_, .writeOverdue) = trace { inspectResignation(of: slot) }
       if case .appendRejected(_, let previous, _) = trace, let last = nodes[slot].glance?.lastEntry {
         coverage.count(
           previous.index > last.index
@@ -401,7 +402,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     if now.isLeader { newest = now.configuration }
     if now.term != before?.term { hinder(slot) }
     if let before { offerVoidBatches(to: slot, before: before, after: now) }
-    if isInMemory, !hasOtherMembers {
+    if hasMemoryNodes, !hasOtherMembers {
       let addresses = now.configuration.members.map(\.address)
       hasOtherMembers =
         addresses.contains { !founders.contains($0) } || founders.contains { !addresses.contains($0) }
@@ -411,6 +412,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     }
     if now.isLeader, before?.isLeader != true || before?.term != now.term {
       node.leadsSince = self.now
+      inspectElection(of: slot, now)
       if !ambushes.isEmpty { waylay(.elected, of: slot, other: nil) }
     }
     if let before, now.appliedIndex > before.appliedIndex {
