@@ -25,23 +25,25 @@ extension ReplicaStore {
   func open<Machine>(
     blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
   ) async throws -> OpenedStore<Machine> {
-    try await withCheckedThrowingContinuation {
-      (done: CheckedContinuation<OpenedStore<Machine>, any Error>) in
-      DispatchQueue(label: "raftnode.start").async {
-        do {
-          let store: any LogStore & SnapshotStore =
-            switch self {
-            case .memory: MemoryLogStore()
-            case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: Machine.self)
-            case .custom(_, let open): try open()
-            }
-          done.resume(
-            returning: try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode))
-        } catch {
-          done.resume(throwing: error)
+    @Sendable func recover() throws -> OpenedStore<Machine> {
+      let store: any LogStore & SnapshotStore =
+        switch self {
+        case .memory: MemoryLogStore()
+        case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: Machine.self)
+        case .custom(_, let open): try open()
         }
+      return try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)
+    }
+    let parcel: Parcel<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation { done in
+      DispatchQueue(label: "raftnode.start").async {
+        // Counter-example to keeping the store until this block ends: the thread waits for a processor while the
+        // replica runs and stops, and the folder is still locked when `stop()` returns.
+        let parcel = Parcel(Result { try recover() })
+        done.resume(returning: parcel)
       }
     }
+    guard let result = parcel.open() else { preconditionFailure("only this call opens the parcel") }
+    return try result.get()
   }
 }
 
