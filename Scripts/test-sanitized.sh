@@ -56,12 +56,23 @@ for sanitizer in "$@"; do
     address | thread) ;;
     *) echo "usage: $0 [address] [thread]" >&2 && exit 64 ;;
   esac
+done
+
+# The large modules depend on each other, so one build mostly uses one processor.
+mkdir -p .build-sanitized
+builds=()
+for sanitizer in "$@"; do
+  "build_$sanitizer" &
+  builds+=($!)
+done
+for process in "${builds[@]}"; do wait "$process"; done
+
+for sanitizer in "$@"; do
   programs=.build-sanitized/$sanitizer/release
   logs=$PWD/.build-sanitized/$sanitizer/logs
   reports=$logs/reports
   rm -rf "$logs"
   mkdir -p "$reports"
-  "build_$sanitizer"
   status=0
   "run_$sanitizer" || status=1
   # A process that a test has killed can't tell of a finding by its exit status.
