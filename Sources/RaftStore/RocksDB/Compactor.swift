@@ -61,7 +61,7 @@ final class Compactor: @unchecked Sendable {
   }
 
   /// Waits until no view can see the removed data. Counter-example to compacting at once: a backup or a check reads the
-  /// former state, so the data stays in the last level, and nothing ever compacts that again.
+  /// former state, so the compaction keeps the data, and no other one follows.
   private func awaitOlderViews() {
     let latest = isOpen.withLock { $0 ? rocksdb_get_latest_sequence_number(handle) : 0 }
     while isOpen.withLock({ $0 && number("num-snapshots") > 0 && number("oldest-snapshot-sequence") < latest }
@@ -119,6 +119,9 @@ final class Compactor: @unchecked Sendable {
     let options = rocksdb_compactoptions_create()
     defer { rocksdb_compactoptions_destroy(options) }
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
+    // This is `kForceOptimized`, which includes the last level. Counter-example to leaving that out: the library has merged
+    // the removals into it while a check could still see the data, and no file above it is left to merge.
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, 3)
     guard let (lower, upper) = range else {
       return rocksdb_compact_range_opt(handle, options, nil, 0, nil, 0)
     }
