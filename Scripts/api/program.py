@@ -170,7 +170,9 @@ def volume_lines(raftnode: pathlib.Path, cluster: Cluster) -> Iterator[str]:
     file, volume, address = str(cluster.folder / "snapshot"), str(cluster.folder / "restored"), node.address
     yield from result_lines(raftnode, "snapshot save --json", "snapshot", "save", file, "--ip", address, "--json")
     yield from result_lines(raftnode, "check, in use", "check", str(node.volume))
-    cluster.kill()
+    # A node that stops writes its state. After a kill, it may have none yet, and then `check` has no field `applied`.
+    for member in cluster.nodes:
+        member.stop()
     commands = {
         "snapshot inspect --json": ["snapshot", "inspect", file, "--json"],
         "snapshot restore --json": ["snapshot", "restore", file, "--volume", volume, "--ip", address, "--json"],
