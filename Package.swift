@@ -105,7 +105,9 @@ let package = Package(
     .target(name: "RaftCore", swiftSettings: settings + [.strictMemorySafety()]),
     library("Sources/RaftStore", "RaftCore RaftSystem RaftCRocksDB"),
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
-    library("Sources/RaftServer", "RaftCore RaftStore RaftTransport RaftSystem DequeModule"),
+    library(
+      "Sources/RaftServer",
+      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON DequeModule"),
     library(
       "Sources/RaftKVMachine",
       "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftRDB RaftDigest DequeModule"),

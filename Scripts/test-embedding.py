@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Uses the library as a Swift server does: outside the checkout, from a git URL, beside other packages."""
+"""Uses the library as a Swift server does: outside the checkout, from a git URL, beside other packages.
+
+It operates the example with the debug build of raftnode.
+"""
 
 import argparse
 import json
@@ -32,6 +35,8 @@ NEIGHBOURS = (
     ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
 )
 LIBRARIES = ("RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftService", "RaftKV", "RaftSimulation")
+# The dashboard's metrics of keys, clients and certificates, which the example doesn't have.
+ABSENT_METRICS = re.compile(r"raftnode_(keys|connections|client_\w+|login_\w+|certificate_\w+)")
 
 
 def expect(condition: object, problem: str) -> None:
@@ -88,13 +93,28 @@ def build_service(folder: Path, raftnode: str) -> Path:
     return folder / ".build/debug/JobService"
 
 
+def fetch(place: str, data: bytes | None = None) -> str:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://{place}", data, timeout=30) as response:
+        return str(response.read(), "utf-8")
+
+
+def operate(*words: object) -> subprocess.CompletedProcess[str]:
+    """Runs a command of the debug build, which must succeed."""
+    command = [str(word) for word in (ROOT / ".build/debug/raftnode", *words)]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
+    expect(result.returncode == 0, f"{' '.join(command)}: status {result.returncode}\n{result.stdout}{result.stderr}")
+    return result
+
+
 class Server:
     """A process of the example."""
 
     def __init__(self, executable: Path, folder: Path, port: int, address: str, peers: list[str]) -> None:
         self.port = port
         self.address = address
-        self.command = [str(executable), str(port), str(folder / f"data-{port}"), address, *peers]
+        self.volume = folder / f"data-{port}"
+        self.command = [str(executable), str(port), str(self.volume), address, *peers]
         self.log = folder / f"{port}.log"
         self.start()
 
@@ -104,9 +124,10 @@ class Server:
 
     def ask(self, body: object = None) -> Any:
         data = None if body is None else json.dumps(body).encode()
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with direct.open(f"http://127.0.0.1:{self.port}/jobs", data, timeout=30) as response:
-            return json.load(response)
+        return json.loads(fetch(f"127.0.0.1:{self.port}/jobs", data))
+
+    def health(self) -> Any:
+        return json.loads(fetch(f"{self.address}/health"))
 
     def latest_term_as_leader(self) -> int:
         terms = re.findall(rf"{re.escape(self.address)} leads term (\d+)", self.log.read_text())
@@ -115,6 +136,10 @@ class Server:
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def lose_disk(self) -> None:
+        self.kill()
+        shutil.rmtree(self.volume)
 
     def terminate(self, situation: str) -> None:
         start = time.monotonic()
@@ -147,6 +172,58 @@ def await_results(servers: list[Server], texts: list[str]) -> None:
     eventually("every server has all jobs, done", lambda: all(server.ask() == done for server in servers))
 
 
+def await_health(servers: list[Server]) -> None:
+    def is_healthy(server: Server) -> bool:
+        health = server.health()
+        roles = [member["role"] for member in health["status"]["members"]]
+        return bool(health["verdict"]["healthy"]) and roles == ["voter"] * 3
+
+    eventually("every server knows three voters, and no problem", lambda: all(map(is_healthy, servers)))
+
+
+def check_monitoring(servers: list[Server]) -> None:
+    expect("<title>raftnode</title>" in fetch(f"{servers[0].address}/"), "there is no status page")
+    shown = set(re.findall(r"raftnode_\w+", (ROOT / "Docs/operating/grafana.json").read_text()))
+    wanted = {name for name in shown if not ABSENT_METRICS.fullmatch(name)}
+
+    def served() -> set[str]:
+        return set(re.findall(r"(?m)^\w+", "".join(fetch(f"{server.address}/metrics") for server in servers)))
+
+    eventually(f"the servers have the dashboard's metrics {sorted(wanted - served())}", lambda: wanted <= served())
+
+
+def check_operations(servers: list[Server], texts: list[str], backups: Path) -> None:
+    """Follows the article "Operating your cluster"."""
+    first, last = servers[0], servers[2]
+    ip = ("--ip", first.address)
+    backups.mkdir()
+    operate("backup", "schedule", backups.as_uri(), *ip)
+    eventually("the first backup is complete", lambda: first.health()["backup"]["last"])
+
+    last.lose_disk()
+    last.start()
+    await_results(servers[:2], texts)
+    operate("member", "replace", last.address, last.address, *ip)
+    await_results(servers, texts)
+    eventually("the new member has the schedule", lambda: last.health()["backup"]["to"] == backups.as_uri())
+
+    for server in servers:
+        server.lose_disk()
+        # The new cluster counts its terms from that of the backup.
+        server.log.write_text("")
+    restored = operate("snapshot", "restore", backups.as_uri(), "--volume", first.volume, *ip)
+    expect("your own program" in restored.stdout and "are paused" in restored.stderr, f"wrong advice: {restored}")
+    for server in servers:
+        server.start()
+    await_results(servers, texts)
+    await_health(servers)
+    eventually("the schedule is paused", lambda: last.health()["backup"]["paused"])
+    operate("backup", "now", *ip)
+    expect(len(list(backups.glob("*/*.snapshot"))) >= 2, "the restored cluster has made no backup")
+    check_monitoring(servers)
+    print("ok  a member is replaced, all disks are lost, and a backup brings every job back", flush=True)
+
+
 def check_service(executable: Path, folder: Path) -> None:
     texts = [f"job {number}" for number in range(60)]
     with three_servers(executable, folder) as servers:
@@ -162,6 +239,7 @@ def check_service(executable: Path, folder: Path) -> None:
         leader.start()
         await_results(servers, texts)
         print(f"ok  all {len(texts)} jobs are done at every server, although the leader was killed", flush=True)
+        check_operations(servers, texts, folder / "backups")
 
         servers.sort(key=Server.latest_term_as_leader)
         servers[2].terminate("to the leader")
@@ -186,6 +264,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     os.environ.pop("CI", None)
     os.environ.pop("RAFT_STRICT", None)
+    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
         folder = Path(name)
         if options.run:

@@ -9,23 +9,42 @@ struct MetricsReport {
   /// The value of each counter at the last report.
   private var counted: [String: UInt64] = [:]
   private var previous: ReplicaMetrics?
+  /// The gauges of the last samples, by name and labels.
+  private var gauges: [String: Gauge] = [:]
 
   init(address: String, factory: any MetricsFactory) {
     (dimensions, self.factory) = ([("address", address)], factory)
   }
 
+  /// Records the values of `/metrics` under their own names.
+  mutating func record(_ samples: [MetricsText.Sample]) {
+    var former = gauges
+    gauges = [:]
+    // Version 0.4 reports the members without a role, and some backends trap if one name has two sets of labels.
+    for sample in samples where sample.name != "raftnode_members" {
+      let key = ([sample.name] + sample.labels.map(\.1)).joined(separator: " ")
+      let labels = dimensions + sample.labels
+      // The sums of histograms have fractions, which a counter can't hold.
+      if sample.kind == .counter, let total = UInt64(sample.value) {
+        raise(Counter(label: sample.name, dimensions: labels, factory: factory), known: key, to: total)
+      } else if let value = Double(sample.value) {
+        let gauge =
+          former.removeValue(forKey: key) ?? Gauge(label: sample.name, dimensions: labels, factory: factory)
+        gauge.record(value)
+        gauges[key] = gauge
+      }
+    }
+    // Otherwise, a former leader would report the lag of its followers forever.
+    for gauge in former.values { gauge.destroy() }
+  }
+
+  /// Records the further metrics of version 0.4.
   mutating func record(_ status: NodeStatus, _ metrics: ReplicaMetrics) {
-    set("is_leader", status.role == .leader ? 1 : 0)
-    set("has_leader", status.leaderAddress == nil ? 0 : 1)
-    set("term", status.term.rawValue)
     set("commit_index", status.commitIndex.rawValue)
-    set("applied_index", status.appliedIndex.rawValue)
     set("members", status.members.count)
     set("reachable_members", status.members.count(where: \.isReachable))
     set("machine_version", status.machineVersion)
     set("pending_writes", metrics.pendingWrites)
-    set("log_bytes", metrics.logBytes)
-    count("leader_changes", metrics.leaderChanges)
     count("writes", metrics.writeDurations.count)
     count("reads", metrics.readDurations.count)
     count("refused_writes", metrics.refusedWrites)
@@ -52,8 +71,13 @@ struct MetricsReport {
   }
 
   private mutating func count(_ name: String, _ total: UInt64) {
-    let before = counted.updateValue(total, forKey: name) ?? 0
-    Counter(label: "raftnode_\(name)_total", dimensions: dimensions, factory: factory)
-      .increment(by: total - min(before, total))
+    raise(
+      Counter(label: "raftnode_\(name)_total", dimensions: dimensions, factory: factory), known: name,
+      to: total)
+  }
+
+  private mutating func raise(_ counter: Counter, known key: String, to total: UInt64) {
+    let before = counted.updateValue(total, forKey: key) ?? 0
+    counter.increment(by: total - min(before, total))
   }
 }

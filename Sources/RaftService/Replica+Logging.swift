@@ -56,8 +56,10 @@ extension Replica {
   private func measure(into factory: any MetricsFactory) async {
     var report = MetricsReport(address: address, factory: factory)
     repeat {
+      report.record(await metricSamples())
       report.record(await status(), await metrics())
     } while (try? await Task.sleep(for: .seconds(1))) != nil
+    report.record(await metricSamples())
     report.record(await status(), await metrics())
   }
 }

@@ -108,7 +108,8 @@ extension EndToEnd {
         let status = try operate(["status"] + ip)
         #expect(
           status.end == .exited(1) && status.output.contains("! The last backup to s3://default failed"))
-        #expect(try operate(["backup", "schedule", "file:///no/such/folder"] + ip).end == .exited(0))
+        let missing = try operate(["backup", "schedule", "file:///no/such/folder"] + ip)
+        #expect(missing.end == .exited(0) && missing.errors.contains("The folder has to exist"))
         let reason = try eventually("the folder is missing") {
           try BackupFacts(of: cluster.nodes[0]).failure.flatMap { $0.contains("/no/such") ? $0 : nil }
         }

@@ -68,7 +68,7 @@ struct BackupStateTests {
     #expect(!log.apply(.fail(run: index, attempt: 1, failure), at: 11), "a report that came twice")
     #expect(log.state.failures == 1 && log.state.isFailing)
     #expect(log.assign(2, at: 20))
-    #expect(log.state.run?.index == index && log.state.run?.attempt == 2)
+    #expect(log.state.run?.index == index && log.state.run?.attempt == 2 && log.state.run?.begin == 20)
     #expect(!log.apply(.progress(run: index, attempt: 1, bytes: 7), at: 30))
     #expect(log.apply(.progress(run: index, attempt: 2, bytes: 7), at: 30))
     // There are two leaders, and one doesn't know yet that it was deposed.

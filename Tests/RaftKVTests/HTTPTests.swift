@@ -1,10 +1,10 @@
 import Foundation
 import RaftCore
-import RaftServer
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftServer
 
 private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 

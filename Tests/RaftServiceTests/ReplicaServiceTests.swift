@@ -107,6 +107,8 @@ struct ReplicaServiceTests {
       try await Task.sleep(for: .milliseconds(50))
     }
     #expect(try metrics.expectGauge("raftnode_is_leader", dimensions).lastValue == 1)
+    _ = try metrics.expectGauge("raftnode_committed_index", dimensions)
+    _ = try metrics.expectCounter("raftnode_commit_duration_seconds_bucket", dimensions + [("le", "+Inf")])
     await replica.stop()
     let logged = await lines.prefix { $0 != "info stopped" }.reduce(into: []) { $0.append($1) }
     #expect(logged.first?.hasPrefix("info founded cluster") == true, "\(logged)")

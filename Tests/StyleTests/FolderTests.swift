@@ -5,7 +5,10 @@ struct FolderTests {
   /// The folders of each module, from the bottom up. A folder may use only those before it, so folders that are joined
   /// by `|` don't know each other.
   static let orders = [
-    ("RaftServer", "Model Status Batches Machine|Codable Checks Disk Driving Cluster Host Replica"),
+    (
+      "RaftServer",
+      "Model Status Batches Machine|Codable Checks Disk Driving Cluster Host Operations Backups Monitoring Requests Replica"
+    ),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),
     ("RaftKV", "Users Clients Backups Redis|JSON|HTTP Node API"),
   ]

@@ -3,6 +3,7 @@
 //   swift run JobService 8001 data-1 127.0.0.1:5001 127.0.0.1:5002 127.0.0.1:5003   # and likewise the other two
 //   curl -d '{"text":"hello"}' 127.0.0.1:8001/jobs
 //   curl 127.0.0.1:8002/jobs
+//   raftnode status --ip 127.0.0.1:5001   # or open http://127.0.0.1:5001
 
 import Foundation
 import Hummingbird
@@ -56,7 +57,10 @@ guard arguments.count >= 4, let port = Int(arguments[1]) else {
 let (folder, me, all) = (arguments[2], arguments[3], Array(arguments[3...]))
 let logger = Logger(label: "jobs")
 
-let replica = try await Replica.start(Queue(), at: me, peers: all, store: .folder(folder), logger: logger)
+var options = ReplicaOptions()
+options.servesOperators = true
+let replica = try await Replica.start(
+  Queue(), at: me, peers: all, store: .folder(folder), options: options, logger: logger)
 
 let worker = replica.whileLeader { [replica] token in
   while !Task.isCancelled {

@@ -38,8 +38,7 @@ extension ChangeFollower {
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class ChangeFeed: @unchecked Sendable {
-  static let withdrawnReason =
-    "this node's data differs from the others', or is being repaired; use another node, and see raftnode status"
+  static let withdrawnReason = RequestRefusal.withdrawn.message
 
   var followers: [any ChangeFollower] = []
   /// The revision of the next change; nil while there are no followers.

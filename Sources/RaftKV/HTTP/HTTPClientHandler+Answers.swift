@@ -4,67 +4,18 @@ import RaftTransport
 
 extension HTTPClientHandler {
   func answer(_ request: HTTPRequest) {
-    switch request.path {
-    // The node is alive if it can answer at all. Counter-example to requiring a leader: in a cluster without
-    // one, all nodes are restarted again and again, and never elect one.
-    case "/livez": send(HTTPResponse(.ok, "ok"), to: request)
-    case "/readyz":
-      if let reason = replica.unreadyReason { return send(HTTPResponse(.unavailable, reason), to: request) }
-      // Only a read shows how far the leader is ahead. Counter-example to going by the own commit index: a node restarts
-      // 60 MB behind on a slow link, and has applied all that it knows to be committed.
-      replica.read(.position, .linearizable, within: 900) { [self] result in
-        guard case .failure(let error) = result else { return send(HTTPResponse(.ok, "ok"), to: request) }
-        send(
-          HTTPResponse(.unavailable, "the node can't answer a read now: \(error.reason.explanation)"),
-          to: request)
-      }
-    default:
-      admit(request) { [self] refusal in send(refusal ?? page(at: request.path), to: request) }
+    guard !replica.answerProbe(at: request.path, then: { [self] in send($0, to: request) }) else { return }
+    admit(request) { [self] refusal in
+      send(refusal ?? replica.page(at: request.path, clients: writeMetrics), to: request)
     }
   }
 
-  private func page(at path: String) -> HTTPResponse {
-    switch path {
-    case "/": return StatusPage.response
-    case "/health":
-      let reason = replica.unreadyReason
-      var writer = JSONWriter()
-      writer.write(raw: #"{"ready":"#)
-      writer.write(reason == nil)
-      writer.write(raw: #","reason":"#)
-      writer.write(reason.json)
-      writer.write(raw: #","status":"#)
-      writer.write(replica.currentStatus.json)
-      writer.write(raw: #","backup":"#)
-      if let backups = replica.latestBackups {
-        writer.write(replica.report(of: backups))
-      } else {
-        writer.write(raw: "null")
-      }
-      writer.write(raw: #","verdict":"#)
-      writer.write(replica.verdict.json)
-      writer.write(raw: "}\n")
-      return HTTPResponse(
-        reason == nil ? .ok : .unavailable, type: "application/json", body: writer.bytes)
-    case "/metrics":
-      return HTTPResponse(
-        .ok, type: "text/plain; version=0.0.4; charset=utf-8", body: Bytes(metricsText.utf8))
-    default: return HTTPResponse(.notFound, "there are /, /health, /livez, /metrics and /readyz")
-    }
-  }
-
-  private var metricsText: String {
+  private func writeMetrics(into text: inout MetricsText) {
     var figures: KeyspaceFigures?
     replica.read(.figures, .stale, within: nil) { answer in
       if case .success(.figures(let known)) = answer { figures = known }
     }
-    var text = MetricsText()
-    text.write(replica.currentStatus)
-    if let checks = replica.currentStatus.checks { text.write(checks) }
-    text.write(replica.currentMetrics)
-    if let backups = replica.latestBackups { text.write(backups) }
     text.write(context, figures: figures)
-    return text.text
   }
 
   // MARK: - Users
@@ -108,5 +59,18 @@ extension HTTPClientHandler {
     guard let users = access.source?.users() else { return nil }
     guard let entry = users.entry(for: login) else { return required }
     return entry.rights.allows("info") ? nil : HTTPResponse(.forbidden, "this user may not run INFO")
+  }
+}
+
+extension Credentials {
+  /// Reads an `Authorization` header. Returns nil if it isn't valid basic authentication.
+  init?(basic field: Bytes) {
+    let scheme = field.prefix { $0 != UInt8(ascii: " ") }
+    guard String(decoding: scheme, as: UTF8.self).lowercased() == "basic" else { return nil }
+    let text = field[scheme.endIndex...].drop { $0 == UInt8(ascii: " ") }
+    guard let pair = Bytes(base64: text), let colon = pair.firstIndex(of: UInt8(ascii: ":")) else {
+      return nil
+    }
+    self.init(user: Bytes(pair[..<colon]), password: Bytes(pair[(colon + 1)...]))
   }
 }

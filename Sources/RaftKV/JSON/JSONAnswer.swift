@@ -112,11 +112,8 @@ extension JSONWriter {
     case (.login, .loggedIn), (.user, .users(.success(nil))): writeDone(template.kind)
     case (.user, .users(.success(let users?))): write(users)
     case (.user, .users(.failure(let error))): write(error, for: template)
-    case (.backup, .backup(.success(let reply))): write(reply)
-    case (.backup, .backup(.failure(let error))): write(error, for: template)
-    case (_, .verify(.success(let data))):
-      write(JSONValue.object([.init("type", template.kind.rawValue.json), .init("data", data)]))
-    case (_, .verify(.failure(let error))): write(Result<Void, MembershipError>.failure(error), for: template)
+    case (.backup, .backup(let result)): write(result)
+    case (_, .verify(let result)): write(result, type: template.kind.rawValue)
     case (.unwatch, .unwatched): writeDone(template.kind)
     case (.lease, .leases(let isOn)): writeLease(isOn)
     case (.session, .session(let result)):
@@ -128,11 +125,7 @@ extension JSONWriter {
         write(raw: "}")
       case .failure(let error): write(error, for: template)
       }
-    case (.snapshot, .snapshot(let result)):
-      switch result {
-      case .success(let reply): write(reply)
-      case .failure(let error): write(error, for: template)
-      }
+    case (.snapshot, .snapshot(let result)): write(result)
     case (.ping, .status(let status)):
       writeFields(of: template.document, replacing: ["is_alive", "addr"])
       write(raw: #","is_alive":true,"addr":"#)
@@ -146,58 +139,18 @@ extension JSONWriter {
       write(status.json)
     case (.member, .administered(let result)), (.transfer, .administered(let result)),
       (.lease, .administered(let result)):
-      write(result, for: template)
+      write(result.map { JSONValue.bool(true) }, type: template.kind.rawValue)
     default:
       preconditionFailure("a request is given the answer that its operation asks for")
     }
   }
 
-  /// Writes the answer to a rejected request.
-  mutating func write(_ refusal: RequestRefusal) {
-    writeError(
-      type: refusal.type, code: refusal.code.rawValue, message: refusal.message, mayBeExecuted: false)
-  }
-
   // MARK: - Put, get and delete
 
-  mutating func writeDone(_ kind: JSONRequest.Kind) {
-    write(raw: #"{"type":"#)
-    write(kind.rawValue)
-    write(raw: #","data":true}"#)
-  }
+  mutating func writeDone(_ kind: JSONRequest.Kind) { writeDone(type: kind.rawValue) }
 
   private mutating func write(_ error: ReplicaError, for template: ReplyTemplate) {
-    let mayBeExecuted =
-      switch error {
-      case .notExecuted: false
-      case .unknown: true
-      }
-    writeError(
-      type: template.typeText, code: error.reason.rawValue,
-      message: error.reason.explanation,
-      mayBeExecuted: mayBeExecuted)
-  }
-
-  /// On errors, `data` is false and never a string, because existing clients treat any truthy value as
-  /// success.
-  mutating func writeError(
-    type: Bytes, code: String, message: String, mayBeExecuted: Bool, leader: String? = nil,
-    more writeMore: (inout JSONWriter) -> Void = { _ in }
-  ) {
-    write(raw: #"{"type":"#)
-    write(raw: type)
-    write(raw: #","data":false,"error":{"code":"#)
-    write(code)
-    write(raw: #","message":"#)
-    write(message)
-    write(raw: #","outcome":"#)
-    write(mayBeExecuted ? "unknown" : "not_executed")
-    if let leader {
-      write(raw: #","leader":"#)
-      write(leader)
-    }
-    writeMore(&self)
-    write(raw: "}}")
+    write(error, type: template.kind.rawValue)
   }
 
   /// Writes an object with the fields of a request, but without the closing brace. It omits passwords, and
@@ -214,16 +167,6 @@ extension JSONWriter {
       write(raw: document.text[member.value])
       separator = ","
     }
-  }
-
-  private mutating func write(_ result: Result<Void, MembershipError>, for template: ReplyTemplate) {
-    guard case .failure(let error) = result else { return writeDone(template.kind) }
-    if case .failed(let failure) = error { return write(failure, for: template) }
-    var leader: String?
-    if case .notLeader(let address) = error { leader = address }
-    writeError(
-      type: template.typeText, code: error.code, message: error.description, mayBeExecuted: false,
-      leader: leader)
   }
 
   // MARK: - Node status
@@ -251,30 +194,6 @@ extension JSONWriter {
     )
   }
 
-  mutating func writeList<Element>(
-    _ elements: [Element], _ body: (inout JSONWriter, Element) -> Void
-  ) {
-    write(raw: "[")
-    for (position, element) in elements.enumerated() {
-      if position > 0 { write(raw: ",") }
-      body(&self, element)
-    }
-    write(raw: "]")
-  }
-}
-
-extension MembershipError {
-  /// The error code for programs.
-  fileprivate var code: String {
-    switch self {
-    case .notLeader: "not_leader"
-    case .refused: "refused"
-    case .unknownMember: "not_a_member"
-    case .notTransferred: "refused"
-    case .waiting: "waiting"
-    case .failed(let error): error.reason.rawValue
-    }
-  }
 }
 
 extension ClientAnswer {

@@ -19,8 +19,6 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   /// The rate limit for new sessions. When the cluster has reached its limit of sessions, each new one closes
   /// the least recently used one. Without a rate limit, one client could close the sessions of all others.
   private var openings = RateLimit(burst: 1_000, perSecond: 10)
-  /// Whether this node is testing whether it can write backups. Only one test runs at a time.
-  var isTestingBackups = false
   private var isRefreshing = false
   /// The thread that reads the fields of large requests; nil until the first one.
   var reading: EventLoop?

@@ -219,7 +219,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     case .snapshot(let request):
       request.carryOut(on: replica) { [weak self] in self?.answer(number, .snapshot($0)) }
     case .administer(let change):
-      administer(change) { [weak self] in self?.answer(number, .administered($0)) }
+      replica.administer(change) { [weak self] in self?.answer(number, .administered($0)) }
     }
   }
 
@@ -238,33 +238,6 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     read(.position) { result in
       handler(result.map { if case .position(let index) = $0 { request.from ?? index + 1 } else { 1 } })
     }
-  }
-
-  private func administer(
-    _ change: Administration, then handler: @escaping (Result<Void, MembershipError>) -> Void
-  ) {
-    let changes: [ConfigurationChange]
-    switch change {
-    case .transfer(nil): return handler(replica.beginTransfer(to: nil))
-    case .transfer(let name?):
-      guard let id = id(of: name) else { return handler(.failure(.unknownMember)) }
-      return handler(replica.beginTransfer(to: id))
-    case .add(let address): return handler(replica.beginPermission(at: address))
-    case .replace(let name, let place):
-      guard let id = replica.departingMember(named: name) else { return handler(.failure(.unknownMember)) }
-      return replica.replaceMember(id, at: place, then: handler)
-    case .leases(let isOn): changes = [.useLeaseReads(isOn)]
-    case .remove(let name): changes = replica.departingMember(named: name).map { [.remove($0)] } ?? []
-    case .promote(let name): changes = id(of: name).map { [.promote($0)] } ?? []
-    case .demote(let name): changes = replica.departingMember(named: name).map { [.demote($0)] } ?? []
-    }
-    guard !changes.isEmpty else { return handler(.failure(.unknownMember)) }
-    replica.changeMembers(changes, within: nil, then: handler)
-  }
-
-  func id(of name: String) -> NodeID? {
-    let members = replica.currentStatus.members.filter { $0.address == name || $0.id.description == name }
-    return (members.first(where: \.isReachable) ?? members.first)?.id
   }
 
   func answer(_ number: UInt64, _ answer: ClientAnswer) {

@@ -10,7 +10,6 @@ extension JSONRequest.Field {
   static let ifVersion = Bytes(#""if_version""#.utf8)
   static let by = Bytes(#""by""#.utf8)
   static let ops = Bytes(#""ops""#.utf8)
-  static let consistency = Bytes(#""consistency""#.utf8)
   static let prefix = Bytes(#""prefix""#.utf8)
   static let from = Bytes(#""from""#.utf8)
   static let to = Bytes(#""to""#.utf8)
@@ -194,13 +193,7 @@ extension FieldReader {
 
   /// Returns the operation for a query with the consistency that the request asks for.
   func reading(_ query: KeyValueQuery) throws(RequestRefusal) -> ClientOperation {
-    guard let range = document.value(of: JSONRequest.Field.consistency) else { return .read(query) }
-    switch document.text[range].keyword {
-    case #""linearizable""#, #""lease""#: return .read(query)
-    case #""stale""#: return .readStale(query)
-    default:
-      throw refusal(.badConsistency, "a 'consistency' is linearizable, lease or stale")
-    }
+    try isStale() ? .readStale(query) : .read(query)
   }
 
   func page() throws(RequestRefusal) -> PageQuery {

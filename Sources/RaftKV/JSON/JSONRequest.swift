@@ -57,24 +57,6 @@ extension JSONDocument {
   static let memberBytes = MemoryLayout<Member>.stride
 }
 
-/// A change that an operator makes to a cluster. Members are named by address or id.
-package enum Administration: Hashable, Sendable {
-  /// Lets a new node join at an address.
-  case add(String)
-  /// Removes a member.
-  case remove(String)
-  /// Promotes a learner that has caught up to a voter.
-  case promote(String)
-  /// Demotes a voter to a learner.
-  case demote(String)
-  /// Replaces a member with the node at an address.
-  case replace(String, with: String)
-  /// Transfers leadership to a member; nil for the best candidate.
-  case transfer(String?)
-  /// Turns lease reads on or off.
-  case leases(Bool)
-}
-
 /// A request of the JSON protocol that has passed all checks.
 struct JSONRequest: Hashable, Sendable {
   enum Kind: String, Hashable, Sendable, CaseIterable {
@@ -117,13 +99,10 @@ struct JSONRequest: Hashable, Sendable {
     static let namespace = Bytes(#""namespace""#.utf8)
     static let keep = Bytes(#""keep""#.utf8)
     static let action = Bytes(#""action""#.utf8)
-    static let addr = Bytes(#""addr""#.utf8)
-    static let with = Bytes(#""with""#.utf8)
     static let session = Bytes(#""session""#.utf8)
     static let seq = Bytes(#""seq""#.utf8)
     static let acked = Bytes(#""acked""#.utf8)
     static let close = Bytes(#""close""#.utf8)
-    static let payload = Bytes(#""payload""#.utf8)
   }
 
   static let defaultNamespace = Bytes("default".utf8)
@@ -173,16 +152,12 @@ struct JSONRequest: Hashable, Sendable {
 }
 
 /// Reads the fields of a request, and attributes errors to its type.
-struct FieldReader {
+struct FieldReader: RequestFields {
   let document: JSONDocument
   let options: JSONProtocolOptions
   var type = RequestRefusal.unknownType
   /// The namespace for requests that don't name one.
   var defaultNamespace = JSONRequest.defaultNamespace
-
-  func refusal(_ code: RequestRefusal.Code, _ message: String) -> RequestRefusal {
-    RequestRefusal(code, message, type: type)
-  }
 
   func operation(of kind: JSONRequest.Kind) throws(RequestRefusal) -> ClientOperation {
     switch kind {
@@ -218,13 +193,13 @@ struct FieldReader {
     case .member:
       return .administer(try administration())
     case .transfer:
-      return .administer(.transfer(try text(of: JSONRequest.Field.addr, isRequired: false)))
+      return .administer(try transfer())
     case .session:
       return .session(closing: try number(of: JSONRequest.Field.close))
     case .snapshot:
       return .snapshot(try SnapshotRequest(document, type: type))
     case .addPeer:
-      let payload = try text(of: JSONRequest.Field.payload, isRequired: true) ?? ""
+      let payload = try text(of: "payload", isRequired: true) ?? ""
       do {
         _ = try Endpoint(payload)
       } catch {
@@ -270,42 +245,6 @@ struct FieldReader {
         "\(String(decoding: name, as: UTF8.self)) is a whole number from 0 to 9007199254740991")
     }
     return value
-  }
-
-  private func administration() throws(RequestRefusal) -> Administration {
-    let member = try text(of: JSONRequest.Field.addr, isRequired: true) ?? ""
-    switch try text(of: JSONRequest.Field.action, isRequired: true) {
-    case "add": return .add(try address(member, in: "addr"))
-    case "remove": return .remove(member)
-    case "promote": return .promote(member)
-    case "demote": return .demote(member)
-    case "replace":
-      let place = try text(of: JSONRequest.Field.with, isRequired: true) ?? ""
-      return .replace(member, with: try address(place, in: "with"))
-    default: throw refusal(.badAction, "an 'action' is add, remove, promote, demote or replace")
-    }
-  }
-
-  private func address(_ text: String, in field: String) throws(RequestRefusal) -> String {
-    do {
-      return try Endpoint(text).description
-    } catch {
-      throw refusal(.badAction, "'\(field)' is the address of a node, host:port: \(error)")
-    }
-  }
-
-  /// Reads a short text field.
-  private func text(of name: Bytes, isRequired: Bool) throws(RequestRefusal) -> String? {
-    guard let range = document.value(of: name) else {
-      guard isRequired else { return nil }
-      throw refusal(.badAction, "the request has no \(String(decoding: name, as: UTF8.self))")
-    }
-    guard document.kind(of: range) == .string, let text = document.decodedString(at: range), text.count <= 256
-    else {
-      throw refusal(
-        .badAction, "\(String(decoding: name, as: UTF8.self)) is a string of at most 256 bytes")
-    }
-    return String(decoding: text, as: UTF8.self)
   }
 
   func key() throws(RequestRefusal) -> Bytes {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 import struct RaftSystem.ByteFiller
 

@@ -10,6 +10,8 @@ package enum OperationKind: UInt8, Sendable {
   case closeSession = 3
   /// Carries a part of a large command. The last part runs it.
   case part = 4
+  /// Changes the backup state that the replica keeps. The state machine never sees it.
+  case backup = 5
 }
 
 /// The origin of a node's batches. Their numbers start at 1 in every term.
@@ -123,7 +125,7 @@ package struct BatchReader: Sendable {
 
   private static func kind(_ byte: UInt8) throws(MalformedBytes) -> OperationKind {
     guard let kind = OperationKind(rawValue: byte) else {
-      throw MalformedBytes("an operation kind is 1 to 4", offset: 1)
+      throw MalformedBytes("an operation kind is 1 to 5", offset: 1)
     }
     return kind
   }

@@ -400,6 +400,7 @@ extension Applier.Effect {
         ?? .failure(.unknown(.unreadable))
     case .opened(let session): .success(.opened(session))
     case .closed: .success(.closed)
+    case .backup: .success(.configured)
     case .sessionExpired: .failure(.unknown(.sessionExpired))
     case .part, .unreadable: .failure(.notExecuted(.unreadable))
     }

@@ -212,6 +212,9 @@ extension DriverCore {
     do {
       while let operation = try batch.next() {
         guard operation.kind != .command || isReadable(operation.command) else { return false }
+        if operation.kind == .backup {
+          _ = try BackupTable.change(in: operation.command, at: node.configuration.level)
+        }
         guard operation.kind == .part else { continue }
         guard node.configuration.level >= FeatureLevel.ofChains else { return false }
         _ = try ChainPart(operation.command)

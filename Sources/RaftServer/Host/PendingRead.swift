@@ -6,9 +6,11 @@ class PendingRead {
   final var clients = 0
   /// Whether the handler needs the machine to be still in the state that answered, so that no view will do.
   final var followsChanges = false
+  /// The handler of a caller that has no query, and only waits until the state is current.
+  final var whenCurrent: ((Result<Void, ReplicaError>) -> Void)?
 
   /// Tells the caller why the read didn't run.
-  func fail(_ error: ReplicaError) {}
+  func fail(_ error: ReplicaError) { whenCurrent?(.failure(error)) }
 }
 
 /// A caller that waits for the answer to a query.

@@ -74,7 +74,9 @@ extension DiskQueue {
 
 extension ReplicaHost {
   /// Takes a copy of the state and holds it.
-  func holdSnapshot(then handler: @escaping HeldSnapshots.TakenHandler) {
+  ///
+  /// - Parameter isLabelled: Whether the copy begins with a ``SnapshotLabel``.
+  func holdSnapshot(isLabelled: Bool = false, then handler: @escaping HeldSnapshots.TakenHandler) {
     loop.preconditionOnLoop()
     guard !isDraining, running?.driver.isWithdrawn == false, let cluster = identity.cluster else {
       return handler(.failure(.notExecuted(isStopped || isDraining ? .stopping : .notReady)))
@@ -85,14 +87,20 @@ extension ReplicaHost {
     }
     let isWhole = !isMachineBusy && running?.driver.applier.isBetweenEntries == true
     guard isWhole || !isMachineBusy && running?.driver.core.applyingThrough == nil else {
-      return whenMachineIsFree { [self] in holdSnapshot(then: handler) }
+      return whenMachineIsFree { [self] in holdSnapshot(isLabelled: isLabelled, then: handler) }
     }
     guard isWhole, !held.isFull, let state = withDriver({ $0.frozenState() }) ?? nil else {
       return handler(.failure(.notExecuted(.busy)))
     }
     let number = held.nextNumber()
     held.takers[number] = handler
-    disk.hold(state.write) { [weak self] in self?.didHold($0, of: cluster, number) }
+    let label = isLabelled ? running.map { SnapshotLabel(of: $0.driver.applier).encoded() } : nil
+    disk.hold { [write = state.write] draft throws(StoreError) in
+      if let label { try draft.add(label) }
+      return try write(draft)
+    } then: { [weak self] in
+      self?.didHold($0, of: cluster, number)
+    }
   }
 
   private func didHold(_ result: Result<Snapshot, StoreError>, of cluster: ClusterID, _ number: UInt64) {

@@ -59,6 +59,8 @@ extension ReplicaHost {
     var now = begin
     while let action = running.driver.takeReadAction(after: usesMachine ? (now - begin) / 1_000_000 : .max) {
       switch action {
+      case .answer(let ticket) where readers[ticket]?.whenCurrent != nil:
+        endWait(ticket, in: running, at: now)
       case .answer(let ticket): answer(ticket, in: running, at: now)
       case .answerOnView(let ticket): answerOnView(ticket, in: running)
       case .fail(let ticket, let error): readers.remove(ticket)?.fail(error)

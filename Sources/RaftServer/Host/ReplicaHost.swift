@@ -64,6 +64,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// Copies of the state that callers have requested.
   var held = HeldSnapshots()
   var heldTimer: LoopTimer?
+  let ownBackups = Machine.knownBackups
+  var isTestingBackups = false
 
   /// The handler to call when the state machine has changed; see ReplicaHost+Freshness.swift.
   var whenApplied: (() -> Void)?

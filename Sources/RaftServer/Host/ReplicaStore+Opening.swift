@@ -11,7 +11,7 @@ extension ReplicaStore {
     }
   }
 
-  private static func openVolume<Machine: StateMachine>(
+  static func openVolume<Machine: StateMachine>(
     _ options: VolumeOptions, for machine: Machine.Type
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     let store = try Volume.open(options, keepsState: machine is any StoredStateMachine.Type)

@@ -9,6 +9,8 @@ final class Running<Machine: StateMachine> {
   /// The earliest time to copy the costly parts of the summary again, in milliseconds, and whether they have changed.
   var nextRareSummary: UInt64 = 0
   var isRareSummaryOld = true
+  /// The backup state when it was last read, for the time in which the machine is busy.
+  var backups: BackupState?
 
   init(_ driver: Driver<Machine>) {
     self.driver = driver

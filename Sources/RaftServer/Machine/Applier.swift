@@ -6,6 +6,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package private(set) var machine: Machine
   private var sessions: SessionTable
   private(set) var chains = ChainTable()
+  var backups = BackupTable()
   /// The last entry that has been applied completely.
   package private(set) var last = EntryID.zero
   /// The remaining operations of the entry being applied; nil between entries.
@@ -38,6 +39,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case opened(UInt64)
     /// A session was closed.
     case closed
+    /// A change of the backup state was applied, or was outdated.
+    case backup
     /// The session doesn't exist, so nothing ran.
     case sessionExpired
     /// A part of a large command ran nothing. If it was the last one, others were missing.
@@ -133,6 +136,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
       revision = next
       sessions.open(revision.number, for: operation.stamp.owner, at: index)
       return .opened(revision.number)
+    case .backup:
+      backups.apply(try BackupTable.change(in: operation.command, at: level), as: next, at: time, in: state)
+      revision = next
+      return .backup
     case .closeSession:
       sessions.close(operation.stamp)
       return .closed
@@ -200,6 +207,8 @@ extension Applier {
   private static var revisionFlag: UInt8 { 0x80 }
   /// Another flag in that byte. If it is set, the parts of large commands follow the sessions.
   private static var chainsFlag: UInt8 { 0x40 }
+  /// A flag in the revision. If it is set, the backup state comes before the machine.
+  private static var backupsFlag: UInt64 { 1 << 63 }
 
   /// Writes everything that later entries depend on: the level, the last applied entry, the time, the
   /// sessions, and the machine. The level comes first because it determines which versions can read the rest.
@@ -208,9 +217,10 @@ extension Applier {
     writer.write(raw: level | Self.revisionFlag | (chains.isEmpty ? 0 : Self.chainsFlag))
     writer.write(last)
     writer.write(time)
-    writer.write(revision.number)
+    writer.write(revision.number | (backups.current == nil ? 0 : Self.backupsFlag))
     sessions.encode(into: &writer)
     if !chains.isEmpty { chains.encode(into: &writer) }
+    if let backups = backups.current { writer.write(backups) }
     machine.snapshot(into: &writer)
   }
 
@@ -243,14 +253,16 @@ extension Applier {
       throw MalformedBytes("a snapshot of entry \(self.last) in the place of one of entry \(last)", offset: 1)
     }
     time = try reader.read()
-    revision = Revision(
-      mark & Self.revisionFlag == 0 ? last.index.rawValue : try reader.read(UInt64.self))
+    let number = mark & Self.revisionFlag == 0 ? last.index.rawValue : try reader.read(UInt64.self)
+    let hasBackups = level >= FeatureLevel.ofReplicaBackups && number & Self.backupsFlag != 0
+    revision = Revision(hasBackups ? number - Self.backupsFlag : number)
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber else {
       throw MalformedBytes(
         "a snapshot of entry \(last) at time \(time), which no cluster can reach", offset: 1)
     }
     try sessions.restore(from: &reader, last: last.index)
     if mark & Self.chainsFlag != 0 { try chains.restore(from: &reader, in: state) }
+    if hasBackups { backups.set(try reader.read(), in: state) }
     try machine.restore(from: &reader)
     machine.resume(after: revision.number)
     Machine.makeKnownShortcuts()?.resume(&machine, at: level)
@@ -281,6 +293,7 @@ extension Applier {
         try reader.expectEnd()
         try readSessions(from: state)
         try chains.load(from: state)
+        try backups.load(from: state)
       } catch {
         throw .corrupt("the record of how far the state has come is damaged: \(error)")
       }

@@ -109,6 +109,12 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// a cluster together, the setting of the one with the lowest address applies. To change it later, use
   /// `ConfigurationChange.useLeaseReads`. Default false.
   public var foundsWithLeaseReads = false
+  /// Whether the replica's address answers the `raftnode` commands, and serves the status page, `/metrics` and the health
+  /// routes. The replica then also makes scheduled backups. Must be the same on all nodes. Default false.
+  ///
+  /// Without `security`, anyone who reaches the address can copy the state and change the members. See
+  /// <doc:OperatingYourCluster>.
+  public var servesOperators = false
   /// The seed for all random choices; nil takes one from the system. A fixed seed is meant for tests.
   public var seed: UInt64?
 

@@ -174,6 +174,22 @@ final class SnapshotSource: @unchecked Sendable {
   }
 }
 
+extension SnapshotReader {
+  /// Copies all remaining bytes, in chunks.
+  mutating func copyRest(into output: inout SnapshotWriter) {
+    output.write(raw: (try? reader.readRaw(reader.remaining)) ?? [])
+    while !output.isAbandoned, let piece = source?.next() { output.write(raw: piece) }
+    if let failure = source?.failure { output.fail("\(failure)") }
+  }
+}
+
+extension SnapshotWriter {
+  fileprivate mutating func write(raw bytes: Bytes) {
+    writer.writeRaw(bytes)
+    finish()
+  }
+}
+
 extension StateMachine {
   /// Returns the whole state in the encoding of a snapshot.
   package func snapshotBytes() -> Bytes {

@@ -65,6 +65,12 @@ public final class Replica<Machine: StateMachine>: Sendable {
         faults: ["\(peers.count) peers are given; a cluster has at most \(Configuration.memberLimit) members"]
       )
     }
+    // That way in would bypass the rights of users.
+    guard !options.servesOperators || Machine.knownBackups == nil else {
+      throw ReplicaOptionsError(faults: [
+        "servesOperators is for your own machine; this one has ClientPort for that"
+      ])
+    }
     let loop = EventLoop()
     let start = loop.milliseconds
     guard let version = UInt32(exactly: Machine.version), version >= 1 else {
@@ -120,7 +126,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
         do {
           try host.start(
             on: endpoint, security: security,
-            accept: clients.map { clients in { [unowned self] in clients(self, $0, $1) } })
+            accept: addingOperators(
+              to: clients.map { clients in { [unowned self] in clients(self, $0, $1) } }))
           host.resume(opened, since: start)
           done.resume()
         } catch {

@@ -12,13 +12,47 @@ package enum RestoredVolume {
   ///   - path: The folder.
   ///   - last: The last entry reflected in the state.
   ///   - identity: The node's identity in the new cluster.
+  ///   - version: The version of the state machine.
+  ///   - open: Opens the folder, if the machine needs that done in its own way.
   ///   - fill: Writes the state, and returns its feature level. Counter-example to starting at level 1: the level
   ///     rises only after a check of all data, and until then the node refuses most commands.
   /// - Throws: ``VolumeRefusal``.
   package static func make(
-    at path: String, last: EntryID, _ identity: NodeIdentity,
+    at path: String, last: EntryID, _ identity: NodeIdentity, version: UInt32 = 1,
+    open: ((VolumeOptions) throws(StoreError) -> DurableStore<RocksBackend>)? = nil,
     _ fill: (MachineState) throws(StoreError) -> UInt8
   ) throws(VolumeRefusal) {
+    try inEmptyFolder(path) { () throws(StoreError) in
+      let options = VolumeOptions(path: path)
+      var store = if let open { try open(options) } else { try Volume.open(options, keepsState: true) }
+      guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
+      let configuration = try configuration(of: identity, at: last, level: try fill(state), version: version)
+      try state.flush()
+      try store.setIdentity(identity)
+      try store.found(emptyLog(after: last, configuration))
+    }
+  }
+
+  /// Does the same for a machine that starts from a snapshot. Here the identity comes last, because no node starts from a
+  /// log without one.
+  package static func make(
+    at path: String, last: EntryID, _ identity: NodeIdentity, level: UInt8, version: UInt32,
+    _ write: (SnapshotDraft, IndexedConfiguration) throws(StoreError) -> Snapshot
+  ) throws(VolumeRefusal) {
+    try inEmptyFolder(path) { () throws(StoreError) in
+      var store = try Volume.open(VolumeOptions(path: path))
+      guard try store.recover() == nil else { throw .notEmpty }
+      let configuration = try configuration(of: identity, at: last, level: level, version: version)
+      try store.found(emptyLog(after: last, configuration))
+      let draft = store.beginSnapshot()
+      try store.save(try write(draft, configuration), draft)
+      try store.setIdentity(identity)
+    }
+  }
+
+  private static func inEmptyFolder(_ path: String, _ write: () throws(StoreError) -> Void)
+    throws(VolumeRefusal)
+  {
     if VolumeFolder.isFolder(path) {
       let names: [String]
       do throws(StoreError) { names = try VolumeFolder.names(in: path) } catch { throw .failed("\(error)") }
@@ -27,7 +61,7 @@ package enum RestoredVolume {
       }
     }
     do throws(StoreError) {
-      try write(to: path, last, identity, fill)
+      try write()
     } catch {
       switch error {
       case .corrupt(let reason): throw .unfit(reason)
@@ -36,27 +70,24 @@ package enum RestoredVolume {
     }
   }
 
-  private static func write(
-    to path: String, _ last: EntryID, _ identity: NodeIdentity,
-    _ fill: (MachineState) throws(StoreError) -> UInt8
-  ) throws(StoreError) {
-    var store = try Volume.open(VolumeOptions(path: path), keepsState: true)
-    guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
-    let level = try fill(state)
-    let configuration: Configuration
+  private static func configuration(
+    of identity: NodeIdentity, at last: EntryID, level: UInt8, version: UInt32
+  ) throws(StoreError) -> IndexedConfiguration {
     do throws(ConfigurationError) {
-      configuration = try Configuration(
+      let alone = try Configuration(
         members: [Member(id: identity.node, address: identity.address, store: .durable)],
         voters: [identity.node], level: level)
+      return IndexedConfiguration(index: last.index, configuration: alone.raisingMachineVersion(to: version))
     } catch {
       throw .failed("\(error)")
     }
-    try state.flush()
-    try store.setIdentity(identity)
-    try store.found(
-      RecoveredState(
-        hardState: HardState(term: last.term, votedFor: nil), base: last,
-        baseConfiguration: IndexedConfiguration(index: last.index, configuration: configuration),
-        entries: [], commitIndex: last.index, appliedIndex: last.index))
+  }
+
+  private static func emptyLog(after last: EntryID, _ configuration: IndexedConfiguration) -> RecoveredState<
+    Bytes
+  > {
+    RecoveredState(
+      hardState: HardState(term: last.term, votedFor: nil), base: last, baseConfiguration: configuration,
+      entries: [], commitIndex: last.index, appliedIndex: last.index)
   }
 }

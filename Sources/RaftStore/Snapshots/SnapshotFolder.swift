@@ -214,12 +214,12 @@ struct SnapshotFileList: Hashable, Sendable, ByteCodable {
 }
 
 /// A file that is open for reading.
-final class OpenedFile {
+package final class OpenedFile {
   let name: String
   private let path: String
   private let descriptor: Int32
 
-  init(_ name: String, in folder: String) throws(StoreError) {
+  package init(_ name: String, in folder: String) throws(StoreError) {
     self.name = name
     path = "\(folder)/\(name)"
     descriptor = open(path, O_RDONLY | O_CLOEXEC)
@@ -230,7 +230,7 @@ final class OpenedFile {
 
   deinit { close(descriptor) }
 
-  func size() throws(StoreError) -> UInt64 {
+  package func size() throws(StoreError) -> UInt64 {
     var status = stat()
     guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
       throw .failed("\(path) is no file that can be read")
@@ -238,7 +238,7 @@ final class OpenedFile {
     return UInt64(status.st_size)
   }
 
-  func read(from offset: UInt64, _ count: Int) throws(StoreError) -> Bytes {
+  package func read(from offset: UInt64, _ count: Int) throws(StoreError) -> Bytes {
     var failure: StoreError?
     let bytes = Bytes(unsafeUninitializedCapacity: count) { buffer, filled in
       while filled < count {

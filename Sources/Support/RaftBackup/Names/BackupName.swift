@@ -4,7 +4,8 @@ import RaftCore
 ///
 /// Names sort by time, keep clusters in a shared bucket apart, and avoid any character that object stores
 /// sign differently. The time and index belong to the log entry that began the run, not to the data. If
-/// another node repeats the run, the name is therefore the same, and one object replaces the other.
+/// another node repeats the run, the name is therefore the same, and one object replaces the other. Only an attempt after a
+/// reported failure has its own time.
 ///
 /// Counter-example to naming an object by its contents: a node is cut off while it uploads. Another node
 /// repeats the run, both finish, and the bucket has two backups from one run.

@@ -74,12 +74,25 @@ struct BackupCommand: ParsableCommand {
         let reply = try node.ask(NodeRequest("backup", [("action", "off")]))
         return node.show(reply, "backups are no longer scheduled; existing ones are kept")
       }
+      warnOfUnusableFolder()
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", Self.seconds(every) ?? 0)
       request.add("copies", UInt64(keep))
       node.show(
         try node.ask(request),
         "backing up to \(place) now, and every \(every), keeping the last \(keep); see raftnode backup")
+    }
+
+    /// Tests a folder from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
+    private func warnOfUnusableFolder() {
+      guard case .folder? = try? BackupAddress(place) else { return }
+      do throws(NodeError) {
+        let request = NodeRequest("backup", [("action", "test"), ("to", place)])
+        _ = try NodeLink.ask(request, anyOf: node.addresses, seconds: min(node.patience, 3))
+      } catch {
+        guard case .refused(let failure) = error, failure.code == "bad_backup" else { return }
+        StandardError.write("raftnode: warning: the test of the folder failed: \(failure.message)")
+      }
     }
   }
 

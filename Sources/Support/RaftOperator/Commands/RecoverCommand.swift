@@ -54,9 +54,7 @@ struct RecoverCommand: OperatorCommand {
           : "raftnode: \(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; "))")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
-    let new = NodeIdentity(
-      node: NodeID(.random(in: 1 ... .max)), cluster: ClusterID(.random(in: 1 ... .max)),
-      address: endpoint ?? known.address)
+    let new = NodeIdentity(foundingAt: endpoint ?? known.address)
     if !json {
       print(report.text)
       print(Self.warning(report, known, new, last: last))
@@ -76,7 +74,7 @@ struct RecoverCommand: OperatorCommand {
     print(
       """
       done: entry \(entry) makes \(new.node) the only voter of cluster \(new.cluster.map { "\($0)" } ?? "")
-      \(StartAdvice.text(address: new.address, volume: volume))
+      \(StartAdvice.text(address: new.address, for: report))
       """)
   }
 

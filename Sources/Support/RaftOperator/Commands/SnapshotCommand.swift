@@ -57,11 +57,11 @@ struct SnapshotCommand: ParsableCommand {
       let copy = try FetchedBackup(source, beside: volume)
       defer { copy.remove() }
       let file = copy.file
-      let identity = NodeIdentity(
-        node: NodeID(.random(in: 1 ... .max)), cluster: ClusterID(.random(in: 1 ... .max)), address: address)
+      let identity = NodeIdentity(foundingAt: address)
       // This detects a damaged file before there is a directory.
       let head = try SnapshotCommand.verified(file)
-      if let place = try fill(from: head, identity, file) {
+      let saved = try SavedSnapshot(file: file)
+      if let place = try fill(from: saved, identity) {
         let resume = Words.command("raftnode", "backup", "now", "--ip", address)
         StandardError.write("raftnode: backups to \(place) are paused; to resume them: \(resume)")
       }
@@ -78,28 +78,27 @@ struct SnapshotCommand: ParsableCommand {
             "id": "\(identity.node)", "cluster": identity.cluster.map { "\($0)" } ?? "",
           ]))
       }
+      let content =
+        saved.label == nil ? "\(report.stateKeys) records" : "the state of a program's own machine"
       print(
         """
-        done: \(volume) holds \(report.stateKeys) records, up to entry \(head.last), for cluster \
+        done: \(volume) holds \(content), up to entry \(head.last), for cluster \
         \(identity.cluster.map { "\($0)" } ?? "")
-        \(StartAdvice.text(address: address, volume: volume))
+        \(StartAdvice.text(address: address, for: report))
         """)
     }
 
     /// Creates the directory, and returns the place of the backups that are paused in it.
-    private func fill(from head: SnapshotFile.Head, _ identity: NodeIdentity, _ file: String) throws
-      -> String?
-    {
-      typealias NodeApplier = Applier<KeyValueMachine>
-      let reader = try SnapshotFileReader(file)
-      let blank = NodeApplier(KeyValueMachine(), options: ReplicaOptions())
-      var paused: String?
-      try RestoredVolume.make(at: volume, last: head.last, identity) { state throws(StoreError) in
-        let level = try NodeApplier.restore(reader, into: state, blank: blank)
-        paused = BackupState.pause(in: state)?.place
-        return level
+    private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeRefusal) -> String? {
+      guard let label = saved.label else {
+        return try saved.restore(KeyValueMachine(), into: volume, as: identity)?.place
       }
-      return paused
+      guard !label.keepsState else {
+        throw .unfit(
+          "\(source) is of a program whose machine stores its own state, so only that program can fill a directory; "
+            + "let it call Replica.restore with the file")
+      }
+      return try saved.restore(UnknownMachine(), into: volume, as: identity)?.place
     }
   }
 
@@ -110,10 +109,13 @@ struct SnapshotCommand: ParsableCommand {
     defer { line.end() }
     let head = try SnapshotFile.verify(file) { line.tell("reading \(file): \($0) of \($1) bytes") }
     line.tell("checking the values in \(file)")
-    let blank = Applier(KeyValueMachine(backend: .blank), options: ReplicaOptions())
-    let reader = try SnapshotFileReader(file)
+    let saved = try SavedSnapshot(file: file)
     do throws(StoreError) {
-      try Applier.check(reader, blank: blank)
+      if saved.label == nil {
+        try saved.check(with: KeyValueMachine(backend: .blank))
+      } else {
+        try saved.check(with: UnknownMachine())
+      }
     } catch {
       throw .unfit("\(file) is not a snapshot that a node can start from: \(error)")
     }

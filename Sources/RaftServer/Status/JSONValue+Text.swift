@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftJSON
 
 extension JSONValue {
   /// Parses a text. Returns nil if one of its strings isn't valid Unicode because it has half of a surrogate
@@ -97,7 +97,7 @@ extension JSONValue {
 
 extension JSONWriter {
   /// Appends a value.
-  mutating func write(_ value: JSONValue) {
+  package mutating func write(_ value: JSONValue) {
     switch value {
     case .null: write(raw: "null")
     case .bool(let value): write(value)
@@ -114,5 +114,16 @@ extension JSONWriter {
       }
       write(raw: "}")
     }
+  }
+
+  package mutating func writeList<Element>(
+    _ elements: [Element], _ body: (inout JSONWriter, Element) -> Void
+  ) {
+    write(raw: "[")
+    for (position, element) in elements.enumerated() {
+      if position > 0 { write(raw: ",") }
+      body(&self, element)
+    }
+    write(raw: "]")
   }
 }

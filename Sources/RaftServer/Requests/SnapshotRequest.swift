@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftJSON
 
 /// A request about snapshots of all data.
 package enum SnapshotRequest: Hashable, Sendable {
@@ -24,7 +24,7 @@ extension SnapshotRequest {
   private static let offset = Bytes(#""offset""#.utf8)
 
   /// Reads the fields of a request.
-  init(_ document: JSONDocument, type: Bytes) throws(RequestRefusal) {
+  package init(_ document: JSONDocument, type: Bytes) throws(RequestRefusal) {
     let (id, offset) = (document.value(of: Self.id), document.value(of: Self.offset))
     if id == nil, offset == nil {
       self = .take
@@ -48,8 +48,8 @@ extension SnapshotRequest {
 
   /// Runs the request. Call this on the replica's loop, which also runs the completion handler. A snapshot
   /// includes everything committed before the request.
-  func carryOut(
-    on replica: KeyValueReplica, then handler: @escaping (Result<SnapshotReply, ReplicaError>) -> Void
+  package func carryOut(
+    on replica: any OperatedReplica, then handler: @escaping (Result<SnapshotReply, ReplicaError>) -> Void
   ) {
     switch self {
     case .take:
@@ -63,10 +63,11 @@ extension SnapshotRequest {
 }
 
 extension JSONWriter {
-  /// Writes a successful reply to a request about snapshots.
-  mutating func write(_ reply: SnapshotReply) {
+  /// Writes the reply to a request about snapshots.
+  package mutating func write(_ reply: Result<SnapshotReply, ReplicaError>) {
     switch reply {
-    case .taken(let copy):
+    case .failure(let error): write(error, type: "snapshot")
+    case .success(.taken(let copy)):
       write(raw: #"{"type":"snapshot","data":{"id":"#)
       write(String(copy.id, radix: 16))
       write(raw: #","bytes":"#)
@@ -78,7 +79,7 @@ extension JSONWriter {
       write(raw: #","cluster":"#)
       write(copy.cluster.description)
       write(raw: "}}")
-    case .piece(let id, let offset, let bytes):
+    case .success(.piece(let id, let offset, let bytes)):
       write(raw: #"{"type":"snapshot","data":{"id":"#)
       write(String(id, radix: 16))
       write(raw: #","offset":"#)
@@ -88,7 +89,7 @@ extension JSONWriter {
       write(raw: #","piece":""#)
       write(raw: bytes.base64)
       write(raw: "\"}}")
-    case .unknown:
+    case .success(.unknown):
       writeError(
         type: Bytes(#""snapshot""#.utf8), code: "no_snapshot",
         message: "the node holds no snapshot of this id, or not any more; take another one",

@@ -1,6 +1,5 @@
 import RaftBackup
 import RaftCore
-import RaftServer
 
 extension BackupState {
   /// The time without a message from a node after which the leader considers it dead, in milliseconds.

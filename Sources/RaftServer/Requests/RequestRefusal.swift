@@ -1,9 +1,10 @@
 import RaftCore
+import RaftJSON
 
 /// An error for a request that was rejected up front. No part of the request was, or will be, executed.
-struct RequestRefusal: Error, Hashable, Sendable {
+package struct RequestRefusal: Error, Hashable, Sendable {
   /// The error code for programs. Clients see the raw value.
-  enum Code: String, Hashable, Sendable, CaseIterable {
+  package enum Code: String, Hashable, Sendable, CaseIterable {
     /// The bytes aren't valid JSON. The connection closes, because the start of the next request is unknown.
     case malformedJSON = "bad_json"
     /// The JSON isn't an object. The connection closes.
@@ -95,21 +96,28 @@ struct RequestRefusal: Error, Hashable, Sendable {
     case incomplete
   }
 
-  static let loginRequired =
+  package static let loginRequired =
     "this needs a login: send \"auth\":[user,password] with the request, or a login before it"
-  static let forbidden = "this user may not do that"
+  package static let forbidden = "this user may not do that"
+  /// The error of a node that is outvoted or being repaired.
+  package static let withdrawn = RequestRefusal(
+    .notReady,
+    "this node's data differs from the others', or is being repaired; use another node, and see raftnode status"
+  )
+  package static let noSchedule = RequestRefusal(
+    .badBackup, "there is no schedule: first run 'raftnode backup schedule'")
 
-  let code: Code
+  package let code: Code
   /// The error message for people.
-  let message: String
+  package let message: String
   /// The request's type as JSON text.
-  var type: Bytes
+  package var type: Bytes
 
   /// The answer's type if the request's type is unknown.
-  static let unknownType = Bytes(#""error""#.utf8)
+  package static let unknownType = Bytes(#""error""#.utf8)
 
   /// Creates the error for a connection that the node closes.
-  init(closing refusal: ClientRefusal) {
+  package init(closing refusal: ClientRefusal) {
     switch refusal {
     case .tooManyClients: self.init(.tooManyConnections, refusal.reason)
     case .plainText: self.init(.tlsRequired, refusal.reason)
@@ -117,14 +125,14 @@ struct RequestRefusal: Error, Hashable, Sendable {
     }
   }
 
-  init(_ code: Code, _ message: String, type: Bytes = Self.unknownType) {
+  package init(_ code: Code, _ message: String, type: Bytes = Self.unknownType) {
     self.code = code
     self.message = message
     self.type = type
   }
 
   /// The line to send to the client.
-  var line: Bytes {
+  package var line: Bytes {
     var writer = JSONWriter()
     writer.write(self)
     writer.write(raw: "\n")
@@ -132,7 +140,7 @@ struct RequestRefusal: Error, Hashable, Sendable {
   }
 
   /// Creates the error for bytes that aren't a valid request.
-  init(_ error: JSONError) {
+  package init(_ error: JSONError) {
     let code: Code =
       switch error.kind {
       case .malformed: .malformedJSON

@@ -5,7 +5,7 @@ extension Bytes {
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
   /// The bytes in padded base64.
-  var base64: Bytes {
+  package var base64: Bytes {
     let digits = Self.base64Digits
     var text: Bytes = []
     text.reserveCapacity((count + 2) / 3 * 4)

@@ -1,7 +1,6 @@
 import Dispatch
 import RaftBackup
 import RaftCore
-import RaftServer
 import RaftStore
 import RaftTransport
 import Synchronization
@@ -15,7 +14,7 @@ final class BackupWork: @unchecked Sendable {
   /// The number of bytes read for the upload.
   let sentBytes = Atomic<UInt64>(0)
   var copy: HeldSnapshot?
-  private weak let replica: KeyValueReplica?
+  private weak let replica: (any OperatedReplica)?
   let loop: EventLoop
   private let schedule: BackupState.Schedule
   private let address: String
@@ -25,7 +24,8 @@ final class BackupWork: @unchecked Sendable {
   private static var confirmationsMax: Int { 300 }
 
   init(
-    _ replica: KeyValueReplica, _ run: BackupState.Run, _ schedule: BackupState.Schedule, _ name: BackupName,
+    _ replica: any OperatedReplica, _ run: BackupState.Run, _ schedule: BackupState.Schedule,
+    _ name: BackupName,
     _ address: String
   ) {
     (self.replica, loop) = (replica, replica.loop)
@@ -36,8 +36,7 @@ final class BackupWork: @unchecked Sendable {
   ///
   /// - Returns: The result to report to the cluster.
   func perform(_ copy: HeldSnapshot) -> BackupChange {
-    let head = SnapshotFile.Head(
-      last: copy.last, cluster: copy.cluster, bytes: copy.bytes, fingerprint: copy.id, takenAt: run.begin)
+    let head = copy.head(takenAt: run.begin)
     do throws(BackupError) {
       let store = try BackupAddress(schedule.place).open()
       var upload = BackupUpload(name, head, keep: Int(schedule.keep))
@@ -77,8 +76,7 @@ final class BackupWork: @unchecked Sendable {
   /// Confirms that no other node has taken over, so that a slow upload doesn't complete after a newer one.
   private func confirm() throws(BackupError) {
     for _ in 0..<Self.confirmationsMax {
-      if case .success(.backups(let state)) = ask({ $0.read(.backups, .linearizable, within: nil, then: $1) })
-      {
+      if case .success(let state) = ask({ $0.readBackups(then: $1) }) {
         guard state.run?.index == run.index, state.run?.attempt == run.attempt else {
           throw BackupError("another node has taken over")
         }
@@ -92,7 +90,7 @@ final class BackupWork: @unchecked Sendable {
   /// Sends a request to the replica on its loop, and waits for the answer.
   private func ask<Value: Sendable>(
     _ question:
-      @escaping @Sendable (KeyValueReplica, @escaping (Result<Value, ReplicaError>) -> Void) -> Void
+      @escaping @Sendable (any OperatedReplica, @escaping (Result<Value, ReplicaError>) -> Void) -> Void
   ) -> Result<Value, ReplicaError> {
     let answer = BackupAnswer<Value>()
     loop.async { [weak replica] in
@@ -104,16 +102,18 @@ final class BackupWork: @unchecked Sendable {
 }
 
 /// An answer that another thread is waiting for.
-final class BackupAnswer<Value: Sendable>: Sendable {
+package final class BackupAnswer<Value: Sendable>: Sendable {
   private let result = Mutex<Result<Value, ReplicaError>?>(nil)
   private let isGiven = DispatchSemaphore(value: 0)
 
-  func give(_ value: Result<Value, ReplicaError>) {
+  package init() {}
+
+  package func give(_ value: Result<Value, ReplicaError>) {
     result.withLock { $0 = value }
     isGiven.signal()
   }
 
-  func wait() -> Result<Value, ReplicaError> {
+  package func wait() -> Result<Value, ReplicaError> {
     isGiven.wait()
     return result.withLock { $0 } ?? .failure(.notExecuted(.stopping))
   }
@@ -123,5 +123,12 @@ extension DispatchQueue {
   /// Blocks the current thread.
   fileprivate static func pause(seconds: Int) {
     _ = DispatchSemaphore(value: 0).wait(timeout: .now() + .seconds(seconds))
+  }
+}
+
+extension HeldSnapshot {
+  /// Returns the head of a file with this snapshot.
+  func head(takenAt time: UInt64) -> SnapshotFile.Head {
+    SnapshotFile.Head(last: last, cluster: cluster, bytes: bytes, fingerprint: id, takenAt: time)
   }
 }

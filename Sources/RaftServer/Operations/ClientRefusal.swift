@@ -1,6 +1,6 @@
 /// The reason why the node closes the connection of a client that has not violated its protocol. Each protocol has
 /// its own form of it.
-enum ClientRefusal {
+package enum ClientRefusal {
   /// The node has reached its limit of clients.
   case tooManyClients
   /// The connection must be encrypted, but isn't.
@@ -9,7 +9,7 @@ enum ClientRefusal {
   case memory
 
   /// The message for people.
-  var reason: String {
+  package var reason: String {
     switch self {
     case .tooManyClients: "this node has as many clients as it can serve; try another one, or try again later"
     case .plainText: "this node takes encrypted connections only; connect by TLS"

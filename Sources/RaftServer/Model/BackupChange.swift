@@ -1,5 +1,4 @@
 import RaftCore
-import RaftStore
 
 /// A change to the ``BackupState``.
 public enum BackupChange: ByteCodable, Hashable, Sendable {
@@ -63,7 +62,7 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
   }
 
   /// Whether the change comes from an operator, not from a node.
-  var isOfOperator: Bool {
+  package var isOfOperator: Bool {
     switch self {
     case .schedule, .now: true
     case .assign, .progress, .succeed, .fail: false
@@ -74,14 +73,19 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
 extension BackupState {
   /// Applies a change at a revision and a time. All replicas get the same result.
   ///
+  /// - Parameter datesRetries: Whether a backup that has failed gets the time of its next attempt.
   /// - Returns: Whether the change was applied. Reports on replaced runs are ignored.
-  mutating func make(_ change: BackupChange, at index: UInt64, _ time: UInt64) -> Bool {
-    guard apply(change, at: index, time) else { return false }
+  package mutating func make(_ change: BackupChange, at index: UInt64, _ time: UInt64, datesRetries: Bool)
+    -> Bool
+  {
+    guard apply(change, at: index, time, datesRetries: datesRetries) else { return false }
     revision = index
     return true
   }
 
-  private mutating func apply(_ change: BackupChange, at index: UInt64, _ time: UInt64) -> Bool {
+  private mutating func apply(_ change: BackupChange, at index: UInt64, _ time: UInt64, datesRetries: Bool)
+    -> Bool
+  {
     switch change {
     case .schedule(let schedule):
       self.schedule = schedule
@@ -96,6 +100,8 @@ extension BackupState {
       guard let schedule, let next, revision == self.revision else { return false }
       if var current = run, next > time {
         current.attempt &+= 1
+        // A node that only seems dead may still finish its upload, so that backup keeps its name.
+        if datesRetries, current.hasFailed { current.begin = time }
         (current.runner, current.hasFailed, current.reported, current.bytes) = (node, false, time, 0)
         run = current
       } else {
@@ -124,7 +130,7 @@ extension BackupState {
   }
 }
 
-// MARK: - Storage
+// MARK: - Pausing
 
 extension BackupState {
   /// Whether the schedule waits for ``BackupChange/now``. Its next backup is then due at the end of time, which
@@ -135,34 +141,9 @@ extension BackupState {
   ///
   /// Counter-example to continuing: every backup contains its own unfinished run. A trial restore finishes that run
   /// within seconds, and writes into the bucket of the cluster that is still in use.
-  package static func pause(in state: MachineState) -> Schedule? {
-    var reader = ByteReader(state.get(StoredTable.backups.prefix) ?? [])
-    guard var backups = try? BackupState(from: &reader), let schedule = backups.schedule else { return nil }
-    (backups.next, backups.run, backups.failure) = (.max, nil, nil)
-    state.put(backups.encoded(), for: StoredTable.backups.prefix)
+  package mutating func pause() -> Schedule? {
+    guard let schedule else { return nil }
+    (next, run, failure) = (.max, nil, nil)
     return schedule
-  }
-
-  /// Whether a pair of a snapshot is a backup state that this version can read.
-  static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
-    guard key == StoredTable.backups.prefix else { return false }
-    var reader = ByteReader(value)
-    return (try? BackupState(from: &reader)) != nil && (try? reader.expectEnd()) != nil
-  }
-}
-
-extension KeyValueMachine {
-  /// The backup schedule, and the results of backups.
-  var backups: BackupState {
-    guard let record = keyspace.backend.get(StoredTable.backups.prefix) else { return BackupState() }
-    var reader = ByteReader(record)
-    return (try? BackupState(from: &reader)) ?? BackupState()
-  }
-
-  mutating func change(backups change: BackupChange) -> KeyValueOutcome {
-    var state = backups
-    guard state.make(change, at: keyspace.revision, keyspace.time) else { return .changed }
-    keyspace.backend.put(state.encoded(), for: StoredTable.backups.prefix)
-    return .made(version: keyspace.revision, [])
   }
 }

@@ -1,4 +1,3 @@
-import RaftServer
 import RaftTransport
 
 /// Work that follows the changes of a replica's state, at most once in a period. While nothing changes, it runs only
@@ -7,7 +6,7 @@ import RaftTransport
 /// Counter-example to a plain timer: an idle node wakes seventy times a second to find that nothing has changed.
 ///
 /// Confined to the replica's loop.
-final class PacedTask {
+package final class PacedTask {
   private static var idleMilliseconds: UInt64 { 1_000 }
 
   private let loop: EventLoop
@@ -21,17 +20,17 @@ final class PacedTask {
   /// Schedules the first run. The work runs for as long as this object exists.
   ///
   /// - Parameter period: The minimum time between two runs, in milliseconds.
-  init(following replica: KeyValueReplica, period: UInt64, _ work: @escaping () -> Void) {
+  package init(following replica: any OperatedReplica, period: UInt64, _ work: @escaping () -> Void) {
     (loop, self.period, self.work) = (replica.loop, period, work)
     replica.alsoWhenApplied { [weak self] in self?.runSoon() }
     runSoon()
   }
 
   /// Runs the work as soon as the period allows.
-  func runSoon() { run(by: 0) }
+  package func runSoon() { run(by: 0) }
 
   /// Runs the work no later than at a time of the loop, if the period allows.
-  func run(by deadline: UInt64) {
+  package func run(by deadline: UInt64) {
     guard max(deadline, earliest) < due else { return }
     due = max(deadline, earliest)
     timer?.cancel()

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftServer
+import RaftJSON
 
 /// The schedule and the results of backups, as both the JSON protocol and the health page show them.
 package struct BackupReport: Hashable, Sendable {
@@ -10,15 +10,9 @@ package struct BackupReport: Hashable, Sendable {
   let runner: String?
 }
 
-extension KeyValueReplica {
+extension OperatedReplica {
   /// The backup schedule and results as known to this node; nil if it knows nothing yet.
-  var latestBackups: BackupState? {
-    var backups: BackupState?
-    read(.backups, .stale, within: nil) { answer in
-      if case .success(.backups(let known)) = answer { backups = known }
-    }
-    return backups
-  }
+  var latestBackups: BackupState? { try? appliedBackups.get() }
 
   /// Returns the report on a state.
   func report(of state: BackupState) -> BackupReport {
@@ -33,12 +27,9 @@ extension KeyValueReplica {
     return verdict
   }
 
-  /// Takes and holds a snapshot that includes everything committed before the call.
-  func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
-    read(.clock, .linearizable, within: nil) { [self] result in
-      if case .failure(let error) = result { return handler(.failure(error)) }
-      holdSnapshot { handler($0) }
-    }
+  /// Reads the schedule and the results, including every change that was committed before the call.
+  func readBackups(then handler: @escaping (Result<BackupState, ReplicaError>) -> Void) {
+    whenCurrent(within: nil) { [self] result in handler(result.flatMap { appliedBackups }) }
   }
 }
 

@@ -28,7 +28,7 @@ package enum HTTPStatus: Int, Sendable {
 }
 
 /// A response to an HTTP client.
-struct HTTPResponse {
+package struct HTTPResponse {
   var status: HTTPStatus
   var type: String
   var body: Bytes
@@ -40,12 +40,12 @@ struct HTTPResponse {
   }
 
   /// Creates a response with one line of text.
-  init(_ status: HTTPStatus, _ line: String) {
+  package init(_ status: HTTPStatus, _ line: String) {
     self.init(status, type: "text/plain; charset=utf-8", body: Bytes("\(line)\n".utf8))
   }
 
   /// Returns the bytes to send.
-  func encoded(withoutBody isHead: Bool = false, isLast: Bool) -> Bytes {
+  package func encoded(withoutBody isHead: Bool = false, isLast: Bool) -> Bytes {
     var fields = [
       "HTTP/1.1 \(status.rawValue) \(status.phrase)", "Content-Type: \(type)",
       "Content-Length: \(body.count)",
@@ -58,22 +58,9 @@ struct HTTPResponse {
   }
 }
 
-extension Credentials {
-  /// Reads an `Authorization` header. Returns nil if it isn't valid basic authentication.
-  init?(basic field: Bytes) {
-    let scheme = field.prefix { $0 != UInt8(ascii: " ") }
-    guard String(decoding: scheme, as: UTF8.self).lowercased() == "basic" else { return nil }
-    let text = field[scheme.endIndex...].drop { $0 == UInt8(ascii: " ") }
-    guard let pair = Bytes(base64: text), let colon = pair.firstIndex(of: UInt8(ascii: ":")) else {
-      return nil
-    }
-    self.init(user: Bytes(pair[..<colon]), password: Bytes(pair[(colon + 1)...]))
-  }
-}
-
 extension HTTPResponse {
   /// Creates the response for a connection that the node closes.
-  init(closing refusal: ClientRefusal) {
+  package init(closing refusal: ClientRefusal) {
     switch refusal {
     case .tooManyClients: self.init(.unavailable, "this node has as many clients as it can serve")
     case .plainText: self.init(.forbidden, "this node takes encrypted connections only; use https")

@@ -1,5 +1,4 @@
 import RaftCore
-import RaftServer
 import RaftTransport
 
 // The metrics of the traffic with clients and members.
@@ -22,25 +21,30 @@ extension MetricsText {
       [("limit", refusals.limit), ("tls", refusals.tls), ("unknown", refusals.unknown)])
   }
 
-  mutating func write(_ requests: RequestCounts) {
+  /// Writes the numbers and the durations of requests.
+  package mutating func write(
+    requests: [(client: String, kind: String, outcome: String, count: UInt64)], reads: DurationHistogram,
+    writes: DurationHistogram
+  ) {
     begin("raftnode_requests_total", Kind.counter.rawValue, "Requests answered.")
-    for client in ClientProtocol.allCases {
-      // HTTP serves people and probes, so it has no reads or writes.
-      for kind in RequestKind.allCases where client != .http || kind == .other {
-        for outcome in RequestOutcome.allCases {
-          let labels =
-            "protocol=\"\(client.rawValue)\",kind=\"\(kind.rawValue)\",outcome=\"\(outcome.rawValue)\""
-          add("raftnode_requests_total{\(labels)} \(requests.count(client, kind, outcome))")
-        }
-      }
+    for (client, kind, outcome, count) in requests {
+      add(
+        "raftnode_requests_total", .counter, [("protocol", client), ("kind", kind), ("outcome", outcome)],
+        count)
     }
     write(
       "raftnode_request_duration_seconds", "Time from the arrival of a request to its answer.", by: "kind",
-      [("read", requests.durations.reads), ("write", requests.durations.writes)])
+      [("read", reads), ("write", writes)])
   }
 
-  mutating func writeFiles(of process: NodeUsage.Process) {
-    write("process_open_fds", .gauge, "Number of open file descriptors.", process.openFiles)
-    write("process_max_fds", .gauge, "Maximum number of open file descriptors.", process.openFilesMax)
+  /// Writes a program's calls to its replica as requests.
+  mutating func write(callsOf metrics: ReplicaMetrics) {
+    write(
+      requests: [
+        ("swift", "read", "ok", metrics.readDurations.count),
+        ("swift", "write", "ok", metrics.writeDurations.count),
+        ("swift", "write", "not_executed", metrics.refusedWrites),
+        ("swift", "write", "unknown", metrics.unknownWrites),
+      ], reads: metrics.readDurations, writes: metrics.writeDurations)
   }
 }

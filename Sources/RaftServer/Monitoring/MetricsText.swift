@@ -1,41 +1,55 @@
 import RaftCore
-import RaftServer
 
 /// Metrics in the text format of Prometheus.
 ///
 /// Labels have few values, whatever clients do. They never contain keys, namespaces, users, or client
 /// addresses.
-struct MetricsText {
-  enum Kind: String {
+package struct MetricsText: Sendable {
+  package enum Kind: String, Sendable {
     case counter
     case gauge
   }
 
+  /// One line with a value.
+  package struct Sample: Sendable {
+    package let name: String
+    package let kind: Kind
+    package let labels: [(String, String)]
+    package let value: String
+  }
+
   private(set) var text = ""
+  /// The values in the text, for other receivers than Prometheus.
+  package private(set) var samples: [Sample] = []
 
   mutating func begin(_ name: String, _ kind: String, _ help: String) {
     text += "# HELP \(name) \(help)\n# TYPE \(name) \(kind)\n"
   }
 
-  mutating func add(_ line: String) { text += "\(line)\n" }
-
-  mutating func write(_ name: String, _ kind: Kind, _ help: String, _ value: (some Numeric)?) {
-    guard let value else { return }
-    begin(name, kind.rawValue, help)
-    text += "\(name) \(value)\n"
+  mutating func add(_ name: String, _ kind: Kind, _ labels: [(String, String)], _ value: some Numeric) {
+    let sample = Sample(name: name, kind: kind, labels: labels, value: "\(value)")
+    let list = labels.map { "\($0)=\"\($1)\"" }.joined(separator: ",")
+    text += "\(name)\(labels.isEmpty ? "" : "{\(list)}") \(sample.value)\n"
+    samples.append(sample)
   }
 
-  mutating func write(
+  package mutating func write(_ name: String, _ kind: Kind, _ help: String, _ value: (some Numeric)?) {
+    guard let value else { return }
+    begin(name, kind.rawValue, help)
+    add(name, kind, [], value)
+  }
+
+  package mutating func write(
     _ name: String, _ kind: Kind, _ help: String, by label: String, _ values: [(String, some Numeric)]
   ) {
     guard !values.isEmpty else { return }
     begin(name, kind.rawValue, help)
-    for (word, value) in values { text += "\(name){\(label)=\"\(word)\"} \(value)\n" }
+    for (word, value) in values { add(name, kind, [(label, word)], value) }
   }
 
   private mutating func write(_ name: String, _ help: String, _ histogram: DurationHistogram) {
     begin(name, "histogram", help)
-    add(histogram, to: name, "")
+    add(histogram, to: name, [])
   }
 
   mutating func write(
@@ -43,20 +57,18 @@ struct MetricsText {
   ) {
     guard !histograms.isEmpty else { return }
     begin(name, "histogram", help)
-    for (word, histogram) in histograms { add(histogram, to: name, "\(label)=\"\(word)\"") }
+    for (word, histogram) in histograms { add(histogram, to: name, [(label, word)]) }
   }
 
-  private mutating func add(_ histogram: DurationHistogram, to name: String, _ label: String) {
-    let first = label.isEmpty ? "" : "\(label),"
+  private mutating func add(_ histogram: DurationHistogram, to name: String, _ labels: [(String, String)]) {
     var count: UInt64 = 0
     for (limit, more) in zip(DurationHistogram.limits, histogram.counts) {
       count &+= more
-      text += "\(name)_bucket{\(first)le=\"\(Double(limit) / 1e6)\"} \(count)\n"
+      add("\(name)_bucket", .counter, labels + [("le", "\(Double(limit) / 1e6)")], count)
     }
-    text += "\(name)_bucket{\(first)le=\"+Inf\"} \(histogram.count)\n"
-    let labels = label.isEmpty ? "" : "{\(label)}"
-    text += "\(name)_sum\(labels) \(Double(histogram.nanoseconds) / 1e9)\n"
-    text += "\(name)_count\(labels) \(histogram.count)\n"
+    add("\(name)_bucket", .counter, labels + [("le", "+Inf")], histogram.count)
+    add("\(name)_sum", .counter, labels, Double(histogram.nanoseconds) / 1e9)
+    add("\(name)_count", .counter, labels, histogram.count)
   }
 
   // MARK: - Replica
@@ -174,30 +186,4 @@ struct MetricsText {
       backups.schedule?.seconds)
   }
 
-  // MARK: - Clients and process
-
-  mutating func write(_ clients: ClientContext, figures: KeyspaceFigures?) {
-    write("raftnode_keys", .gauge, "Keys in all namespaces.", figures?.keys)
-    write("raftnode_evicted_keys_total", .counter, "Keys that were evicted.", figures?.evicted)
-    write(
-      "raftnode_connections", .gauge, "Connected clients.", by: "protocol",
-      ClientProtocol.allCases.map { ($0.rawValue, clients.statistics.connectedBy[$0] ?? 0) })
-    write(clients.statistics.requests)
-    write(
-      "raftnode_login_failures_total", .counter, "Logins with a wrong user or password.",
-      clients.access.failedLogins)
-    write(
-      "raftnode_client_held_bytes", .gauge, "Memory that the node holds for clients.",
-      clients.memory.bytes)
-    write(
-      "process_start_time_seconds", .gauge, "Start time of the process since unix epoch in seconds.",
-      clients.startSeconds)
-    guard let process = clients.process() else { return }
-    write(
-      "process_cpu_seconds_total", .counter, "Total user and system CPU time spent in seconds.",
-      Double(process.userMicroseconds &+ process.systemMicroseconds) / 1e6)
-    write(
-      "process_resident_memory_bytes", .gauge, "Resident memory size in bytes.", process.residentBytes)
-    writeFiles(of: process)
-  }
 }

@@ -1,0 +1,50 @@
+import RaftCore
+import RaftServer
+
+// The metrics of keys, clients and the process.
+
+extension MetricsText {
+  mutating func write(_ clients: ClientContext, figures: KeyspaceFigures?) {
+    write("raftnode_keys", .gauge, "Keys in all namespaces.", figures?.keys)
+    write("raftnode_evicted_keys_total", .counter, "Keys that were evicted.", figures?.evicted)
+    write(
+      "raftnode_connections", .gauge, "Connected clients.", by: "protocol",
+      ClientProtocol.allCases.map { ($0.rawValue, clients.statistics.connectedBy[$0] ?? 0) })
+    write(clients.statistics.requests)
+    write(
+      "raftnode_login_failures_total", .counter, "Logins with a wrong user or password.",
+      clients.access.failedLogins)
+    write(
+      "raftnode_client_held_bytes", .gauge, "Memory that the node holds for clients.",
+      clients.memory.bytes)
+    write(
+      "process_start_time_seconds", .gauge, "Start time of the process since unix epoch in seconds.",
+      clients.startSeconds)
+    guard let process = clients.process() else { return }
+    write(
+      "process_cpu_seconds_total", .counter, "Total user and system CPU time spent in seconds.",
+      Double(process.userMicroseconds &+ process.systemMicroseconds) / 1e6)
+    write(
+      "process_resident_memory_bytes", .gauge, "Resident memory size in bytes.", process.residentBytes)
+    writeFiles(of: process)
+  }
+
+  private mutating func write(_ requests: RequestCounts) {
+    var counts: [(client: String, kind: String, outcome: String, count: UInt64)] = []
+    for client in ClientProtocol.allCases {
+      // HTTP serves people and probes, so it has no reads or writes.
+      for kind in RequestKind.allCases where client != .http || kind == .other {
+        for outcome in RequestOutcome.allCases {
+          counts.append(
+            (client.rawValue, kind.rawValue, outcome.rawValue, requests.count(client, kind, outcome)))
+        }
+      }
+    }
+    write(requests: counts, reads: requests.durations.reads, writes: requests.durations.writes)
+  }
+
+  private mutating func writeFiles(of process: NodeUsage.Process) {
+    write("process_open_fds", .gauge, "Number of open file descriptors.", process.openFiles)
+    write("process_max_fds", .gauge, "Maximum number of open file descriptors.", process.openFilesMax)
+  }
+}

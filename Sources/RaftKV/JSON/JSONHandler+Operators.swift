@@ -1,0 +1,81 @@
+import RaftCore
+import RaftServer
+
+// The parts of operators' requests that depend on users or keys.
+
+extension JSONHandler {
+  /// Runs a request about backups. A change carries its user, whose rights the machine checks.
+  func carryOut(_ request: BackupRequest, _ number: UInt64) {
+    guard case .change(let change) = request else {
+      return request.carryOut(
+        on: replica, answer: { [weak self] in self?.answer(number, .backup($0)) },
+        refuse: { [weak self] in self?.refuse(.backup(request), number, $0) })
+    }
+    replica.propose(login.marking(.backup(change)), within: nil) { [weak self] result in
+      guard let self else { return }
+      switch result {
+      case .success(.changed): refuse(.backup(request), number, .noSchedule)
+      case .success(.refused):
+        refuse(.backup(request), number, RequestRefusal(.badBackup, RequestRefusal.needsAdministrator))
+      default: answer(number, .backup(result.map { _ in .done }))
+      }
+    }
+  }
+
+  /// Runs a request about checks.
+  func carryOut(_ request: VerifyRequest, _ number: UInt64) {
+    do throws(RequestRefusal) {
+      if let result = try request.carryOut(on: replica) { return answer(number, .verify(result)) }
+    } catch {
+      return refuse(.verify(request), number, error)
+    }
+    switch request {
+    case .records(let index, let lower, let isListed):
+      readChecked(at: index, request, number) { $0.records(from: lower, isListed: isListed).json }
+    case .owner(let index, let record):
+      readChecked(at: index, request, number) { $0.owner(of: record).json }
+    case .start, .repair: break
+    }
+  }
+
+  private func readChecked(
+    at index: LogIndex, _ request: VerifyRequest, _ number: UInt64,
+    _ body: @escaping @Sendable (KeyValueMachine) -> JSONValue
+  ) {
+    replica.readCheckedState(at: index, body) { [self] value in
+      if let value { return answer(number, .verify(.success(value))) }
+      let reason = "the node no longer has its data as of entry \(index); verify again"
+      refuse(.verify(request), number, RequestRefusal(.noCheck, reason))
+    }
+  }
+
+  private func refuse(_ operation: ClientOperation, _ number: UInt64, _ refusal: RequestRefusal) {
+    guard !isOver else { return }
+    client.refuse(number, refusal, insteadOf: operation)
+    pump()
+  }
+}
+
+extension RecordOwner {
+  /// The owner in the form of a reply. A name that isn't text is in base64, as in scans.
+  package var json: JSONValue {
+    func text(_ bytes: Bytes) -> JSONValue {
+      String(validating: bytes, as: UTF8.self)?.json
+        ?? JSONValue(["base64": String(decoding: bytes.base64, as: UTF8.self)])
+    }
+    return .object([
+      .init("table", table.json), .init("namespace", namespace.map(text).json),
+      .init("key", name.map(text).json), .init("next", end.hexadecimalText.json),
+    ])
+  }
+}
+
+extension ClientOperation {
+  /// Whether the operation needs data that the node can trust.
+  var usesData: Bool {
+    switch self {
+    case .write, .writeOnce, .session, .read, .readStale, .watch, .snapshot, .users, .backup: true
+    default: false
+    }
+  }
+}

@@ -1,0 +1,161 @@
+import RaftBackup
+import RaftCore
+import RaftStore
+import RaftTransport
+import Synchronization
+
+/// Runs the scheduled backups. The leader assigns each backup to a member, and that member makes it.
+///
+/// The due backups and their assignments are part of the replicated state, so backups survive the failure of
+/// any node. The next leader continues from the same state, and a restarted node finds its own run.
+///
+/// `@unchecked Sendable`: confined to the replica's loop.
+package final class BackupScheduler: @unchecked Sendable {
+  /// The interval between checks of the state while there is a schedule, in milliseconds.
+  private static var period: UInt64 { 250 }
+  /// The interval between the requests that make the store keep the snapshot, in milliseconds.
+  private static var holdPeriod: UInt64 { 15_000 }
+  /// The interval between progress reports, in milliseconds.
+  private static var reportPeriod: UInt64 { 30_000 }
+
+  private weak let replica: (any OperatedReplica)?
+  private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
+  private var task: PacedTask?
+  private var isProposing = false
+  /// The attempt that this node is working on.
+  private var work: BackupWork?
+  private var heldAt: UInt64 = 0
+  private var reportedAt: UInt64 = 0
+  private var waitsUntil: UInt64 = 0
+
+  /// Starts to run the backups of a replica, until the replica stops.
+  ///
+  /// - Parameters:
+  ///   - replica: The replica. All work except the uploads happens on its loop.
+  ///   - tell: Writes a line to the log.
+  package init(
+    of replica: any OperatedReplica, tell: @escaping @Sendable (_ line: String, _ isFailure: Bool) -> Void
+  ) {
+    self.replica = replica
+    self.tell = tell
+    replica.loop.async { [weak self] in
+      guard let self, let replica = self.replica else { return }
+      task = PacedTask(following: replica, period: Self.period) { [weak self] in self?.look() }
+    }
+  }
+
+  private func look() {
+    guard let replica, !replica.isStopped else {
+      task = nil
+      return
+    }
+    guard let state = replica.latestBackups, state.schedule != nil || work != nil else { return }
+    task?.runSoon()
+    assign(state)
+    if let work { return follow(work, as: state.run) }
+    let status = replica.currentStatus
+    guard let run = state.run, run.runner == status.id, !run.hasFailed, let schedule = state.schedule,
+      let cluster = status.clusterID, replica.loop.milliseconds >= waitsUntil
+    else { return }
+    // It's not known yet whether there is enough space for a snapshot.
+    if status.store != .memory, status.space == nil { return }
+    begin(run, schedule, cluster, status.address)
+  }
+
+  /// If this node leads, assigns a due backup to a member.
+  private func assign(_ state: BackupState) {
+    guard let replica, replica.isLeader, !isProposing,
+      let runner = state.nextRunner(at: replica.proposalTime, replica.currentStatus)
+    else { return }
+    isProposing = true
+    replica.changeBackups(.assign(runner, revision: state.revision), within: 5_000) { [weak self] _ in
+      self?.isProposing = false
+    }
+  }
+
+  /// Keeps the snapshot alive during the upload, and reports the progress.
+  ///
+  /// It sends no report while the upload makes no progress. Counter-example to always reporting that the node
+  /// is alive: the backup folder is on a network disk that hangs. No other member takes over, and there is
+  /// never another backup.
+  private func follow(_ work: BackupWork, as run: BackupState.Run?) {
+    guard let replica, run?.index == work.run.index, run?.attempt == work.run.attempt else { return }
+    let now = replica.loop.milliseconds
+    if now >= heldAt &+ Self.holdPeriod, let copy = work.copy {
+      heldAt = now
+      replica.readSnapshot(copy.id, from: .max) { _ in }
+    }
+    guard now >= reportedAt &+ Self.reportPeriod else { return }
+    reportedAt = now
+    let bytes = work.sentBytes.load(ordering: .relaxed)
+    guard work.copy == nil || bytes != run?.bytes else { return }
+    replica.changeBackups(
+      .progress(run: work.run.index, attempt: work.run.attempt, bytes: bytes), within: 5_000
+    ) { _ in }
+  }
+
+  // MARK: - One attempt
+
+  private func begin(
+    _ run: BackupState.Run, _ schedule: BackupState.Schedule, _ cluster: ClusterID, _ address: String
+  ) {
+    guard let replica else { return }
+    let name = BackupName(cluster: cluster, milliseconds: run.begin, index: run.index)
+    let work = BackupWork(replica, run, schedule, name, address)
+    self.work = work
+    (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)
+    replica.holdCurrentSnapshot { [weak self, loop = replica.loop] result in
+      guard let self else { return }
+      if case .failure(.notExecuted(.diskFull)) = result {
+        let reason = ReplicaError.Reason.diskFull.explanation
+        return report(
+          .fail(run: run.index, attempt: run.attempt, .init(node: address, time: 0, reason: reason)), of: work
+        )
+      }
+      guard case .success(let copy) = result else {
+        // The node is starting, has no leader, or holds other snapshots.
+        self.work = nil
+        waitsUntil = loop.milliseconds &+ 2_000
+        return
+      }
+      work.copy = copy
+      heldAt = loop.milliseconds
+      tell("backup \(name): writing \(copy.bytes) bytes to \(schedule.place)", false)
+      // The thread ends with the upload.
+      EventLoop.inBackground(label: "raftnode.backup").async { [weak self] in
+        let change = work.perform(copy)
+        self?.end(work, change)
+      }
+    }
+  }
+
+  /// Handles the result of an attempt, on any thread.
+  private func end(_ work: BackupWork, _ change: BackupChange) {
+    work.loop.async { [weak self] in self?.report(change, of: work) }
+  }
+
+  /// Reports the result of an attempt to the cluster, and retries until that succeeds.
+  private func report(_ change: BackupChange, of work: BackupWork) {
+    guard let replica, !replica.isStopped else { return }
+    if let copy = work.copy { replica.releaseSnapshot(copy.id) }
+    work.copy = nil
+    replica.changeBackups(change, within: 5_000) { [weak self] result in
+      guard let self else { return }
+      if case .failure = result {
+        // A duplicate report has no effect.
+        timerOfReport = work.loop.schedule(after: 500) { [weak self] in self?.report(change, of: work) }
+        return
+      }
+      self.work = nil
+      switch change {
+      case .succeed(_, let success):
+        tell("backup \(work.name) is complete, with \(success.bytes) bytes", false)
+        if !success.complaint.isEmpty { tell("backup \(work.name): \(success.complaint)", true) }
+      case .fail(_, _, let failure): tell("backup \(work.name) failed: \(failure.reason)", true)
+      case .schedule, .now, .assign, .progress: break
+      }
+    }
+  }
+
+  private var timerOfReport: LoopTimer?
+}

@@ -1,0 +1,126 @@
+import RaftCore
+import RaftStore
+
+/// A snapshot in a file, from which a new cluster can start.
+package struct SavedSnapshot {
+  private typealias Chunks = () throws -> Bytes?
+
+  /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
+  package let label: SnapshotLabel?
+  private let last: EntryID
+  private let bytes: UInt64
+  /// Starts to read the snapshot from its beginning.
+  private let open: () throws -> Chunks
+
+  /// Opens a `SnapshotFile`.
+  package init(file path: String) throws(VolumeRefusal) {
+    let file = try SnapshotFileReader(path)
+    var start = ByteReader(try file.next() ?? [])
+    (label, last, bytes) = (try? SnapshotLabel(from: &start), file.head.last, file.head.bytes)
+    open = {
+      let file = try SnapshotFileReader(path)
+      return {
+        let chunk = try file.next()
+        // This verifies the checksum at the end.
+        if file.offset == file.head.bytes { _ = try file.next() }
+        return chunk
+      }
+    }
+  }
+
+  /// Opens a file with nothing but the chunks of a ``HeldSnapshot``. Returns nil if it doesn't begin like one.
+  init?(chunks path: String) {
+    guard let file = try? OpenedFile(path, in: path.hasPrefix("/") ? "" : "."), let size = try? file.size(),
+      let start = try? file.read(from: 0, 17), !start.starts(with: "RAFTSNAP".utf8),
+      let last = try? EntryID(decoding: Bytes(start.dropFirst()))
+    else { return nil }
+    (label, self.last, bytes) = (nil, last, size)
+    open = {
+      var offset: UInt64 = 0
+      return {
+        let count = min(size - offset, 1 << 20)
+        defer { offset += count }
+        return count == 0 ? nil : try file.read(from: offset, Int(count))
+      }
+    }
+  }
+
+  /// Checks that a machine can start from the snapshot.
+  ///
+  /// - Parameter machine: A machine that should discard the data, because a snapshot may be larger than memory.
+  package func check(with machine: some StateMachine) throws(StoreError) { _ = try load(machine, in: nil) }
+
+  /// Creates the folder of the only voter of a new cluster.
+  ///
+  /// - Returns: The schedule of backups, which is paused in that folder.
+  package func restore<Machine: StateMachine>(
+    _ machine: Machine, into folder: String, as identity: NodeIdentity
+  ) throws(VolumeRefusal) -> BackupState.Schedule? {
+    let version = label?.version ?? 1
+    var paused: BackupState.Schedule?
+    guard Machine.self is any StoredStateMachine.Type else {
+      var applier: Applier<Machine>
+      do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
+      paused = applier.backups.pause(in: nil)
+      try RestoredVolume.make(at: folder, last: last, identity, level: applier.level, version: version) {
+        draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
+      }
+      return paused
+    }
+    try RestoredVolume.make(
+      at: folder, last: last, identity, version: version,
+      open: { options throws(StoreError) in try ReplicaStore.openVolume(options, for: Machine.self) },
+      { state throws(StoreError) in
+        var applier = try load(machine, in: state)
+        paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
+        applier.commit()
+        if let failure = applier.failure { throw failure }
+        return applier.level
+      })
+    return paused
+  }
+
+  private func load<Machine>(_ machine: Machine, in state: MachineState?) throws(StoreError) -> Applier<
+    Machine
+  > {
+    var applier = Applier(machine, options: ReplicaOptions())
+    if let state { try applier.keep(in: state) }
+    let source = try source(spilling: state)
+    var reader = SnapshotReader(source)
+    do throws(MalformedBytes) {
+      if label != nil { _ = try reader.read(SnapshotLabel.self) }
+      try applier.restore(from: &reader, last: last)
+    } catch {
+      throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
+    }
+    if let failure = source.failure { throw failure }
+    return applier
+  }
+
+  private func source(spilling state: MachineState?) throws(StoreError) -> SnapshotSource {
+    let next: Chunks
+    do { next = try open() } catch { throw .failed("\(error)") }
+    var pending: Bytes = []
+    return SnapshotSource(bytes: bytes) { _, count throws(StoreError) in
+      // The chunks can be written early because nothing uses them before the progress record exists, which is
+      // written last.
+      state?.spillIfFull()
+      do {
+        while pending.count < count, let chunk = try next() { pending += chunk }
+      } catch {
+        throw .corrupt("\(error)")
+      }
+      guard pending.count >= count else { return nil }
+      defer { pending.removeFirst(count) }
+      return Bytes(pending[..<count])
+    }
+  }
+}
+
+extension NodeIdentity {
+  /// Creates the identity of the first node of a new cluster.
+  package init(foundingAt address: String) {
+    self.init(
+      node: NodeID(.random(in: 1 ... .max)), cluster: ClusterID(.random(in: 1 ... .max)), address: address)
+  }
+}

@@ -1,0 +1,45 @@
+import RaftCore
+import RaftStore
+
+/// The ``BackupState`` that a replica keeps beside its state machine. Until its first change, it takes no byte in a snapshot
+/// or in a stored state, so those stay readable for versions without it.
+struct BackupTable: Sendable {
+  /// Its key in a stored state.
+  private static var key: Bytes { [4] }
+
+  /// The state; nil before the first change.
+  private(set) var current: BackupState?
+
+  /// Reads the body of an operation.
+  static func change(in body: ByteReader, at level: UInt8) throws(MalformedBytes) -> BackupChange {
+    guard level >= FeatureLevel.ofReplicaBackups else {
+      throw MalformedBytes("a change of backups at feature level \(level)", offset: body.offset)
+    }
+    var reader = body
+    let change = try BackupChange(from: &reader)
+    try reader.expectEnd()
+    return change
+  }
+
+  mutating func apply(_ change: BackupChange, as revision: Revision, at time: UInt64, in state: MachineState?)
+  {
+    var backups = current ?? BackupState()
+    if backups.make(change, at: revision.number, time, datesRetries: true) { set(backups, in: state) }
+  }
+
+  /// Pauses the schedule, and returns it.
+  mutating func pause(in state: MachineState?) -> BackupState.Schedule? {
+    guard var backups = current, let schedule = backups.pause() else { return nil }
+    set(backups, in: state)
+    return schedule
+  }
+
+  mutating func set(_ backups: BackupState, in state: MachineState?) {
+    current = backups
+    state?.setOwn(backups.encoded(), for: Self.key)
+  }
+
+  mutating func load(from state: MachineState) throws(MalformedBytes) {
+    if let record = state.own(Self.key) { current = try BackupState(decoding: record) }
+  }
+}

@@ -1,0 +1,72 @@
+import RaftCore
+import RaftJSON
+
+extension OperatedReplica {
+  /// Answers a health probe, which needs no rights. Returns false if the path isn't that of a probe.
+  package func answerProbe(at path: String, then send: @escaping (HTTPResponse) -> Void) -> Bool {
+    switch path {
+    // The node is alive if it can answer at all. Counter-example to requiring a leader: in a cluster without
+    // one, all nodes are restarted again and again, and never elect one.
+    case "/livez": send(HTTPResponse(.ok, "ok"))
+    case "/readyz": answerReadiness(then: send)
+    default: return false
+    }
+    return true
+  }
+
+  private func answerReadiness(then send: @escaping (HTTPResponse) -> Void) {
+    if let reason = unreadyReason { return send(HTTPResponse(.unavailable, reason)) }
+    // Only a read shows how far the leader is ahead. Counter-example to going by the own commit index: a node restarts
+    // 60 MB behind on a slow link, and has applied all that it knows to be committed.
+    whenCurrent(within: 900) { result in
+      guard case .failure(let error) = result else { return send(HTTPResponse(.ok, "ok")) }
+      send(HTTPResponse(.unavailable, "the node can't answer a read now: \(error.reason.explanation)"))
+    }
+  }
+
+  /// Returns a page for a client that may see the state of the cluster.
+  ///
+  /// - Parameter clients: Writes the metrics of a server's clients; nil if only the program calls the
+  package func page(at path: String, clients: ((inout MetricsText) -> Void)? = nil) -> HTTPResponse {
+    switch path {
+    case "/": return StatusPage.response
+    case "/health":
+      let reason = unreadyReason
+      var writer = JSONWriter()
+      writer.write(raw: #"{"ready":"#)
+      writer.write(reason == nil)
+      writer.write(raw: #","reason":"#)
+      writer.write(reason.json)
+      writer.write(raw: #","status":"#)
+      writer.write(currentStatus.json)
+      writer.write(raw: #","backup":"#)
+      if let backups = latestBackups {
+        writer.write(report(of: backups))
+      } else {
+        writer.write(raw: "null")
+      }
+      writer.write(raw: #","verdict":"#)
+      writer.write(verdict.json)
+      writer.write(raw: "}\n")
+      return HTTPResponse(
+        reason == nil ? .ok : .unavailable, type: "application/json", body: writer.bytes)
+    case "/metrics":
+      return HTTPResponse(
+        .ok, type: "text/plain; version=0.0.4; charset=utf-8",
+        body: Bytes(metricsText(clients: clients).text.utf8))
+    default: return HTTPResponse(.notFound, "there are /, /health, /livez, /metrics and /readyz")
+    }
+  }
+
+  /// Returns the content of `/metrics`.
+  package func metricsText(clients: ((inout MetricsText) -> Void)? = nil) -> MetricsText {
+    let (status, metrics) = (currentStatus, currentMetrics)
+    var text = MetricsText()
+    text.write(status)
+    if let checks = status.checks { text.write(checks) }
+    text.write(metrics)
+    if let backups = latestBackups { text.write(backups) }
+    if let clients { clients(&text) } else { text.write(callsOf: metrics) }
+    return text
+  }
+}

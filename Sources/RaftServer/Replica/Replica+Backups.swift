@@ -1,0 +1,124 @@
+import Dispatch
+import RaftBackup
+import RaftCore
+import RaftStore
+import RaftTransport
+
+extension Replica {
+  /// Returns the cluster's schedule of backups, and their results.
+  public func backups() async throws(ReplicaError) -> BackupState {
+    try await ask { [self] in readBackups(then: $0) }
+  }
+
+  /// Replaces the cluster's schedule of backups, and starts one at once. Nil turns backups off. For the result, watch
+  /// ``backups()``. All members need ``ReplicaOptions/servesOperators``.
+  ///
+  /// - Throws: ``ReplicaOptionsError`` if the schedule is invalid, or ``ReplicaError``. Below ``FeatureLevel`` 7, its
+  ///   reason is ``ReplicaError/Reason/notSupportedYet``.
+  public func scheduleBackups(_ schedule: BackupState.Schedule?) async throws {
+    guard host.options.servesOperators else {
+      throw ReplicaOptionsError(faults: ["scheduling backups needs the option servesOperators"])
+    }
+    let change = BackupChange.schedule(try schedule?.validated())
+    try await ask(orElse: .unknown(.deadline)) { [self] in changeBackups(change, within: nil, then: $0) }
+  }
+
+  /// Saves the state to a new file, like `raftnode snapshot save`. The file has every command that completed before the
+  /// call. The cluster keeps running.
+  ///
+  /// - Throws: ``ReplicaError``, or `StoreError` if the file exists or can't be written.
+  public func saveSnapshot(to path: String) async throws {
+    let copy: HeldSnapshot = try await ask { [self] in holdCurrentSnapshot(then: $0) }
+    defer { loop.async { [self] in releaseSnapshot(copy.id) } }
+    let head = copy.head(takenAt: proposalTime)
+    let file = try await onFileThread { SharedWriter(writer: try SnapshotFileWriter(path, head)) }
+    while case let offset = file.writer.bytes, offset < copy.bytes {
+      let piece: Bytes? = try await ask { [self] in readSnapshot(copy.id, from: offset, then: $0) }
+      guard let piece, !piece.isEmpty else { throw ReplicaError.notExecuted(.deadline) }
+      try await onFileThread { try file.writer.add(piece) }
+    }
+    try await onFileThread { try file.writer.finish() }
+  }
+
+  /// Creates the folder of the only voter of a new cluster from a snapshot, like `raftnode snapshot restore`. Start a replica
+  /// on that folder, and then others with empty folders and its address as a peer. A schedule of backups is paused until
+  /// it is set again.
+  ///
+  /// - Parameters:
+  ///   - machine: The state machine in its initial state.
+  ///   - path: A saved snapshot, a backup, or a file with the chunks of ``readSnapshot(_:from:then:)``.
+  ///   - folder: The folder, which must be empty or missing.
+  ///   - address: The address of the new replica, as `host:port`.
+  /// - Throws: `EndpointError`, or `StoreError` if the machine can't read the file, or the folder can't be made.
+  public static func restore(_ machine: Machine, from path: String, into folder: String, at address: String)
+    async throws
+  {
+    let identity = NodeIdentity(foundingAt: try Endpoint(address).description)
+    try await onFileThread {
+      let bare = SavedSnapshot(chunks: path)
+      // This detects a damaged file before there is a folder.
+      if bare == nil { _ = try SnapshotFile.verify(path) }
+      let saved = try bare ?? SavedSnapshot(file: path)
+      if let version = saved.label?.version, version > Machine.version {
+        throw StoreError.tooNew(
+          "\(path) is of version \(version) of the machine, and this program runs \(Machine.version)")
+      }
+      _ = try saved.restore(machine, into: folder, as: identity)
+    }
+  }
+
+  /// Creates the folder of the only voter of a new cluster from a snapshot of a ``CodableStateMachine``.
+  public static func restore<State>(
+    _ state: State, from path: String, into folder: String, at address: String
+  ) async throws
+  where Machine == CodableMachine<State> {
+    try await restore(CodableMachine(state), from: path, into: folder, at: address)
+  }
+
+  private func ask<Value: Sendable>(
+    orElse maybeWithEffect: ReplicaError? = nil,
+    _ begin: @escaping @Sendable (@escaping LoopCall<Value, ReplicaError>.Done) -> Void
+  ) async throws(ReplicaError) -> Value {
+    try await LoopCall.run(
+      on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: maybeWithEffect
+    ) { done in
+      begin(done)
+      return nil
+    }
+  }
+}
+
+/// `@unchecked Sendable`: one task awaits each use of the writer before the next.
+private struct SharedWriter: @unchecked Sendable {
+  let writer: SnapshotFileWriter
+}
+
+/// Runs work on files on a thread that may block, and gives its errors a public type.
+private func onFileThread<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value) async throws
+  -> Value
+{
+  do {
+    return try await withCheckedThrowingContinuation { done in
+      DispatchQueue(label: "raftnode.snapshot").async { done.resume(with: Result { try work() }) }
+    }
+  } catch let refusal as VolumeRefusal {
+    throw StoreError.failed("\(refusal)")
+  }
+}
+
+extension BackupState.Schedule {
+  fileprivate func validated() throws(ReplicaOptionsError) -> Self {
+    var (schedule, faults) = (self, [String]())
+    do throws(BackupError) { schedule.place = try BackupAddress(place).description } catch {
+      faults.append("\(error)")
+    }
+    for (name, value, allowed) in [
+      ("seconds", seconds, Self.secondsAllowed), ("keep", UInt64(keep), Self.keepAllowed),
+    ]
+    where !allowed.contains(value) {
+      faults.append("\(name) is \(value) and must be \(allowed.lowerBound) to \(allowed.upperBound)")
+    }
+    guard faults.isEmpty else { throw ReplicaOptionsError(faults: faults) }
+    return schedule
+  }
+}

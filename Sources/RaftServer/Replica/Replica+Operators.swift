@@ -1,0 +1,58 @@
+import RaftCore
+import RaftTransport
+
+extension Replica: OperatedReplica {
+  typealias Accept = (StreamConnection, Bytes) -> (any StreamHandler)?
+
+  /// With ``ReplicaOptions/servesOperators``, starts the backups, and serves the connections that the program declines.
+  func addingOperators(to clients: Accept?) -> Accept? {
+    guard host.options.servesOperators else { return clients }
+    // The cluster records the result of each backup, so nothing is lost without a log.
+    let scheduler = BackupScheduler(of: self) { _, _ in }
+    return { [weak self] connection, bytes in
+      withExtendedLifetime(scheduler) {}
+      guard let self else { return nil }
+      return clients?(connection, bytes) ?? OperatorConnection(connection, firstBytes: bytes, of: self)
+    }
+  }
+
+  package var isStopped: Bool { host.isStopped }
+  package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups }
+
+  package var isTestingBackups: Bool {
+    get { host.isTestingBackups }
+    set { host.isTestingBackups = newValue }
+  }
+
+  package func whenCurrent(
+    within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void
+  ) {
+    host.whenCurrent(within: milliseconds, then: handler)
+  }
+
+  package func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
+    whenCurrent(within: nil) { [host] result in
+      if case .failure(let error) = result { return handler(.failure(error)) }
+      host.holdSnapshot(isLabelled: host.ownBackups == nil, then: handler)
+    }
+  }
+
+  package func changeBackups(
+    _ change: BackupChange, within milliseconds: UInt64?,
+    then handler: @escaping (Result<Void, ReplicaError>) -> Void
+  ) {
+    if let own = host.ownBackups {
+      return propose(own.command(change), within: milliseconds) { handler($0.map { _ in }) }
+    }
+    host.write(
+      .backup, session: .none, level: FeatureLevel.ofReplicaBackups, within: milliseconds,
+      command: { change.encode(into: &$0) }, then: { handler($0.map { _ in }) })
+  }
+
+  /// Returns the values that `/metrics` has for any machine.
+  package func metricSamples() async -> [MetricsText.Sample] {
+    await withCheckedContinuation { done in
+      loop.async { [self] in done.resume(returning: metricsText().samples) }
+    }
+  }
+}

@@ -1,0 +1,79 @@
+import RaftCore
+import RaftTransport
+
+/// A change that an operator makes to a cluster. Members are named by address or id.
+package enum Administration: Hashable, Sendable {
+  /// Lets a new node join at an address.
+  case add(String)
+  /// Removes a member.
+  case remove(String)
+  /// Promotes a learner that has caught up to a voter.
+  case promote(String)
+  /// Demotes a voter to a learner.
+  case demote(String)
+  /// Replaces a member with the node at an address.
+  case replace(String, with: String)
+  /// Transfers leadership to a member; nil for the best candidate.
+  case transfer(String?)
+  /// Turns lease reads on or off.
+  case leases(Bool)
+}
+
+extension RequestFields {
+  package func transfer() throws(RequestRefusal) -> Administration {
+    .transfer(try text(of: "addr", isRequired: false))
+  }
+
+  package func administration() throws(RequestRefusal) -> Administration {
+    let member = try text(of: "addr", isRequired: true) ?? ""
+    switch try text(of: "action", isRequired: true) {
+    case "add": return .add(try address(member, in: "addr"))
+    case "remove": return .remove(member)
+    case "promote": return .promote(member)
+    case "demote": return .demote(member)
+    case "replace":
+      let place = try text(of: "with", isRequired: true) ?? ""
+      return .replace(member, with: try address(place, in: "with"))
+    default: throw refusal(.badAction, "an 'action' is add, remove, promote, demote or replace")
+    }
+  }
+
+  private func address(_ text: String, in field: String) throws(RequestRefusal) -> String {
+    do {
+      return try Endpoint(text).description
+    } catch {
+      throw refusal(.badAction, "'\(field)' is the address of a node, host:port: \(error)")
+    }
+  }
+
+}
+
+extension OperatedReplica {
+  package func administer(
+    _ change: Administration, then handler: @escaping (Result<Void, MembershipError>) -> Void
+  ) {
+    let changes: [ConfigurationChange]
+    switch change {
+    case .transfer(nil): return handler(beginTransfer(to: nil))
+    case .transfer(let name?):
+      guard let id = id(of: name) else { return handler(.failure(.unknownMember)) }
+      return handler(beginTransfer(to: id))
+    case .add(let address): return handler(beginPermission(at: address))
+    case .replace(let name, let place):
+      guard let id = departingMember(named: name) else { return handler(.failure(.unknownMember)) }
+      return replaceMember(id, at: place, then: handler)
+    case .leases(let isOn): changes = [.useLeaseReads(isOn)]
+    case .remove(let name): changes = departingMember(named: name).map { [.remove($0)] } ?? []
+    case .promote(let name): changes = id(of: name).map { [.promote($0)] } ?? []
+    case .demote(let name): changes = departingMember(named: name).map { [.demote($0)] } ?? []
+    }
+    guard !changes.isEmpty else { return handler(.failure(.unknownMember)) }
+    changeMembers(changes, within: nil, then: handler)
+  }
+
+  func id(of name: String) -> NodeID? {
+    let members = currentStatus.members.filter { $0.address == name || $0.id.description == name }
+    return (members.first(where: \.isReachable) ?? members.first)?.id
+  }
+
+}

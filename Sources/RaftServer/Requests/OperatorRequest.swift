@@ -1,0 +1,78 @@
+import RaftCore
+import RaftJSON
+
+/// A JSON request to a replica that serves only operators.
+struct OperatorRequest: RequestFields {
+  let document: JSONDocument
+  private(set) var type = RequestRefusal.unknownType
+  private var name = ""
+
+  init(_ document: JSONDocument) throws(RequestRefusal) {
+    self.document = document
+    guard let name = try? text(of: "type", isRequired: true) else {
+      throw refusal(.badType, "a request has a 'type', which is a string")
+    }
+    (self.name, type) = (name, name.json.text)
+  }
+
+  /// Runs the request on the replica's loop. Unless it throws, it calls `send` once, with the line of the reply.
+  func carryOut(
+    on replica: any OperatedReplica, with rights: OperatorRights,
+    then send: @escaping @Sendable (Bytes) -> Void
+  ) throws(RequestRefusal) {
+    @Sendable func reply(_ write: (inout JSONWriter) -> Void) {
+      var writer = JSONWriter()
+      write(&writer)
+      send(writer.bytes + [UInt8(ascii: "\n")])
+    }
+    let onlyLooks = name == "status" || name == "backup" && value(named: "action") == nil
+    guard rights >= (onlyLooks ? .watching : .managing) else {
+      throw refusal(.forbidden, "this needs the key of the cluster, as --key FILE")
+    }
+    switch name {
+    case "status": reply { $0.write(replica.currentStatus.json) }
+    case "member", "transfer":
+      replica.administer(try name == "member" ? administration() : transfer()) { result in
+        reply { $0.write(result.map { JSONValue.bool(true) }, type: name) }
+      }
+    case "verify", "repair":
+      let result = try verify(on: replica)
+      reply { $0.write(result, type: name) }
+    case "snapshot" where replica.isWithdrawn, "backup" where replica.isWithdrawn: throw typed(.withdrawn)
+    case "snapshot":
+      try SnapshotRequest(document, type: type).carryOut(on: replica) { result in reply { $0.write(result) } }
+    case "backup":
+      try backupRequest().carryOut(
+        on: replica, answer: { result in reply { $0.write(result) } }, refuse: { send(typed($0).line) })
+    default:
+      throw refusal(
+        .unknownType,
+        "this node runs a program's own state machine, without keys, users or settings; "
+          + "its requests are status, member, transfer, verify, repair, snapshot and backup")
+    }
+  }
+
+  private func verify(on replica: any OperatedReplica) throws(RequestRefusal) -> Result<
+    JSONValue, MembershipError
+  > {
+    do throws(RequestRefusal) {
+      let request = try name == "verify" ? verifyRequest() : repairRequest()
+      if let result = try request.carryOut(on: replica) { return result }
+    } catch {
+      throw typed(error)
+    }
+    throw refusal(.notSupported, "this node runs a program's own state machine, which has no keys to compare")
+  }
+
+  private func typed(_ error: RequestRefusal) -> RequestRefusal { refusal(error.code, error.message) }
+}
+
+/// The rights of a connection to a replica that has no users.
+enum OperatorRights: Comparable {
+  /// The right to health probes only.
+  case probing
+  /// The right to see the state of the cluster, but not its data.
+  case watching
+  /// All rights.
+  case managing
+}

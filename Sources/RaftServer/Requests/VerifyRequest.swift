@@ -1,0 +1,74 @@
+import RaftCore
+import RaftJSON
+
+/// An operator's request about the checks that compare the members' data.
+package enum VerifyRequest: Hashable, Sendable {
+  /// Starts a check. Only the leader can.
+  case start
+  /// Returns the digests of stored records, as they were at the check with this index.
+  case records(LogIndex, from: Bytes, isListed: Bool)
+  /// Returns the key that a stored record belonged to at that check.
+  case owner(LogIndex, record: Bytes)
+  /// Replaces the data of the node that receives the request. The request names it, so that one that reaches
+  /// another node, such as through a load balancer, replaces nothing.
+  case repair(String, from: String)
+}
+
+extension RequestFields {
+  package func verifyRequest() throws(RequestRefusal) -> VerifyRequest {
+    guard let action = try verifyText("action") else { return .start }
+    let digits = value(named: "index").map { document.text[$0] }
+    guard let index = digits.flatMap({ UInt64(String(decoding: $0, as: UTF8.self)) }) else {
+      throw refusal(.badVerify, "'index' is the whole number with which the leader has started the check")
+    }
+    guard let record = Bytes(hexadecimal: try verifyText("record")?[...] ?? "") else {
+      throw refusal(.badVerify, "'record' is a stored key in hexadecimal")
+    }
+    switch action {
+    case "digest", "list": return .records(LogIndex(index), from: record, isListed: action == "list")
+    case "owner": return .owner(LogIndex(index), record: record)
+    default: throw refusal(.badVerify, "the 'action' is digest, list or owner")
+    }
+  }
+
+  package func repairRequest() throws(RequestRefusal) -> VerifyRequest {
+    guard let node = try verifyText("addr"), let source = try verifyText("from") else {
+      throw refusal(.badVerify, "a repair names this node in 'addr', and the member to copy in 'from'")
+    }
+    return .repair(node, from: source)
+  }
+
+  private func verifyText(_ name: String) throws(RequestRefusal) -> String? {
+    guard let range = value(named: name) else { return nil }
+    guard document.kind(of: range) == .string, let text = document.decodedString(at: range) else {
+      throw refusal(.badVerify, "'\(name)' is a string")
+    }
+    return String(decoding: text, as: UTF8.self)
+  }
+}
+
+extension VerifyRequest {
+  /// Runs the request on the replica's loop, and returns the `data` of its reply. Returns nil for a request about records,
+  /// which only a server that knows the machine can answer.
+  package func carryOut(on replica: any OperatedReplica) throws(RequestRefusal) -> Result<
+    JSONValue, MembershipError
+  >? {
+    let status = replica.currentStatus
+    guard status.checks != nil || status.clusterID == nil else {
+      throw RequestRefusal(.refused, "checks are turned off on this node (--verify off)")
+    }
+    switch self {
+    case .start: return replica.beginCheck().map { JSONValue(["index": $0]) }
+    case .records, .owner: return nil
+    case .repair(let node, let source):
+      guard node == status.address || node == status.id.description else {
+        throw RequestRefusal(.refused, "this node is \(status.address); send a repair to its node")
+      }
+      guard let id = replica.id(of: source) else { return .failure(.unknownMember) }
+      if case .failure(let error) = replica.beginRepair(from: id) {
+        throw RequestRefusal(.refused, error.description)
+      }
+      return .success(.bool(true))
+    }
+  }
+}
