@@ -106,7 +106,7 @@ extension Applier: StorableApplier {
     do throws(MalformedBytes) {
       try restore(from: &reader, last: snapshot.last)
     } catch {
-      throw source.failure
+      throw source.failure ?? failure
         ?? .corrupt("the snapshot that ends at entry \(snapshot.last) cannot be read: \(error)")
     }
   }

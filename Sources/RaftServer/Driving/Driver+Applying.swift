@@ -23,6 +23,9 @@ struct MachineUse: Sendable {
   var hasReplacement = false
   /// The time that requests have waited for the machine since their deadlines were last checked, in ticks.
   var pausedTicks = 0
+  /// Whether the machine may get entries that this node hasn't written yet. Counter-example for one that lives in its own
+  /// files: it commits entry 9, the node crashes, and its log ends with entry 8.
+  var mayRunAhead = true
 
   var isBusy: Bool { busySince != nil }
 }

@@ -58,6 +58,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
     core.appliedTime = self.applier.time
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
     core.machine.dataBytes = ownApplier.machine.dataBytes
+    core.machine.mayRunAhead = !Machine.hasOwnFiles
     core.disk.peakBytes = core.machine.dataBytes
     core.keepUp(with: self.applier.time)
     if self.applier.state != nil { core.disk.flushed = self.applier.last.index }

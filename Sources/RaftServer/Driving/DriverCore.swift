@@ -255,7 +255,7 @@ struct DriverCore: Sendable {
     }
     // Before the state can be stored, the log must catch up with it.
     let range = node.takeCommitted(
-      bytesMax: options.applyBytesMax, aheadOfDisk: !isStateNext && !isStopping)
+      bytesMax: options.applyBytesMax, aheadOfDisk: machine.mayRunAhead && !isStateNext && !isStopping)
     applyingThrough = range?.through
     return range
   }

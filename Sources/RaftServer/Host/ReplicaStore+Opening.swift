@@ -11,9 +11,15 @@ extension ReplicaStore {
     }
   }
 
+  private var isSyncedFolder: Bool {
+    if case .durable(let options) = self { options.isSynced } else { false }
+  }
+
   static func openVolume<Machine: StateMachine>(
     _ options: VolumeOptions, for machine: Machine.Type
   ) throws(StoreError) -> DurableStore<RocksBackend> {
+    var options = options
+    options.hasMachineFiles = machine.hasOwnFiles
     let store = try Volume.open(options, keepsState: machine is any StoredStateMachine.Type)
     try store.expectState(in: options.path) { state throws(StoreError) in
       try StateProgress.lastEntry(of: state)
@@ -25,6 +31,12 @@ extension ReplicaStore {
   func open<Machine>(
     blank: Applier<Machine>, address: String, newNode: NodeID, options replica: ReplicaOptions
   ) async throws -> OpenedStore<Machine> {
+    // The machine's commits may reach the disk at any time, and must never be ahead of the log there.
+    guard !Machine.hasOwnFiles || isSyncedFolder else {
+      throw ReplicaOptionsError(faults: [
+        "a DurableMachine needs the store .folder, or .durable with isSynced"
+      ])
+    }
     @Sendable func recover() throws -> OpenedStore<Machine> {
       let store: any LogStore & SnapshotStore =
         switch self {

@@ -28,6 +28,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   var record: [AppliedCommand<Machine.Command, Machine.Outcome>]?
   /// The store of the state; nil if the state is only in memory.
   private(set) var state: MachineState?
+  /// The way to change a machine that lives in its own files; nil for any other.
+  package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
 
   /// The effect of an operation.
   package enum Effect {
@@ -147,13 +149,13 @@ package struct Applier<Machine: StateMachine>: Sendable {
       var reader = operation.command
       let command = try Machine.Command(from: &reader)
       try reader.expectEnd()
-      return run(command, of: operation, as: next, at: index)
+      return try run(command, of: operation, as: next, at: index)
     case .part:
       var isWhole = false
       guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
         return isWhole ? .unreadable : .part
       }
-      return run(command, of: operation, as: next, at: index)
+      return try run(command, of: operation, as: next, at: index)
     }
   }
 
@@ -178,7 +180,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   @inline(__always)
   private mutating func run(
     _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex
-  ) -> Effect {
+  ) throws(MalformedBytes) -> Effect {
     switch sessions.judge(operation.stamp, at: index) {
     case .expired: return .sessionExpired
     case .answer(let outcome): return .repeated(outcome)
@@ -188,7 +190,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     var context = ApplyContext(revision: revision.number, time: time, level: level)
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)
-    let outcome = machine.apply(command, at: context)
+    let outcome =
+      if let transactions { try transactions.apply(command, at: context) } else {
+        machine.apply(command, at: context)
+      }
     record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
     if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
     if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
@@ -280,6 +285,8 @@ extension Applier {
   /// - Throws: `StoreError` if that data can't be read.
   mutating func keep(in state: MachineState) throws(StoreError) {
     guard var stored = machine as? any StoredStateMachine else { return }
+    // A machine with its own files has the records in them.
+    if Machine.hasOwnFiles { stored.keep(in: state) }
     if let record = state.own(StateProgress.key) {
       if let level = record.first, level > levelRead {
         throw .tooNew(StateProgress.isTooOld(for: level, levelRead))
@@ -300,13 +307,14 @@ extension Applier {
     } else if state.failure == nil, !state.isEmpty {
       throw .corrupt("the record of how far the state has come is missing")
     }
-    stored.keep(in: state)
+    if !Machine.hasOwnFiles { stored.keep(in: state) }
     if let failure = state.failure { throw failure }
     if let machine = stored as? Machine { self.machine = machine }
     machine.resume(after: revision.number)
     Machine.makeKnownShortcuts()?.resume(&machine, at: level)
     sessions.isTracked = true
     self.state = state
+    transactions = machine.transactions
   }
 
   private mutating func readSessions(from state: MachineState) throws(MalformedBytes) {
@@ -336,6 +344,7 @@ extension Applier {
       }
       state.setOwn(record, for: key)
     }
+    transactions?.commit()
   }
 
   /// Returns a copy for use on another thread, unaffected by later changes. Returns nil if the state can't be
@@ -347,6 +356,7 @@ extension Applier {
     guard let view = state.view(), let machine = stored.frozen(in: view) as? Machine else { return nil }
     copy.machine = machine
     copy.state = nil
+    copy.transactions = nil
     return (copy, view)
   }
 

@@ -62,7 +62,8 @@ package struct ApplyJob<Machine: StateMachine>: Sendable {
         effects.append(effect)
         revisions.append(applier.revision.number)
       }
-      if isOverdue() { return false }
+      // A transaction holds whole entries, and ends with its job, so that no query or reply meets an open one.
+      if isOverdue(), applier.transactions == nil { return false }
     }
     return true
   }

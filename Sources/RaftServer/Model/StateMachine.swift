@@ -6,6 +6,9 @@ import RaftStore
 /// Every replica applies the same commands in the same order, and must reach the same state and the same
 /// results. A machine must therefore not read the clock, draw random numbers, or depend on the order of a
 /// `Dictionary` or `Set`. Use ``ApplyContext/time`` instead of a clock. The leader stamps it into the log.
+///
+/// A machine must be a value, because snapshots are taken from a copy. If its state is in a file, use
+/// ``DurableStateMachine``.
 public protocol StateMachine: Sendable {
   /// A command, which changes the state. It travels through the log. If decoding it fails or leaves bytes over, it
   /// is rejected as ``ReplicaError/Reason/unreadable``.

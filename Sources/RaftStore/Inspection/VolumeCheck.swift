@@ -230,6 +230,10 @@ package struct VolumeCheck {
       report.notes.append("the newest configuration does not name this node: it is joining, or was removed")
     }
     if let applied = report.applied { checkFit(applied, base.base, last) }
+    let files = "\(MachineFolders.prefix)\(max(base.state, 1))"
+    guard !VolumeFolder.isFolder("\(folder.path)/\(files)") else {
+      return report.notes.append("\(files) holds the machine's own files, which only its program can check")
+    }
     let start = report.applied ?? report.snapshot?.last ?? .zero
     if start.index < base.base.index {
       report.note(

@@ -165,6 +165,12 @@ public final class MachineState: @unchecked Sendable {
 
   // MARK: - For its owner
 
+  /// The device, if the state machine lives in its own files.
+  package var folder: MachineFolder? { device as? MachineFolder }
+
+  /// Records a failure of those files.
+  package func fail(_ error: StoreError) { failure = failure ?? error }
+
   /// Returns the owner's value for `key`. The owner's keys never collide with those of the state machine.
   package func own(_ key: Bytes) -> Bytes? { value(of: key, .node) }
 

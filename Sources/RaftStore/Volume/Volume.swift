@@ -15,6 +15,8 @@ public struct VolumeOptions: Hashable, Sendable {
   /// The feature level from which the log is kept in segment files, which older versions can't read. If it is
   /// nil, the volume keeps its format.
   package var segmentsLevel: UInt8?
+  /// Whether a state consists of the machine's own files, instead of a database.
+  package var hasMachineFiles = false
 
   /// Creates the default options for a folder.
   public init(path: String) { self.path = path }
@@ -46,7 +48,7 @@ public enum Volume {
     _ options: VolumeOptions, keepsState: Bool = false
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     guard isSupported else { throw unsupported }
-    let folder = try VolumeFolder(at: options.path, needsLinks: keepsState)
+    let folder = try VolumeFolder(at: options.path, needsLinks: keepsState && !options.hasMachineFiles)
     let synced = try SyncedFile(in: options.path)
     let log = try VolumeLog(
       in: SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes), synced)
@@ -54,9 +56,13 @@ public enum Volume {
       at: options.path + "/snapshots", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20),
       holding: folder)
     try VolumeFolder.syncFolder(options.path)
+    var states: (any StateHome)?
+    if keepsState {
+      states = options.hasMachineFiles ? MachineFolders(in: folder) : try StateFolders(in: folder, options)
+    }
     var store = DurableStore(
       consensus: RocksBackend(log), data: RocksBackend(snapshots),
-      states: keepsState ? try StateFolders(in: folder, options) : nil, isSynced: options.isSynced,
+      states: states, isSynced: options.isSynced,
       synced: synced, unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
     store.move = options.segmentsLevel.map { (log, $0) }
     return store
@@ -74,7 +80,8 @@ extension DurableStore<RocksBackend> {
   ///   - progress: Returns the last entry applied to a state.
   /// - Throws: ``StoreError/corrupt(_:)`` with the name of the manifest.
   package func expectState(in path: String, progress: VolumeCheck.Progress) throws(StoreError) {
-    guard states != nil, let base = try BaseRecord.read(in: consensus), base.base.index > .zero else {
+    guard states is StateFolders, let base = try BaseRecord.read(in: consensus), base.base.index > .zero
+    else {
       return
     }
     let generation = max(base.state, 1)

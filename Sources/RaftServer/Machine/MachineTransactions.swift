@@ -1,0 +1,117 @@
+import RaftCore
+import RaftStore
+
+/// The transactions of a machine that lives in its own files. An error becomes the failure of its `MachineState`.
+package protocol MachineTransactions<Command, Outcome>: AnyObject, Sendable {
+  associatedtype Command
+  associatedtype Outcome
+
+  /// Applies a command, and begins a transaction if none is open.
+  func apply(_ command: Command, at context: ApplyContext) throws(MalformedBytes) -> Outcome
+
+  /// Commits the commands together with the state's records.
+  func commit()
+}
+
+/// A state machine that needs a `MachineFolder`.
+package protocol MachineInFolder: StoredStateMachine {
+  /// Its ``MachineTransactions``; nil until it is kept in a state.
+  var opened: AnyObject? { get }
+}
+
+extension StateMachine {
+  /// Whether the machine lives in its own files.
+  package static var hasOwnFiles: Bool { self is any MachineInFolder.Type }
+
+  /// The transactions of such a machine; nil for any other.
+  package var transactions: (any MachineTransactions<Command, Outcome>)? {
+    (self as? any MachineInFolder)?.opened as? any MachineTransactions<Command, Outcome>
+  }
+}
+
+/// A ``DurableStateMachine`` that is open in the folder of a state.
+///
+/// It is `@unchecked Sendable` because, like the state, it is used by one thread at a time.
+final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unchecked Sendable {
+  let machine: Machine
+  private let state: MachineState
+  private let folder: MachineFolder
+  private var isInTransaction = false
+  private(set) var dataBytes: Int
+
+  init(in state: MachineState, _ open: (String) throws -> Machine) throws(StoreError) {
+    guard let folder = state.folder else { throw .failed("this store has no folder for \(Machine.self)") }
+    (self.state, self.folder) = (state, folder)
+    let path = folder.place.path
+    let machine = try Self.calling("open its files", in: path) { try open(path) }
+    (self.machine, dataBytes) = (machine, machine.dataBytes)
+    folder.attach(try Self.calling("read its records", in: path, machine.records)) { () throws(StoreError) in
+      try Self.calling("sync", in: path, machine.sync)
+    }
+    // Counter-example to trusting what was found: a killed process has left commits in the page cache. The log is
+    // compacted up to them, and then the power fails.
+    try folder.flush()
+  }
+
+  func apply(_ command: Machine.Command, at context: ApplyContext) throws(MalformedBytes) -> Machine.Outcome {
+    try change("apply a command") { try machine.apply(command, at: context) }
+  }
+
+  func restore(from next: () throws -> Bytes?) throws(MalformedBytes) {
+    try change("restore a snapshot") { try machine.restore(from: next) }
+  }
+
+  func commit() {
+    state.spill()
+    for (key, value) in folder.takeChanges() {
+      try? change("store a record") { try machine.setRecord(value, for: key) }
+    }
+    try? change("commit") {
+      try machine.commit()
+      (isInTransaction, dataBytes) = (false, machine.dataBytes)
+    }
+  }
+
+  /// Returns a function that writes the present data into a snapshot, or makes that snapshot fail.
+  func freeze() -> @Sendable (inout SnapshotWriter) -> Void {
+    let frozen = Result { try machine.freeze() }
+    // It holds the folder, which is removed as soon as a snapshot has replaced it and nothing uses it.
+    return { [folder] writer in
+      do throws(StoreError) {
+        try Self.calling("write a snapshot", in: folder.place.path) {
+          let writeChunks = try frozen.get()
+          try writeChunks { chunk in
+            writer.write(Bytes?.some(chunk))
+            if writer.isAbandoned { throw StoreError.failed("the snapshot is abandoned") }
+          }
+        }
+        writer.write(Bytes?.none)
+      } catch {
+        writer.fail("\(error)")
+      }
+    }
+  }
+
+  /// Runs a step of a transaction. After a failure, nothing runs any more, so that no half entry is committed.
+  private func change<Value>(_ action: String, _ body: () throws -> Value) throws(MalformedBytes) -> Value {
+    do throws(StoreError) {
+      if let failure = state.failure { throw failure }
+      try folder.place.willChange()
+      return try Self.calling(action, in: folder.place.path) {
+        if !isInTransaction { try machine.begin() }
+        isInTransaction = true
+        return try body()
+      }
+    } catch {
+      state.fail(error)
+      // This only ends the applier's work. The replica reports the failure of the state.
+      throw MalformedBytes("\(error)", offset: 0)
+    }
+  }
+
+  private static func calling<Value>(
+    _ action: String, in path: String, _ body: () throws -> Value
+  ) throws(StoreError) -> Value {
+    do { return try body() } catch { throw .failed("\(Machine.self) cannot \(action) in \(path): \(error)") }
+  }
+}

@@ -1,0 +1,56 @@
+import Synchronization
+
+/// The states of a machine that lives in its own files, each in a folder of the volume: `machine-1`, and so on.
+final class MachineFolders: StateHome {
+  static let prefix = "machine-"
+
+  private let volume: VolumeFolder
+  private let opened = Mutex<[Weak]>([])
+
+  private struct Weak {
+    weak var place: Place?
+  }
+
+  /// A folder in use. It keeps the volume locked.
+  private final class Place: FolderPlace {
+    let path: String
+    let isObsolete = Atomic(false)
+    private let volume: VolumeFolder
+
+    init(_ path: String, in volume: VolumeFolder) { (self.path, self.volume) = (path, volume) }
+
+    deinit {
+      // If this fails, the next start tries again.
+      if isObsolete.load(ordering: .relaxed) { try? FolderImage.remove(path) }
+    }
+
+    func willChange() {}
+
+    func didSync() throws(StoreError) { try VolumeFolder.syncFolder(path) }
+  }
+
+  init(in volume: VolumeFolder) { self.volume = volume }
+
+  func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
+    let place = Place("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
+    try VolumeFolder.makePrivateFolder(place.path)
+    opened.withLock { $0.append(Weak(place: place)) }
+    return MachineFolder(place)
+  }
+
+  func removeAll(but generation: UInt64) throws(StoreError) {
+    let used = opened.withLock { opened in
+      opened.removeAll { $0.place == nil }
+      return opened.compactMap(\.place)
+    }
+    for name in try VolumeFolder.names(in: volume.path) where name.hasPrefix(Self.prefix) {
+      guard let found = UInt64(name.dropFirst(Self.prefix.count)), found != generation else { continue }
+      let path = "\(volume.path)/\(name)"
+      if let place = used.first(where: { $0.path == path }) {
+        place.isObsolete.store(true, ordering: .relaxed)
+      } else {
+        try FolderImage.remove(path)
+      }
+    }
+  }
+}
