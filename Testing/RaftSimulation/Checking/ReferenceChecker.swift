@@ -36,6 +36,7 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     var options = options
     options.machineVersion = UInt32(clamping: Machine.version)
     applier = Applier(machine, options: options)
+    applier.transactions = program.machine.transactions
   }
 
   /// The first invariant that the committed commands have broken.
@@ -49,13 +50,14 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
         try checkOrigin(of: entry, report)
         try applier.begin(entry)
         while let (stamp, effect) = try applier.next() {
+          applier.transactions?.commit()
           note(effect, stamp, at: entry.id.index, report)
           allow(-1, copiesOf: stamp, report)
           checkRevision(after: effect, report)
           refreshReads()
         }
       } catch {
-        return report("entry \(entry.id) cannot be read: \(error)")
+        return report("entry \(entry.id) cannot be applied: \(error)")
       }
     }
   }

@@ -49,6 +49,8 @@ final class SimulatedDevice: @unchecked Sendable {
   private(set) var data = Area()
   /// The stored states of the state machine, by generation.
   var states: [(generation: UInt64, area: Area)] = []
+  /// The states of a machine that lives in its own files; nil for any other.
+  var folders: SimulatedFolders?
   /// Whether the host's state machine keeps its state on the device.
   let keepsState: Bool
   /// Whether the device is full, so that nothing on it can grow.
@@ -145,6 +147,7 @@ final class SimulatedDevice: @unchecked Sendable {
     volume = SimulatedVolume(on: self, seed: volumeRandom.next())
     data = Area()
     states = []
+    folders?.erase()
     rotten = []
     isFull = false
   }

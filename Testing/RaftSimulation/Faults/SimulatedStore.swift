@@ -14,8 +14,9 @@ extension SimulatedDevice {
     let log = try volume.open()
     let consensus = SimulatedStore(self, log: log)
     try volume.ledger.didOpen(consensus)
+    let databases: (any StateHome)? = keepsState ? SimulatedStates(self) : nil
     var store = DurableStore(
-      consensus: consensus, data: SimulatedStore(self), states: keepsState ? SimulatedStates(self) : nil,
+      consensus: consensus, data: SimulatedStore(self), states: folders ?? databases,
       isSynced: isSynced, synced: volume)
     store.move = segmentsLevel.map { (log, $0) }
     return store

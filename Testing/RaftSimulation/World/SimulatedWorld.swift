@@ -170,6 +170,7 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
       let node = SimulatedNode<Machine>(
         id: member.id, address: member.address, kind: member.store, configuration: configuration,
         keepsState: Bool.random(using: &stateRandom))
+      node.device.folders = program.folder.map { .init(in: $0, on: node.device, seed: member.id.rawValue) }
       node.tasksMax = Int.random(in: 1...3, using: &nodeRandom)
       node.offset = UInt64.random(in: 0...1000, using: &nodeRandom)
       node.rate =

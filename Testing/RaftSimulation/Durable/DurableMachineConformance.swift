@@ -1,0 +1,180 @@
+import RaftCore
+import RaftServer
+import RaftStore
+
+/// Checks that a `DurableStateMachine` keeps its promises, and names the first one that it breaks.
+///
+/// One machine commits each command alone, and never restarts. Another gets the same commands in batches, and is
+/// reopened, frozen and restored. Between any two calls, a copy of its files must open as of some commit. Copies show
+/// what a killed process leaves, so they can't reveal a missing `fsync`.
+public struct DurableMachineConformance: Sendable {
+  private let seed: UInt64
+  private let transactions: Int
+
+  /// Creates a test of `transactions` random transactions.
+  public init(seed: UInt64 = 1, transactions: Int = 40) {
+    (self.seed, self.transactions) = (seed, transactions)
+  }
+
+  /// Runs the test, and returns a description of the fault if it finds one.
+  ///
+  /// - Parameters:
+  ///   - folder: An existing folder, in which the test creates and removes its own.
+  ///   - open: Opens the machine whose files are in a folder.
+  ///   - next: Draws a command. Most commands should change the data.
+  public func faults<Machine: DurableStateMachine>(
+    in folder: String, opening open: @escaping (_ folder: String) throws -> Machine,
+    commands next: (_ random: inout RandomSource) -> Machine.Command
+  ) -> [String] {
+    var random = RandomSource(seed: seed)
+    var number = 0
+    do {
+      let trial = try MachineTrial(in: folder, open)
+      while number < transactions {
+        number += 1
+        let commands = (0..<Int.random(in: 0...4, using: &random)).map { _ in next(&random) }
+        try trial.transact(commands, &random)
+        switch number % 6 {
+        case 2: try trial.sync()
+        case 3: try trial.reopen(abandoning: next(&random))
+        case 5: try trial.restore()
+        default: break
+        }
+      }
+    } catch {
+      return ["transaction \(number): \(error)"]
+    }
+    return []
+  }
+}
+
+/// The two machines of a conformance test.
+private final class MachineTrial<Machine: DurableStateMachine> {
+  private typealias Opened = (machine: Machine, folder: ScratchFolder)
+
+  private struct Contents: Equatable {
+    var chunks: [Bytes]
+    var records: [Bytes: Bytes]
+  }
+
+  private let parent: String
+  private let open: (String) throws -> Machine
+  private let model: Opened
+  private var tested: Opened
+  private var committed: Contents
+  /// The earlier contents that a crash may bring back.
+  private var unsynced: [Contents] = []
+  private var revision: UInt64 = 0
+
+  init(in parent: String, _ open: @escaping (String) throws -> Machine) throws {
+    (self.parent, self.open) = (parent, open)
+    let (first, second) = (try ScratchFolder(in: parent), try ScratchFolder(in: parent))
+    (model, tested) = ((try open(first.path), first), (try open(second.path), second))
+    committed = Contents(chunks: try Self.chunks(of: model.machine.freeze()), records: [:])
+    try expect(contents(of: tested.machine) == committed, "two new machines differ, or have records")
+    try sync()
+  }
+
+  func transact(_ commands: [Machine.Command], _ random: inout RandomSource) throws {
+    let (machine, before) = (tested.machine, committed)
+    let frozen = try machine.freeze()
+    var after = before
+    try machine.begin()
+    for command in commands {
+      let context = nextContext()
+      try model.machine.begin()
+      let expected = try model.machine.apply(command, at: context)
+      try model.machine.commit()
+      let actual = try machine.apply(command, at: context)
+      try expect(
+        expected.encoded() == actual.encoded(),
+        "apply isn't deterministic: \(excerpt(of: command)) gave \(excerpt(of: expected)) and \(excerpt(of: actual))"
+      )
+      try crash(after: "apply")
+    }
+    for _ in 0..<2 {
+      let key: Bytes = [0, 255, UInt8.random(in: 0..<3, using: &random)]
+      let value = random.next() % 3 == 0 ? nil : random.next().encoded()
+      after.records[key] = value
+      try machine.setRecord(value, for: key)
+      try crash(after: "setRecord")
+    }
+    try machine.commit()
+    after.chunks = try Self.chunks(of: model.machine.freeze())
+    (committed, unsynced) = (after, unsynced + [before])
+    let found = try contents(of: machine)
+    try expect(found.records == after.records, "records() doesn't return what setRecord stored and removed")
+    try expect(
+      found.chunks == after.chunks,
+      "equal commands gave different chunks: they depend on records, on batches, on restarts, or on chance")
+    for _ in 0..<2 {
+      try expect(Self.chunks(of: frozen) == before.chunks, "the result of freeze() changes afterwards")
+    }
+    try crash(after: "commit")
+  }
+
+  func sync() throws {
+    try tested.machine.sync()
+    unsynced = []
+    try crash(after: "sync")
+  }
+
+  /// Releases the machine in the middle of a transaction, as a failing replica does.
+  func reopen(abandoning command: Machine.Command) throws {
+    try sync()
+    try tested.machine.begin()
+    _ = try tested.machine.apply(command, at: nextContext())
+    let folder = tested.folder
+    tested = model
+    tested = (try open(folder.path), folder)
+    try expect(contents(of: tested.machine) == committed, "a released machine keeps its open transaction")
+  }
+
+  /// Continues with a machine that is made from a snapshot.
+  func restore() throws {
+    let folder = try ScratchFolder(in: parent)
+    let machine = try open(folder.path)
+    var chunks = committed.chunks[...]
+    try machine.begin()
+    try machine.restore { chunks.popFirst() }
+    for (key, value) in try tested.machine.records() { try machine.setRecord(value, for: key) }
+    try machine.commit()
+    try expect(
+      contents(of: machine) == committed && chunks.isEmpty, "restore doesn't bring back what was frozen")
+    tested = (machine, folder)
+    try sync()
+  }
+
+  private func crash(after call: String) throws {
+    let copy = try ScratchFolder(try FolderImage(of: tested.folder.path), in: parent)
+    let found = try withExtendedLifetime(copy) { try contents(of: open(copy.path)) }
+    try expect(
+      found == committed || unsynced.contains(found),
+      "after a crash that follows \(call), data and records aren't those of one commit since the last sync")
+  }
+
+  private func nextContext() -> ApplyContext {
+    revision += 1
+    var context = ApplyContext(revision: revision, time: 1_750_000_000_000 + 700 * revision)
+    context.machineVersion = Machine.version
+    return context
+  }
+
+  private func contents(of machine: Machine) throws -> Contents {
+    var found = Contents(chunks: try Self.chunks(of: machine.freeze()), records: [:])
+    for (key, value) in try machine.records() {
+      try expect(found.records.updateValue(value, forKey: key) == nil, "records() returns a key twice")
+    }
+    return found
+  }
+
+  private static func chunks(of frozen: ((Bytes) throws -> Void) throws -> Void) throws -> [Bytes] {
+    var chunks: [Bytes] = []
+    try frozen { chunks.append($0) }
+    return chunks
+  }
+
+  private func expect(_ holds: Bool, _ fault: @autoclosure () -> String) throws {
+    if !holds { throw StoreError.failed(fault()) }
+  }
+}
