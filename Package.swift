@@ -196,7 +196,9 @@ let package = Package(
       "RaftOperatorTests",
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBench RaftProcess RaftOperator ArgumentParser"
     ),
-    tests("RaftSimulationTests", "RaftCore RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
+    tests(
+      "RaftSimulationTests",
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
     tests("RaftNodeSimulationTests", "RaftSimulation RaftNodeSimulation"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.
