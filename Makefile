@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test-fresh test test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test-fresh test-sqlite test test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -89,6 +89,12 @@ test-fresh: ## Follow the README's "Try it" in a minimal Debian that has only Sw
 test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
 	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
 	@Scripts/try-package.py .build/debian/raftnode_*.deb
+
+test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join and a full disk (needs root); ARGUMENTS: --mebibytes N, --kills N
+	@Scripts/prerequisites.sh python3 libsqlite3-dev
+	Scripts/build.sh --package-path Examples/ReplicatedSQLite --build-tests
+	swift test --package-path Examples/ReplicatedSQLite --skip-build --disable-xctest
+	@Scripts/test-sqlite.py Examples/ReplicatedSQLite/.build/debug/ReplicatedSQLite $(ARGUMENTS)
 
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools

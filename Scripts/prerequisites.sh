@@ -1,6 +1,6 @@
 #!/bin/bash
 # Checks the prerequisites of a build, and installs missing ones with apt-get where possible. Arguments, COMMAND or
-# COMMAND=PACKAGE, name further required commands. `python3-venv`, `php-predis` and `php-redis` stand for those modules.
+# COMMAND=PACKAGE, name further required commands. The cases below name the libraries that may be given too.
 set -euo pipefail
 
 missing=()
@@ -9,6 +9,7 @@ for need in git pkg-config "$@"; do
     python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
     php-predis) php -r 'require "Predis/Autoloader.php";' >/dev/null 2>&1 ;;
     php-redis) php --ri redis >/dev/null 2>&1 ;;
+    libsqlite3-dev) [ -e /usr/include/sqlite3.h ] ;;
     *) command -v "${need%%=*}" >/dev/null ;;
   esac || missing+=("${need##*=}")
 done
