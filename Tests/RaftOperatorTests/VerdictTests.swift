@@ -100,7 +100,7 @@ struct VerdictTests {
     #expect(report(["a", "a", "a"]).status == .success)
     #expect(report(["a", "a", nil]).status == .refused)
     let tie = report(["a", "b", nil])
-    #expect(tie.status == .negative && !tie.text.contains("serves no clients"))
+    #expect(tie.status == .negative && !tie.text.contains("DIFFERS from the majority"))
     #expect(tie.text.contains("raftnode member repair n:2 --from n:1 --ip n:1"))
   }
 }

@@ -18,7 +18,7 @@ struct CodedValueTests {
     var reader = ByteReader(bytes)
     let coded = try CodedValue(from: &reader, depth: 100)
     try reader.expectEnd()
-    return try coded.decodeEarlier(type, defaults: try defaults.map { try CodedValue(encoding: $0) })
+    return try coded.decodeEarlier(type, defaults: try defaults.map { try CodedValue(encoding: $0) }).value
   }
 
   private indirect enum Shape: Codable, Hashable {
@@ -59,6 +59,9 @@ struct CodedValueTests {
     let value = Everything(seed: seed, isReversed: false)
     #expect(try read(bytes(value), as: Everything.self) == value)
     #expect(try bytes(value) == bytes(Everything(seed: seed, isReversed: true)))
+    var streamed = SnapshotWriter()
+    try CodedStream.write(value, into: &streamed)
+    #expect(try Bytes(streamed.writer.bytes.dropFirst(12)) == bytes(value))
   }
 
   @Test("the stored bytes never change")

@@ -7,11 +7,11 @@ import Synchronization
 /// The thread on which a node reads frozen states for checks, one at a time. It yields to all other threads.
 final class StateReader: Sendable {
   private let thread = EventLoop.inBackground(label: "raftnode.check")
-  private let bytesPerSecond: UInt64
+  private let options: StateCheckOptions
   /// The number of the only digest that is still wanted.
   private let wanted = Atomic<UInt64>(0)
 
-  init(bytesPerSecond: UInt64) { self.bytesPerSecond = bytesPerSecond }
+  init(_ options: StateCheckOptions) { self.options = options }
 
   /// Computes a digest at the limited rate, and abandons any earlier one. Calls the handler on this thread,
   /// unless this digest is abandoned too.
@@ -20,11 +20,13 @@ final class StateReader: Sendable {
     read(state) { [self] state in
       guard wanted.load(ordering: .relaxed) == number else { return }
       let start = thread.milliseconds
-      let result = Result { () throws(StoreError) in
+      var result = Result { () throws(StoreError) in
         try state.digest { [self] bytes throws(StoreError) in
-          try wait(until: start + bytes * 1_000 / bytesPerSecond, number)
+          try wait(until: start + bytes * 1_000 / options.bytesPerSecond, number)
         }
       }
+      // An error stops the node. Unless its disk has failed, a check that only reports has an empty digest instead.
+      if case .failure = result, !options.stopsOutvotedReplica, state.view == nil { result = .success([]) }
       if wanted.load(ordering: .relaxed) == number { handler(result) }
     }
   }

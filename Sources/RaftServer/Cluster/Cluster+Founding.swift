@@ -100,6 +100,7 @@ extension Cluster {
       founders: founding?.announced ?? [],
       store: identity.store, former: founding?.former, level: identity.level)
     identity.machineVersion = options.announcedVersion
+    identity.machineOutline = options.machineOutline
     act(.identify(identity))
   }
 

@@ -145,6 +145,7 @@ package struct Cluster: Sendable {
       level: options.announcedLevel
     )
     identity.machineVersion = options.announcedVersion
+    identity.machineOutline = options.machineOutline
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
     around.isJoining = isMember && known.isJoining

@@ -5,6 +5,7 @@ import RaftCore
 public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   /// Your machine.
   public private(set) var state: State
+  let emptiedFields = EmptiedFields()
 
   /// Wraps a machine in its initial state.
   public init(_ state: State) { self.state = state }
@@ -13,6 +14,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public struct Command: ByteCodable, CustomStringConvertible {
     /// The command.
     public let value: State.Command
+    /// The fields that its bytes have lacked.
+    fileprivate var emptied: [String] = []
 
     /// Wraps a command.
     public init(_ value: State.Command) { self.value = value }
@@ -23,7 +26,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
       // The limit keeps a peer from overflowing the stack.
-      value = try CodableBytes.read(State.Command.self, from: &reader, depth: 100)
+      let read = try CodableBytes.read(State.Command.self, from: &reader, depth: 100)
+      (value, emptied) = (read.value, read.emptied)
     }
   }
 
@@ -37,18 +41,15 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     public var description: String { String(describing: value) }
 
     public func encode(into writer: inout ByteWriter) {
-      if let value = value as? any Encodable { CodableBytes.write(value, into: &writer) }
+      if State.Outcome.self != Void.self { CodableBytes.write(StoredOutcome(value), into: &writer) }
     }
 
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
-      var decoded: Any = ()
-      if let type = State.Outcome.self as? any Decodable.Type {
-        decoded = try CodableBytes.read(type, from: &reader)
+      if State.Outcome.self == Void.self, let nothing = () as? State.Outcome {
+        value = nothing
+      } else {
+        value = try CodableBytes.read(StoredOutcome<State.Outcome>.self, from: &reader).value.value
       }
-      guard let value = decoded as? State.Outcome else {
-        throw MalformedBytes("\(State.Outcome.self) is not Codable", offset: reader.offset)
-      }
-      self.value = value
     }
   }
 
@@ -57,30 +58,34 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public static func version(of command: Command) -> Int { State.version(of: command.value) }
 
   public mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome {
-    Outcome(state.apply(command.value, at: context))
+    emptiedFields.add(command.emptied)
+    return Outcome(state.apply(command.value, at: context))
   }
 
   public func read(_ query: @Sendable (State) -> any Sendable) -> any Sendable { query(state) }
 
   public func snapshot(into writer: inout SnapshotWriter) {
-    var whole = ByteWriter()
     do {
-      try CodedValue(encoding: state).write(into: &whole)
+      try CodedStream.write(state, into: &writer)
     } catch {
-      return writer.fail("the state of \(State.self) can't be encoded: \(error)")
+      writer.fail("the state of \(State.self) can't be encoded: \(error)")
     }
-    // In chunks, because one array of bytes can't exceed 4 GiB.
-    let starts = stride(from: 0, to: whole.count, by: 1 << 20)
-    writer.write(starts.underestimatedCount)
-    for start in starts { writer.write(Bytes(whole.bytes[start...].prefix(1 << 20))) }
   }
 
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
-    var bytes: Bytes = []
-    for _ in 0..<(try reader.read(UInt64.self)) { bytes += try reader.read(Bytes.self) }
-    var whole = ByteReader(bytes)
-    state = try CodableBytes.read(State.self, from: &whole, defaults: try? CodedValue(encoding: state))
-    try whole.expectEnd()
+    let coded = try CodedStream.read(from: &reader)
+    let read = try CodableBytes.decode(
+      State.self, from: coded, at: 0, defaults: try? CodedValue(encoding: state))
+    // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
+    // machine's state as empty, and its next snapshot loses that state for good.
+    if case .fields(let fields) = coded, !fields.isEmpty, !read.knowsAnyField {
+      let names = fields.prefix(10).map(\.name).joined(separator: ", ")
+      throw MalformedBytes(
+        "the data belongs to another state machine, because \(State.self) has none of its fields (\(names))",
+        offset: 0)
+    }
+    state = read.value
+    emptiedFields.add(read.emptied)
   }
 }
 
@@ -93,10 +98,15 @@ private enum CodableBytes {
   }
 
   static func read<Value: Decodable>(
-    _ type: Value.Type, from reader: inout ByteReader, depth: Int = .max, defaults: CodedValue? = nil
-  ) throws(MalformedBytes) -> Value {
+    _ type: Value.Type, from reader: inout ByteReader, depth: Int = .max
+  ) throws(MalformedBytes) -> EarlierValue<Value> {
     let start = reader.offset
-    let coded = try CodedValue(from: &reader, depth: depth)
+    return try decode(type, from: try CodedValue(from: &reader, depth: depth), at: start)
+  }
+
+  static func decode<Value: Decodable>(
+    _ type: Value.Type, from coded: CodedValue, at start: Int, defaults: CodedValue? = nil
+  ) throws(MalformedBytes) -> EarlierValue<Value> {
     do {
       return try coded.decodeEarlier(type, defaults: defaults)
     } catch {

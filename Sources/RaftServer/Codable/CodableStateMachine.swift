@@ -8,20 +8,21 @@
 /// - An optional field is added. It is nil in old data.
 /// - A field is added to the machine, or to a struct that the machine holds directly. It has the value of the
 ///   machine that the replica was started with.
-/// - A field is added anywhere else, such as to a command or to the elements of a collection. In old data it is
-///   empty (zero, false, or without elements), *not* its declared default, which `Codable` doesn't reveal. If the
-///   type has no empty value, or you need another default, make the field optional.
+/// - A field is added anywhere else, such as to a command or to the elements of a collection. In old data it has
+///   the value that ``CodableDefaults`` gives it. Without that, it is empty (zero, false, or without elements), *not*
+///   its declared default, and ``Replica/checkNotices`` warns of it. If its type has no empty value, decoding fails.
 ///
 /// If a field is missing and an unknown one is there instead, decoding fails, because it was probably renamed. A
 /// renamed optional field can't be told from a new one, and is nil. To rename a field, keep its name in `CodingKeys`.
 ///
 /// One replica gets its state from an old snapshot, and another by applying the old commands again. Both must be
 /// equal. So let a new optional field start as nil, and let old commands leave a new field as old data has it,
-/// until ``ApplyContext/machineVersion`` has risen. A simulated upgrade finds such differences.
+/// until ``ApplyContext/machineVersion`` has risen. A simulated upgrade finds such differences, and so do the
+/// hourly checks of a running cluster: see <doc:CodableMachines>.
 public protocol CodableStateMachine: Codable, Sendable {
   /// A command, which changes the state. It may be nested at most 100 levels deep.
   associatedtype Command: Codable & Sendable
-  /// The result of a command: `Void`, or a `Codable` type.
+  /// The result of a command: `Void`, a `Codable` type, or a `Result` of those.
   associatedtype Outcome: Sendable
 
   /// Applies a command to the state. Return expected errors as values of `Outcome`.

@@ -51,7 +51,7 @@ package enum CodedValue: Hashable, Sendable {
 // A value is a tag and its content. Integers and counts take seven bits per byte, the lowest first. These bytes
 // are in users' logs and snapshots, so they never change.
 extension CodedValue {
-  private enum Tag: UInt8 {
+  enum Tag: UInt8 {
     case null = 1
     case no, yes, negative, natural, double, string, bytes, list, fields
   }
@@ -86,7 +86,7 @@ extension CodedValue {
     }
   }
 
-  private static func write(_ tag: Tag, _ number: UInt64, into writer: inout ByteWriter) {
+  static func write(_ tag: Tag, _ number: UInt64, into writer: inout ByteWriter) {
     writer.write(tag.rawValue)
     var rest = number
     while rest >= 0x80 {

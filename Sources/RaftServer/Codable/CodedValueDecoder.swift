@@ -5,25 +5,60 @@ extension CodedValue {
   ///
   /// - Throws: `DecodingError`, or whatever the type's `init(from:)` throws.
   package func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    try ValueReader(value: self, defaults: nil, gaps: [], place: .root).decode(type)
+    try ValueReader(value: self, defaults: nil, attempt: DecodingAttempt(gaps: []), place: .root).decode(type)
   }
 
   /// Decodes a value that an earlier version of its type may have written. A missing field takes its value from
-  /// `defaults`, or else is empty: zero, false, nil, or without elements.
+  /// `defaults` or from ``CodableDefaults``, or else is empty: zero, false, nil, or without elements.
   ///
   /// Only those fields are filled without which decoding fails. Counter-example to filling all: a type reads an
   /// optional with `try? decode`. The replica that applied the log holds nil, and one that restored a snapshot "".
-  func decodeEarlier<Value: Decodable>(_ type: Value.Type, defaults: CodedValue? = nil) throws -> Value {
+  func decodeEarlier<Value: Decodable>(_ type: Value.Type, defaults: CodedValue? = nil) throws
+    -> EarlierValue<Value>
+  {
     var gaps: [Gap] = []
     while true {
       do {
-        return try ValueReader(value: self, defaults: defaults, gaps: gaps, place: .root).decode(type)
+        let attempt = DecodingAttempt(gaps: gaps)
+        let value = try ValueReader(value: self, defaults: defaults, attempt: attempt, place: .root).decode(
+          type)
+        return EarlierValue(
+          value: value, emptied: attempt.emptied.map(\.name), knowsAnyField: attempt.knowsAnyField)
       } catch DecodingError.keyNotFound(let key, _)
         where !gaps.contains(Gap(key)) && gaps.count < Gap.countMax
       {
         gaps.append(Gap(key))
       }
     }
+  }
+}
+
+/// A value from old data, and how well that data has fitted.
+struct EarlierValue<Value> {
+  let value: Value
+  /// The fields that were missing and had no default, as `Type.field`.
+  let emptied: [String]
+  /// Whether the type has a key for any of the outermost fields.
+  let knowsAnyField: Bool
+}
+
+/// The state that all readers of one tree share.
+private final class DecodingAttempt {
+  /// The fields that may be missing.
+  let gaps: [Gap]
+  var emptied: [(gap: Gap, name: String)] = []
+  var knowsAnyField = false
+  private var declared: [ObjectIdentifier: CodedValue?] = [:]
+
+  init(gaps: [Gap]) { self.gaps = gaps }
+
+  /// Returns the ``CodableDefaults`` of a type; nil if it has none.
+  func defaults(of type: Any.Type) throws -> CodedValue? {
+    if let known = declared[ObjectIdentifier(type)] { return known }
+    var value: CodedValue?
+    if let type = type as? any CodableDefaults.Type { value = try CodedValue(encoding: type.codableDefaults) }
+    declared[ObjectIdentifier(type)] = .some(value)
+    return value
   }
 }
 
@@ -54,16 +89,17 @@ extension DecodingError {
 private struct ValueReader: Decoder, SingleValueDecodingContainer {
   /// The value; nil for a missing field, which reads as empty.
   let value: CodedValue?
-  let defaults: CodedValue?
-  /// The fields that may be missing.
-  let gaps: [Gap]
+  var defaults: CodedValue?
+  let attempt: DecodingAttempt
   let place: CodingPlace
+  /// The type that is reading, for warnings.
+  var owner: Any.Type = Never.self
 
   var codingPath: [any CodingKey] { place.path }
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
   func child(_ value: CodedValue?, defaults: CodedValue? = nil, at key: any CodingKey) -> ValueReader {
-    ValueReader(value: value, defaults: defaults, gaps: gaps, place: .below(place, key))
+    ValueReader(value: value, defaults: defaults, attempt: attempt, place: .below(place, key), owner: owner)
   }
 
   func context(_ reason: String) -> DecodingError.Context {
@@ -76,6 +112,10 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
 
   func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
     guard case .fields(let fields) = value ?? .fields([]) else { throw mismatch(type, "an object") }
+    if case .root = place, fields.contains(where: { Key(stringValue: $0.name) != nil || $0.name == "super" })
+    {
+      attempt.knowsAnyField = true
+    }
     return KeyedDecodingContainer(FieldReader(fields, in: self))
   }
 
@@ -142,7 +182,34 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
 
   func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
     if type == Bytes.self, case .bytes(let bytes) = value, let whole = bytes as? Value { return whole }
-    return try Value(from: self)
+    if case .bytes(let bytes) = value, let data = Self.data(bytes, as: type) { return data }
+    return try attempt.gaps.isEmpty ? Value(from: self) : decodeWithGaps(type)
+  }
+
+  private func decodeWithGaps<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    var reader = self
+    (reader.owner, reader.defaults) = (type, try defaults ?? attempt.defaults(of: type))
+    do {
+      return try Value(from: reader)
+    } catch  where value == nil {
+      if case DecodingError.keyNotFound = error { throw error }
+      throw DecodingError.dataCorrupted(
+        context(
+          "old data lacks this field, and \(type) has no empty value. Make the field optional, or conform \(owner) to CodableDefaults"
+        ))
+    }
+  }
+
+  /// Returns the bytes as Foundation's `Data`, whose own initializer decodes them one by one; nil for any other type.
+  /// It goes by the name, because this module doesn't link Foundation.
+  private static func data<Value>(_ bytes: Bytes, as type: Value.Type) -> Value? {
+    func make<Run: RangeReplaceableCollection>(_: Run.Type) -> Value? {
+      (bytes as? [Run.Element]).flatMap { Run($0) as? Value }
+    }
+    guard let collection = type as? any RangeReplaceableCollection.Type,
+      ["Foundation.Data", "FoundationEssentials.Data"].contains(String(reflecting: type))
+    else { return nil }
+    return make(collection)
   }
 }
 
@@ -165,12 +232,13 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
     positions.isEmpty ? fields.last { $0.name == name }?.value : positions[name].map { fields[$0].value }
   }
 
-  private func reader(for key: any CodingKey) throws -> ValueReader {
+  private func reader(for key: any CodingKey, of type: Any.Type = Never.self) throws -> ValueReader {
     let name = key.stringValue
     var defaults: CodedValue?
     if case .fields(let known) = parent.defaults { defaults = known.first { $0.name == name }?.value }
     if let value = value(named: name) { return parent.child(value, defaults: defaults, at: key) }
-    guard parent.gaps.contains(Gap(key)) else {
+    let (attempt, gap) = (parent.attempt, Gap(key))
+    guard attempt.gaps.contains(gap) else {
       throw DecodingError.keyNotFound(key, parent.context("'\(name)' is missing"))
     }
     // Counter-example to filling every gap: `jobs` is renamed to `tasks`. The node starts without any, and its next
@@ -182,6 +250,13 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
           "'\(name)' is missing, and '\(unknown.name)' is unknown. If the field was renamed, keep its old name in "
             + "CodingKeys; if it is new, make it optional"))
     }
+    defaults = try defaults ?? attempt.defaults(of: type)
+    // The fields of a missing field need no warning of their own, and neither does an optional.
+    if defaults == nil, parent.value != nil, !attempt.emptied.contains(where: { $0.gap == gap }),
+      !(type is any ExpressibleByNilLiteral.Type)
+    {
+      attempt.emptied.append((gap, "\(parent.owner).\(name)"))
+    }
     return parent.child(defaults, at: key)
   }
 
@@ -189,7 +264,7 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
   func decodeNil(forKey key: Key) throws -> Bool { try reader(for: key).decodeNil() }
 
   func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
-    try reader(for: key).decode(type)
+    try reader(for: key, of: type).decode(type)
   }
 
   func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 { try reader(for: key).decode(type) }

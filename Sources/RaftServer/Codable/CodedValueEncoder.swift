@@ -49,43 +49,76 @@ extension Dictionary: HashedCollection {
 }
 
 /// A value that is being encoded. Containers write into it, also after nested ones were handed out.
-private final class ValueDraft: Encoder {
+final class ValueDraft: Encoder {
   enum Part {
     case done(CodedValue)
     case open(ValueDraft)
+    /// A collection that a ``CodedStream`` encodes when it gets there.
+    case deferred(any StreamedCollection, CodingPlace)
 
     var value: CodedValue {
       switch self {
       case .done(let value): value
       case .open(let draft): draft.value
+      case .deferred: preconditionFailure("only a stream defers collections, and it builds no tree")
       }
     }
   }
 
   let place: CodingPlace
-  var single: CodedValue?
+  let isDeferring: Bool
+  /// Whether this is a whole value, which a nested container of the same name replaces instead of extending it.
+  private(set) var isFinished = false
+  private var single: CodedValue?
+  /// The value of another type that stands for this one, as in an optional.
+  private var wrapped: Part?
   var fields: [(name: String, part: Part)] = []
   /// The elements of a list; nil for other values. They stay in `bytes` for as long as all are `UInt8`.
   var elements: [Part]?
   var bytes: Bytes = []
 
-  init(at place: CodingPlace) { self.place = place }
+  init(at place: CodingPlace, isDeferring: Bool = false) {
+    (self.place, self.isDeferring) = (place, isDeferring)
+  }
 
   var codingPath: [any CodingKey] { place.path }
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
+  /// The value, unless it consists of `elements` or `fields`.
+  var whole: Part? { single.map(Part.done) ?? wrapped ?? (bytes.isEmpty ? nil : .done(.bytes(bytes))) }
+
   var value: CodedValue {
-    if let single { return single }
-    if !bytes.isEmpty { return .bytes(bytes) }
+    if let whole { return whole.value }
     if let elements { return .list(elements.map(\.value)) }
-    var sorted: [CodedValue.Field] = []
+    return .fields(sortedFields.map { .init($0.name, $0.part.value) })
+  }
+
+  var sortedFields: [(name: String, part: Part)] {
+    var sorted: [(name: String, part: Part)] = []
     // By bytes, because the order of strings follows the Unicode version of the toolchain. The sort is stable, so of
     // two fields with one name, the later one stays.
     for field in fields.sorted(by: { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }) {
       if sorted.last?.name == field.name { sorted.removeLast() }
-      sorted.append(.init(field.name, field.part.value))
+      sorted.append(field)
     }
-    return .fields(sorted)
+    return sorted
+  }
+
+  /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodedStream``.
+  static func part<Value: Encodable>(
+    _ value: Value, at place: @autoclosure () -> CodingPlace, isDeferring: Bool
+  ) throws -> Part {
+    guard isDeferring, Value.self != String.self, Value.self != Int.self, Value.self != Bytes.self else {
+      return .done(try encode(value, at: place()))
+    }
+    // The cast of the value alone would also unwrap an optional.
+    if Value.self is any StreamedCollection.Type, let collection = value as? any StreamedCollection {
+      return .deferred(collection, place())
+    }
+    let draft = ValueDraft(at: place(), isDeferring: true)
+    try value.encode(to: draft)
+    draft.isFinished = true
+    return draft.whole ?? .open(draft)
   }
 
   static func encode<Value: Encodable>(_ value: Value, at place: @autoclosure () -> CodingPlace) throws
@@ -141,7 +174,9 @@ extension ValueDraft: SingleValueEncodingContainer {
   func encode(_ value: UInt64) { single = Self.integer(value) }
   func encode(_ value: Int128) { single = .string("\(value)") }
   func encode(_ value: UInt128) { single = .string("\(value)") }
-  func encode<Value: Encodable>(_ value: Value) throws { single = try Self.encode(value, at: place) }
+  func encode<Value: Encodable>(_ value: Value) throws {
+    (wrapped, single) = (try Self.part(value, at: place, isDeferring: isDeferring), nil)
+  }
 }
 
 private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
@@ -152,8 +187,8 @@ private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
   func encodeNil(forKey key: Key) { draft.fields.append((key.stringValue, .done(.null))) }
 
   func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
-    let encoded = try ValueDraft.encode(value, at: .below(draft.place, key))
-    draft.fields.append((key.stringValue, .done(encoded)))
+    let encoded = try ValueDraft.part(value, at: .below(draft.place, key), isDeferring: draft.isDeferring)
+    draft.fields.append((key.stringValue, encoded))
   }
 
   // The protocol's defaults for these two throw, and don't call the generic method.
@@ -162,8 +197,10 @@ private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
   private func open(_ key: any CodingKey) -> ValueDraft {
     let name = key.stringValue
-    if case .open(let opened)? = draft.fields.last(where: { $0.name == name })?.part { return opened }
-    let nested = ValueDraft(at: .below(draft.place, key))
+    if case .open(let opened)? = draft.fields.last(where: { $0.name == name })?.part, !opened.isFinished {
+      return opened
+    }
+    let nested = ValueDraft(at: .below(draft.place, key), isDeferring: draft.isDeferring)
     draft.fields.append((name, .open(nested)))
     return nested
   }
@@ -206,6 +243,13 @@ private struct ElementWriter: UnkeyedEncodingContainer {
     }
   }
 
+  // `Data` calls this one.
+  func encode<Run: Sequence>(contentsOf run: Run) where Run.Element == UInt8 {
+    if draft.elements?.isEmpty == true { return draft.bytes.append(contentsOf: run) }
+    for byte in run { encode(byte) }
+  }
+
+  // Nothing is deferred here, because a draft for each element of a long list would take more memory than a tree.
   func encode<Value: Encodable>(_ value: Value) throws {
     append(.done(try ValueDraft.encode(value, at: nextPlace)))
   }
@@ -214,7 +258,7 @@ private struct ElementWriter: UnkeyedEncodingContainer {
   func encode(_ value: UInt128) throws { try encode("\(value)") }
 
   private func open() -> ValueDraft {
-    let nested = ValueDraft(at: nextPlace)
+    let nested = ValueDraft(at: nextPlace, isDeferring: draft.isDeferring)
     append(.open(nested))
     return nested
   }

@@ -23,7 +23,7 @@ extension DriverCore {
   /// Only a check counts that this leader began since then. Counter-example to any passed check: it ran before
   /// the last member was upgraded, and that member reads its old log differently now.
   mutating func isCheckedForRaise() -> Bool {
-    guard options.checks != nil else { return true }
+    guard enforcesChecks else { return true }
     guard let start = startOfRaise else {
       checks.plan.raise = (node.lastEntry, node.configuration)
       return false

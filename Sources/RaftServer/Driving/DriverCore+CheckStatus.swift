@@ -10,7 +10,7 @@ extension DriverCore {
     status.isRunning = isCheckRunning
     status.complete = ledger.complete.map(check(of:))
     status.difference = ledger.differing.map(check(of:))
-    status.isOutvoted = checks.record.isOutvoted
+    status.isOutvoted = checks.record.isOutvoted && enforcesChecks
     status.intervalMilliseconds = settings.intervalMilliseconds
     status.repair = lastRepair
     return status

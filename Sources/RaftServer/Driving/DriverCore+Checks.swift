@@ -26,6 +26,9 @@ extension DriverCore {
   /// The time for which a state stays available for comparisons after its last use, in milliseconds.
   private static var keptMilliseconds: UInt64 { 60_000 }
 
+  /// Whether a difference has consequences, besides being reported.
+  var enforcesChecks: Bool { options.checks?.stopsOutvotedReplica ?? false }
+
   /// Continues from the record of an earlier process. Call this before any input.
   mutating func resumeChecks(from record: CheckRecord?, on shelf: any CheckShelf) {
     checks.shelf = shelf
@@ -74,6 +77,9 @@ extension DriverCore {
 
   private mutating func didHash(_ entry: EntryID, _ digest: Bytes) {
     if checks.hashing == entry { checks.hashing = nil }
+    if digest.isEmpty {
+      effects.notify(.warning, "the state of this node cannot be encoded, so it was not checked")
+    }
     guard var round = checks.record.ledger.rounds.first(where: { $0.entry == entry }) else { return }
     _ = useKeptState(at: entry.index)
     round.record(digest, of: id, version: checkedVersion)
@@ -168,7 +174,7 @@ extension DriverCore {
     if let round = checks.record.ledger.differing, round.entry != before.ledger.differing?.entry {
       effects.notify(.difference, "the states of the members differ at entry \(round.entry.index)")
     }
-    guard checks.record.isOutvoted != before.isOutvoted else { return }
+    guard enforcesChecks, checks.record.isOutvoted != before.isOutvoted else { return }
     if checks.record.isOutvoted {
       effects.notify(
         .outvoted,
@@ -181,7 +187,7 @@ extension DriverCore {
 
   /// Stops or resumes serving, after this node was outvoted or reinstated, or a repair began or ended.
   mutating func updateWithdrawal() {
-    isWithdrawn = checks.record.isOutvoted || repair != nil
+    isWithdrawn = checks.record.isOutvoted && enforcesChecks || repair != nil
     node.isReluctant = isWithdrawn
     // The outcomes of pending writes would come from the state in doubt.
     if isWithdrawn { endClientRequests(with: .notReady) }

@@ -38,13 +38,16 @@ extension ReplicaStore {
       ])
     }
     @Sendable func recover() throws -> OpenedStore<Machine> {
+      let machineFile = try MachineFile(in: self, for: replica.machineOutline)
       let store: any LogStore & SnapshotStore =
         switch self {
         case .memory: MemoryLogStore()
         case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: Machine.self)
         case .custom(_, let open): try open()
         }
-      return try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)
+      let opened = try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)
+      try machineFile?.claim(holding: opened.recovered)
+      return opened
     }
     let parcel: Parcel<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation { done in
       DispatchQueue(label: "raftnode.start").async {

@@ -22,6 +22,8 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
     public static let repairFailed = Kind(rawValue: "repair_failed")
     /// A repair or a leader's snapshot has replaced a state that was in doubt.
     public static let replaced = Kind(rawValue: "replaced")
+    /// Replicas may come to differ unnoticed: old data lacks a field that has no default, or the state can't be hashed.
+    public static let warning = Kind(rawValue: "warning")
   }
 
   /// The subject of the notice.

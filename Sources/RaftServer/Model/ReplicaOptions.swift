@@ -98,9 +98,14 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var heldMachineVersion: Int?
   /// The ``StateMachine/version`` of the node's code. The shell sets it.
   package var machineVersion: UInt32 = 1
-  /// The options of the checks by which replicas prove that their states are equal. The default, nil, turns
-  /// them off. Set them on all replicas or on none.
+  /// The names in the node's state machine; nil unless it is `Codable`. The shell sets them.
+  var machineOutline: MachineOutline?
+  /// The options of the checks by which replicas prove that their states are equal. Set them on all replicas or
+  /// on none. With the default, nil, only ``checksCodableMachine`` causes checks.
   public var checks: StateCheckOptions?
+  /// Whether a ``CodableStateMachine`` is checked every hour although ``checks`` is nil. Such a check reports a
+  /// difference, and stops no replica. Default true.
+  public var checksCodableMachine = true
   /// The program version to show in the status.
   public var version = ""
   /// Whether a cluster that this node bootstraps starts with lease reads. The leader then answers reads

@@ -2,9 +2,9 @@ import RaftStore
 
 /// The options of the checks by which replicas prove that their states are equal.
 ///
-/// Each replica hashes what ``StateMachine/snapshot(into:)`` writes, at the same entry of the log. Use checks
-/// only if your machine writes equal states as equal bytes, in all of its versions. Otherwise, sound replicas
-/// are outvoted, and stop serving.
+/// Each replica hashes what ``StateMachine/snapshot(into:)`` writes, at the same entry of the log. Unless your
+/// machine writes equal states as equal bytes, in all of its versions, turn off ``stopsOutvotedReplica``. Otherwise,
+/// sound replicas are outvoted, and stop serving.
 public struct StateCheckOptions: Hashable, Sendable {
   /// The time from one check to the next, in milliseconds, 1,000 or more. Default 3,600,000, one hour.
   public var intervalMilliseconds: UInt64 = 3_600_000
@@ -16,6 +16,9 @@ public struct StateCheckOptions: Hashable, Sendable {
   /// ``ReplicaStore/memory(hint:)``. A durable store of your own needs one. A replica in memory that has none
   /// sets nothing aside.
   public var folder: String?
+  /// Whether a replica whose state differs from the majority's stops serving, and a difference keeps the
+  /// ``FeatureLevel`` from rising. If false, a difference is only reported, and no store needs a ``folder``. Default true.
+  public var stopsOutvotedReplica = true
 
   /// Creates the default options.
   public init() {}
@@ -40,6 +43,7 @@ extension ReplicaOptions {
     case .memory(let hint): options.checks?.folder = hint.map(PrivateFile.folder(of:))
     case .custom(.memory, _): break
     case .custom(.durable, _):
+      guard checks?.stopsOutvotedReplica == true else { break }
       throw ReplicaOptionsError(faults: ["checks.folder must name a directory for a custom durable store"])
     }
     return options

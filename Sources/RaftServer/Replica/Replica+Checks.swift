@@ -9,7 +9,7 @@ extension Replica {
     host.observers.checks.lossyStream(buffering: 64, withRecent: true)
   }
 
-  /// Starts a check of all members' states. Call this on the leader, with ``ReplicaOptions/checks`` set. For
+  /// Starts a check of all members' states. Call this on the leader, while checks are on. For
   /// the result, watch ``NodeStatus/checks``.
   ///
   /// - Returns: The index of the entry at which the states are compared.

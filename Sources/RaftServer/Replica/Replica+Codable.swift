@@ -11,9 +11,11 @@ extension Replica {
     store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
     security: TransportSecurity? = nil
   ) async throws -> Replica where Machine == CodableMachine<State> {
-    guard State.Outcome.self == Void.self || State.Outcome.self is any Codable.Type else {
+    guard StoredOutcome<State.Outcome>.isPossible else {
       throw ReplicaOptionsError(
-        faults: ["\(State.self).apply returns \(State.Outcome.self), which must be Codable or Void"])
+        faults: [
+          "\(State.self).apply returns \(State.Outcome.self), which must be Codable, Void, or a Result of those"
+        ])
     }
     return try await start(
       CodableMachine(state), at: address, listeningAt: place, peers: peers, store: store, options: options,

@@ -78,7 +78,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
         "the machine's version is \(Machine.version) and must be 1 to \(UInt32.max)"
       ])
     }
-    var options = try options.validated().placingChecks(in: store)
+    let described = machine as? any DescribedMachine
+    var options = try options.validated().completed(for: described).placingChecks(in: store)
     options.machineVersion = version
     // Without clients, only frozen peers keep a stopping node waiting, and they need nothing from it.
     if clients == nil, options.transport.stopMillisecondsMax == TransportOptions().stopMillisecondsMax {
@@ -93,6 +94,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: memberFile, options: options,
       random: random, loop: loop)
+    described?.emptiedFields.warn { [notices = replica.host.observers.checks] in notices.send($0) }
     try await replica.listen(on: listening, opened, since: start, security, clients: clients)
     if case .durable(let volume) = store { replica.host.watchSpace(of: volume.path) }
     return replica

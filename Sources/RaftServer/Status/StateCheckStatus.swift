@@ -63,7 +63,7 @@ public struct StateCheckStatus: Hashable, Sendable {
   public var complete: Check?
   /// The newest check that found a difference; nil if there is none, or all members have agreed since.
   public var difference: Check?
-  /// Whether this node's state differs from the majority's. It then serves no requests.
+  /// Whether this node serves no requests because its state differs from the majority's.
   public var isOutvoted = false
   /// The time from one check to the next, in milliseconds.
   public var intervalMilliseconds: UInt64 = 0

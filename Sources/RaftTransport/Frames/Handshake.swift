@@ -203,7 +203,8 @@ extension LocalIdentity {
     for id in ids { writer.write(id.rawValue) }
     Self.write(former?.members ?? [], into: &writer)
     writer.write(level)
-    if machineVersion > 1 { writer.write(machineVersion) }
+    if machineVersion > 1 || machineOutline != nil { writer.write(machineVersion) }
+    if let machineOutline { writer.write(machineOutline.text) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -228,6 +229,7 @@ extension LocalIdentity {
       node: header.sender, boot: header.boot, cluster: cluster == 0 ? nil : ClusterID(cluster),
       address: address, founders: founders, store: store, former: former, level: level)
     if reader.remaining >= 4 { machineVersion = max(try reader.readUInt32(), 1) }
+    if reader.remaining >= 4 { machineOutline = MachineOutline(try reader.readString()) }
   }
 
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {

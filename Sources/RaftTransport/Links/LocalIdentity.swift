@@ -44,6 +44,8 @@ public struct LocalIdentity: Hashable, Sendable {
   public var level: UInt8
   /// The highest version of the state machine that the node runs.
   package var machineVersion: UInt32 = 1
+  /// The names in that machine; nil if it, or the version of the node, doesn't reveal them.
+  package var machineOutline: MachineOutline?
 
   /// Creates an identity. The founders may be in any order.
   ///
@@ -127,6 +129,15 @@ extension LocalIdentity {
       return Refusal(
         .wrongCluster,
         "\(other.address) belongs to cluster \(theirs) and \(address) to cluster \(mine): they are kept apart"
+      )
+    }
+    // Two members are never kept apart, however much an upgrade renames.
+    if cluster == nil || other.cluster == nil, let mine = machineOutline, let theirs = other.machineOutline,
+      !mine.fits(theirs)
+    {
+      return Refusal(
+        .incompatibleVersion,
+        "\(other.address) runs the state machine \(theirs), and \(address) runs \(mine): check the addresses of the peers"
       )
     }
     if other.node == node {

@@ -64,7 +64,12 @@ extension Logger {
   /// Logs a replica's notices about checks and repairs, until it stops.
   package func follow(_ notices: AsyncStream<CheckNotice>, metadata: Metadata? = nil) async {
     for await notice in notices {
-      let level: Level = notice.isError ? .error : notice.kind == .passed ? .info : .notice
+      let level: Level =
+        switch notice.kind {
+        case .passed: .info
+        case .warning: .warning
+        default: notice.isError ? .error : .notice
+        }
       log(level: level, "\(notice)", metadata: metadata)
     }
   }

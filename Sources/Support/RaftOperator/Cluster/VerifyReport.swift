@@ -70,7 +70,7 @@ struct VerifyReport {
 
   private func state(of member: StateCheckStatus.Digest) -> String {
     if member.digest == nil { return "NO DIGEST" }
-    if member.isOutvoted { return "DIFFERS, serves no clients" }
+    if member.isOutvoted { return "DIFFERS from the majority" }
     return agreeing.contains(member.address) ? (agreeing.count > 1 ? "agrees" : "-") : "DIFFERS"
   }
 

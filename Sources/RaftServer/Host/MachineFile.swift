@@ -1,0 +1,47 @@
+import RaftCore
+import RaftStore
+import RaftSystem
+import RaftTransport
+
+/// The file `MACHINE` in a replica's folder, with the outline of the machine that has last used the folder.
+///
+/// Counter-example to checking only snapshots: two machines take strings as commands. One opens the other's folder
+/// before its first snapshot, applies the log, and later replaces it with a snapshot of its own.
+struct MachineFile {
+  private let path: String
+  private let own: MachineOutline
+  private let stored: MachineOutline?
+
+  /// Reads the file. Returns nil if the store has no folder, or the machine no outline.
+  ///
+  /// - Throws: `StoreError` if the folder is that of another machine.
+  init?(in store: ReplicaStore, for outline: MachineOutline?) throws(StoreError) {
+    guard case .durable(let volume) = store, let outline else { return nil }
+    let path = "\(volume.path)/MACHINE"
+    let stored = Self.outline(at: path)
+    if let stored, !stored.fits(outline) {
+      throw .failed(
+        "the folder \(volume.path) belongs to the state machine \(stored), and this program runs \(outline). "
+          + "Choose another folder; or, if this machine is meant to read that data, remove \(path)")
+    }
+    (self.path, own, self.stored) = (path, outline, stored)
+  }
+
+  private static func outline(at path: String) -> MachineOutline? {
+    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+    guard descriptor >= 0 else { return nil }
+    defer { close(descriptor) }
+    var buffer = Bytes(repeating: 0, count: MachineOutline.bytesMax + 1)
+    let count = read(descriptor, &buffer, buffer.count)
+    return MachineOutline(String(decoding: buffer.prefix(max(count, 0)), as: UTF8.self))
+  }
+
+  /// Records this machine, once the store is open.
+  ///
+  /// Counter-example to claiming any folder without the file: the wrong program opens a log of version 0.4, and stops
+  /// at its first command. The right one would then be refused.
+  func claim(holding recovered: RecoveredState<Bytes>?) throws(StoreError) {
+    guard stored != own, stored != nil || recovered == nil || recovered?.snapshot != nil else { return }
+    try PrivateFile.replace(path, with: own.text + "\n")
+  }
+}

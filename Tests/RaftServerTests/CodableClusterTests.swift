@@ -1,0 +1,134 @@
+import Foundation
+import RaftCore
+import RaftStore
+import Synchronization
+import Testing
+
+@testable import RaftServer
+
+@Suite("Clusters and folders of Codable machines", .timeLimit(.minutes(1)))
+struct CodableClusterTests {
+  /// A machine that takes the commands of ``Ledger``, and decodes from any fields.
+  struct Motto: CodableStateMachine {
+    var motto: String?
+    mutating func apply(_ command: Ledger.Command, at context: ApplyContext) { motto = "\(command)" }
+  }
+
+  /// ``Ledger`` under another name, with a further field in its command.
+  struct Journal: CodableStateMachine {
+    enum Command: Codable { case add(String, isUrgent: Bool) }
+    var words: [String] = []
+    var title = "new"
+
+    mutating func apply(_ command: Command, at context: ApplyContext) {
+      if case .add(let word, _) = command { words.append(word) }
+    }
+  }
+
+  @Test("with default options, the first check reports a difference, and all replicas keep serving")
+  func difference() async throws {
+    struct Drifting: CodableStateMachine {
+      static let calls = Atomic<Int>(0)
+      var wasFirst = false
+      mutating func apply(_ command: Int, at context: ApplyContext) {
+        if Self.calls.add(1, ordering: .relaxed).newValue == 1 { wasFirst = true }
+      }
+    }
+    let addresses = (27_840...27_842).map { "127.0.0.1:\($0)" }
+    var replicas: [CodableReplica<Drifting>] = []
+    for address in addresses {
+      replicas.append(try await Replica.start(Drifting(), at: address, peers: addresses))
+    }
+    for replica in replicas { try await replica.ready() }
+    try await replicas[0].propose(1)
+    // If the leader changes just now, the next one starts a check by itself.
+    for replica in replicas { _ = try? await replica.checkStates() }
+    for replica in replicas {
+      _ = await replica.checkNotices.first { $0.kind == .difference }
+      #expect(await replica.status().checks?.difference != nil)
+      try await replica.propose(2)
+    }
+    for replica in replicas { await replica.stop(timeout: .milliseconds(100)) }
+  }
+
+  @Test("a check that only reports withdraws no member, also after a restart, and a repair clears it")
+  func reportingOnly() throws {
+    var cluster = try CheckedNetwork { $0.checks?.stopsOutvotedReplica = false }
+    let roles = try cluster.roles
+    let driver = cluster.network.drivers[0]
+    #expect(driver.status.level == FeatureLevel.highest && driver.status.checks?.latest == nil)
+    try cluster.plant(at: roles[1])
+    try cluster.check()
+    #expect(try cluster.status(roles[1]).difference?.members.filter(\.isOutvoted).count == 1)
+    #expect(cluster.withdrawn == [])
+    cluster.network.drivers[roles[1]].resumeChecks(
+      from: cluster.shelves[roles[1]].record.withLock { $0 }, on: cluster.shelves[roles[1]])
+    #expect(cluster.withdrawn == [])
+    try cluster.repair(roles[1], from: roles[0])
+    try cluster.run(300)
+    #expect(try cluster.status(roles[0]).difference == nil && cluster.values == [4, 4, 4])
+  }
+
+  @Test("a program keeps the checks that it has chosen, and may have none")
+  func chosenChecks() throws {
+    let machine = CodableMachine(Ledger())
+    var options = ReplicaOptions()
+    #expect(options.completed(for: nil).checks == nil)
+    _ = try options.completed(for: machine).placingChecks(in: .custom(.durable, open: { MemoryLogStore() }))
+    options.checksCodableMachine = false
+    #expect(options.completed(for: machine).checks == nil)
+    (options.checksCodableMachine, options.checks) = (true, StateCheckOptions())
+    #expect(options.completed(for: machine).checks?.stopsOutvotedReplica == true)
+  }
+
+  @Test("a state that can't be encoded is a warning of the default check, and the replica goes on")
+  func unencodable() async throws {
+    struct Spoiled: CodableStateMachine {
+      func apply(_ amount: Int, at context: ApplyContext) -> Result<Int, Never> { .success(amount) }
+      func encode(to encoder: any Encoder) throws { throw CancellationError() }
+    }
+    let replica = try await Replica.start(Spoiled(), at: "127.0.0.1:27843")
+    try await replica.ready()
+    try await replica.propose(1)
+    try await replica.checkStates()
+    _ = await replica.checkNotices.first { $0.kind == .warning }
+    #expect(try await replica.openSession().propose(2) == .success(2))
+    await replica.stop()
+  }
+
+  @Test("a folder refuses another machine, and opens for a renamed one, which is warned of its new field")
+  func folder() async throws {
+    let path = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
+    defer { try? FileManager.default.removeItem(atPath: path) }
+    let address = "127.0.0.1:27844"
+    let first = try await Replica.start(Ledger(), at: address, store: .folder(path))
+    try await first.ready()
+    try await first.propose(.add("a"))
+    await first.stop()
+    let error = await #expect(throws: StoreError.self) {
+      try await Replica.start(Motto(), at: address, store: .folder(path))
+    }
+    #expect(error?.description.contains("Ledger(words), and this program runs Motto(motto)") == true)
+    let renamed = try await Replica.start(Journal(), at: address, store: .folder(path))
+    try await renamed.ready()
+    #expect(try await renamed.read { $0.words } == ["a"])
+    let warning = await renamed.checkNotices.first { $0.kind == .warning }
+    #expect(warning?.description.hasPrefix("old data lacks Command.isUrgent") == true)
+    await renamed.stop()
+  }
+
+  @Test(
+    "another machine neither founds nor joins a cluster, but a renamed one does", arguments: [true, false])
+  func peers(isFounding: Bool) async throws {
+    let addresses = (isFounding ? [27_845, 27_846] : [27_847, 27_848]).map { "127.0.0.1:\($0)" }
+    let first = try await Replica.start(Ledger(), at: addresses[0], peers: isFounding ? addresses : [])
+    let other = try await Replica.start(Motto(), at: addresses[1], peers: addresses)
+    let refusal = await other.events.first { if case .refused = $0 { true } else { false } }
+    #expect(refusal?.description.contains("Ledger(words)") == true)
+    await other.stop()
+    let renamed = try await Replica.start(Journal(), at: addresses[1], peers: addresses)
+    try await renamed.ready()
+    await renamed.stop(timeout: .milliseconds(100))
+    await first.stop(timeout: .milliseconds(100))
+  }
+}
