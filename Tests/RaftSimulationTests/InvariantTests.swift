@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSimulation
+import Synchronization
 import Testing
 
 /// A queue of jobs. With the bug, finishing one job frees all others of the same worker.
@@ -70,6 +71,24 @@ struct InvariantTests {
       }.run()
     #expect(report.violations == [])
     #expect(report.acknowledged > 50)
+  }
+
+  @Test("a machine that isn't deterministic is reported with the path of the field")
+  func differingField() throws {
+    struct Stamping: CodableStateMachine {
+      static let calls = Atomic<Int>(0)
+      var count = 0
+      var stamps: [String: Int] = [:]
+
+      mutating func apply(_ name: String, at context: ApplyContext) {
+        count += 1
+        stamps[name] = Self.calls.add(1, ordering: .relaxed).newValue
+      }
+    }
+    let plan = SimulationPlan(seed: 1, profile: .calm, nodes: 3, ticks: 500)
+    let report = Simulation(of: Stamping(), plan: plan) { _, _ in "ada" }.run()
+    let text = try #require(report.violations.first)
+    #expect(text.contains("the states differ first at 'stamps.ada': expected ") && text.count < 300)
   }
 
   @Test("a rule that returns false is reported too")

@@ -203,19 +203,21 @@ extension SimulatedWorld {
 
   private func judgeTheEnd() {
     guard !isBroken else { return }
-    var states: [(LogIndex, Bytes)] = []
+    var states: [(LogIndex, Bytes, Machine)] = []
     for node in nodes where node.cluster == clusters.last {
       guard let applier = node.process?.driver.applier, deadIncarnations.contains(node.id) == false else {
         continue
       }
       let state = applier.snapshot()
       if let other = states.first(where: { $0.0 == applier.last.index }), other.1 != state {
-        report("equal states", "\(node.address) holds another state at entry \(applier.last.index)")
+        let remark = CodedDifference.remark(expected: other.2, actual: applier.machine)
+        report("equal states", "\(node.address) holds another state at entry \(applier.last.index)\(remark)")
       }
       if applier.last.index == reference.applier.last.index, reference.applier.snapshot() != state {
-        report("equal states", "\(node.address) does not hold what the committed entries lead to")
+        let remark = CodedDifference.remark(expected: reference.applier.machine, actual: applier.machine)
+        report("equal states", "\(node.address) does not hold what the committed entries lead to\(remark)")
       }
-      states.append((applier.last.index, state))
+      states.append((applier.last.index, state, applier.machine))
     }
     for record in operations {
       guard case .notExecuted = record.ending, let command = record.command else { continue }
