@@ -84,6 +84,7 @@ package final class RocksDatabase: @unchecked Sendable {
       throw Self.adding(settings.remedy, to: error)
     }
     compactor = Compactor(of: handle, at: path)
+    ExitGate.install()
   }
 
   private static func parent(of path: String) -> String {
@@ -124,7 +125,9 @@ package final class RocksDatabase: @unchecked Sendable {
     return handle
   }
 
-  deinit {
+  deinit { ExitGate.shared.pass { shutDown() } }
+
+  private func shutDown() {
     compactor.stop()
     rocksdb_writebatch_destroy(batch)
     rocksdb_readoptions_destroy(reading)
