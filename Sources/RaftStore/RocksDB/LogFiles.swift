@@ -92,7 +92,7 @@ struct LogFiles {
     let descriptor = open(file, O_WRONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw .failed("the file \(file) cannot be opened: \(reason)") }
     defer { close(descriptor) }
-    guard ftruncate(descriptor, offset) == 0, SystemDisk.sync(descriptor) == 0 else {
+    guard ftruncate(descriptor, off_t(offset)) == 0, SystemDisk.sync(descriptor) == 0 else {
       throw .failed("the file \(file) cannot be cut: \(reason)")
     }
   }

@@ -79,8 +79,7 @@ extension NodeUsage.Process {
 
   /// The current resource usage of this process.
   package static var current: Self {
-    var usage = rusage()
-    getrusage(RUSAGE_SELF.rawValue, &usage)
+    let usage = SystemUsage.current
     func microseconds(_ time: timeval) -> UInt64 {
       UInt64(max(time.tv_sec, 0)) * 1_000_000 + UInt64(time.tv_usec)
     }

@@ -7,9 +7,12 @@ package enum SystemDisk {
   /// On macOS, that call leaves the data in the device's cache, where a power failure erases it.
   package static func sync(_ descriptor: Int32) -> Int32 {
     #if canImport(Darwin)
-    fcntl(descriptor, F_FULLFSYNC) == 0 ? 0 : fsync(descriptor)
+    if fcntl(descriptor, F_FULLFSYNC) == 0 { return 0 }
+    // Only for a file system that lacks the call. After any other error, `fsync` could succeed although data is lost.
+    let failure = errno
+    return [ENOTSUP, ENOTTY, EINVAL].contains(failure) ? fsync(descriptor) : -1
     #else
-    fsync(descriptor)
+    return fsync(descriptor)
     #endif
   }
 

@@ -46,9 +46,5 @@ enum ProcessorTime {
   }
 
   /// Ends the process with a signal after the given additional processor time. With 0, there is no limit.
-  static func limit(milliseconds: Int) {
-    var timer = itimerval()
-    timer.it_value = timeval(tv_sec: milliseconds / 1_000, tv_usec: milliseconds % 1_000 * 1_000)
-    _ = setitimer(__itimer_which_t(ITIMER_PROF.rawValue), &timer, nil)
-  }
+  static func limit(milliseconds: Int) { SystemUsage.limitProcessorTime(milliseconds: milliseconds) }
 }
