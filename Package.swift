@@ -164,6 +164,7 @@ let package = Package(
     ),
 
     library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
+    program("Benchmarks/bench-codable", "RaftCore RaftStore RaftServer RaftSystem"),
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 

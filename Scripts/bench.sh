@@ -44,10 +44,10 @@ case $name in
     build raftnode raftbench-store
     .build/release/raftbench-store "$@"
     ;;
-  sketches)
+  codable | sketches)
     Scripts/prerequisites.sh
-    build raftbench-sketches
-    .build/release/raftbench-sketches "$@"
+    build "raftbench-$name"
+    ".build/release/raftbench-$name" "$@"
     ;;
   backup | verify)
     Scripts/prerequisites.sh python3
@@ -60,7 +60,7 @@ case $name in
     "Scripts/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, core, store, sketches, backup, verify, import, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, core, store, codable, sketches, backup, verify, import, large, eviction or collections" >&2
     exit 64
     ;;
 esac
