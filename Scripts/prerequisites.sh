@@ -32,6 +32,6 @@ if [ ${#missing[@]} -gt 0 ]; then
 fi
 
 if ! command -v swift >/dev/null; then
-  echo "there is no 'swift' on the PATH: install Swift 6.2 or later, see https://www.swift.org/install" >&2
+  echo "there is no 'swift' on the PATH: install Swift 6.3 or later, see https://www.swift.org/install" >&2
   exit 1
 fi

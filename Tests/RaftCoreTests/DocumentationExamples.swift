@@ -135,6 +135,7 @@ func useLeases(_ isOn: Bool, at leader: inout RaftNode<String>, into outputs: in
 }
 // end
 
+// example: disk
 /// A disk that keeps everything in variables.
 struct ExampleDisk {
   var hardState = HardState.initial
@@ -143,7 +144,10 @@ struct ExampleDisk {
   var commitIndex = LogIndex.zero
   var entries: [Entry<String>] = []
   var snapshot: (snapshot: Snapshot, bytes: Bytes)?
+}
+// end
 
+extension ExampleDisk {
   // example: starting
   /// Makes the initial state of a new node durable.
   init(starting state: RecoveredState<String>) {
