@@ -1,4 +1,4 @@
-// swift-tools-version:6.2
+// swift-tools-version:6.3
 import PackageDescription
 
 /// Warnings are errors in our CI alone. The variable `CI` would also be set in that of a program which uses us.
