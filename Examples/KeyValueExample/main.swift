@@ -28,6 +28,11 @@ for try await event in store.watch(prefix: "user/", as: Profile.self, from: .cur
   break  // A watch never ends by itself.
 }
 
+try await store.command(["HSET", "cart/1", "tea", "2"])
+if case .integer(let count) = try await store.command(["HINCRBY", "cart/1", "tea", "1"]) {
+  print("tea", count)
+}
+
 try await store.withLock("migrate", lease: .seconds(10)) { token in
   let schema = try await store.get("schema", as: Int.self) ?? 1
   try await store.fenced(by: token).put(schema + 1, for: "schema")

@@ -160,7 +160,7 @@ extension EndToEnd {
       let port = try Port()
       let process = try ChildProcess(try BuiltProduct.path("RaftKeyValueExample"), [port.address])
       #expect(try process.awaitEnd() == .exited(0), "\(process.errors)")
-      #expect(process.output == "Ada\nuser/1 1\nput user/1 Ada\nschema 2\nleader: \(port.address)\n")
+      #expect(process.output == "Ada\nuser/1 1\nput user/1 Ada\ntea 3\nschema 2\nleader: \(port.address)\n")
     }
   }
 }

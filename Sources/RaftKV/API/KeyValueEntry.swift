@@ -24,7 +24,9 @@ extension StoreAnswer {
   }
 
   /// Decodes the value of an entry or event. Returns nil if there is none, or it is null.
-  func value<Value: Decodable>(as type: Value.Type, of key: String) throws(KeyValueError) -> Value? {
+  func value<Value: Decodable>(as type: Value.Type, of key: String, isConventional: Bool)
+    throws(KeyValueError) -> Value?
+  {
     func wrongType(_ cause: String) -> KeyValueError {
       KeyValueError(.wrongType, "the value can't be read as \(type): \(cause)", key: key)
     }
@@ -34,19 +36,24 @@ extension StoreAnswer {
       return nil
     }
     let failure: any Error
-    do { return try CodableJSON.decode(type, from: text) } catch { failure = error }
+    do { return try CodableJSON.decode(type, from: text, isConventional: isConventional) } catch {
+      failure = error
+    }
     // Whatever a Redis client sets is a string, even if it is a number or the JSON text of an object.
     guard let content = string("value") else { throw wrongType(Self.cause(of: failure)) }
-    do { return try CodableJSON.decode(type, from: Bytes(content.utf8)) } catch {
+    do {
+      return try CodableJSON.decode(type, from: Bytes(content.utf8), isConventional: isConventional)
+    } catch {
       throw wrongType(Self.cause(of: content.hasPrefix("{") || content.hasPrefix("[") ? error : failure))
     }
   }
 
   /// Reads an entry. Returns nil if its key is absent.
-  func entry<Value: Decodable & Sendable>(as type: Value.Type) throws(KeyValueError) -> KeyValueEntry<Value>?
+  func entry<Value: Decodable & Sendable>(as type: Value.Type, isConventional: Bool) throws(KeyValueError)
+    -> KeyValueEntry<Value>?
   {
     let key = try key()
-    guard let value = try value(as: type, of: key) else { return nil }
+    guard let value = try value(as: type, of: key, isConventional: isConventional) else { return nil }
     guard let version: UInt64 = integer("version") else { throw .unreadable }
     return KeyValueEntry(key: key, value: value, version: version, timeToLive: duration("ttl"))
   }

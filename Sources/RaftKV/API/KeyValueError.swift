@@ -47,6 +47,10 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
     public static let tlsRequired = Code(rawValue: "tls_required")
     /// The store and the nodes couldn't agree on encryption, or one side doesn't trust the other.
     public static let tlsFailed = Code(rawValue: "tls_failed")
+    /// A Redis command replied with an error that has no other code. The message is its text.
+    public static let commandFailed = Code(rawValue: "command_failed")
+    /// A Redis command was sent, but its reply was lost, and repeating it wouldn't be safe.
+    public static let outcomeUnknown = Code(rawValue: "outcome_unknown")
 
     /// A connection broke, or its node stayed silent. Callers never see this, because the store tries again.
     static let unreachable = Code(rawValue: "unreachable")

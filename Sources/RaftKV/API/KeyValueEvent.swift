@@ -2,7 +2,7 @@
 public struct KeyValueEvent<Value: Sendable>: Sendable {
   /// The key; empty if the namespace was cleared.
   public let key: String
-  /// The new value; nil if the key is now absent.
+  /// The new value; nil if the key is now absent. For a hash or another collection, it may include later changes.
   public let value: Value?
   /// The kind of change.
   public let kind: KeyValueEventKind
@@ -31,11 +31,11 @@ public struct KeyValueEventKind: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension KeyValueEvent where Value: Decodable {
-  /// Reads an event of the JSON protocol.
-  init(_ line: StoreAnswer) throws(KeyValueError) {
+  /// Reads an event of the JSON protocol, whose value is in `content`.
+  init(_ line: StoreAnswer, content: StoreAnswer, isConventional: Bool) throws(KeyValueError) {
     let isCleared = line.isTrue("cleared")
     let key = isCleared ? "" : try line.key()
-    let value = try line.value(as: Value.self, of: key)
+    let value = try content.value(as: Value.self, of: key, isConventional: isConventional)
     self.init(
       key: key, value: value,
       kind: isCleared ? .cleared : line.isTrue("expired") ? .expired : value == nil ? .deleted : .put,

@@ -21,7 +21,8 @@ extension KeyValueStore {
     for key: String, as type: Value.Type = Value.self, consistency: ReadConsistency = .linearizable,
     timeout: Duration? = nil
   ) async throws(KeyValueError) -> KeyValueEntry<Value>? {
-    try await lookUp(key, consistency, until: deadline(timeout)).entry(as: type)
+    try await lookUp(key, consistency, until: deadline(timeout)).entry(
+      as: type, isConventional: usesConventionalJSON)
   }
 
   /// Returns the keys that begin with `prefix` and their values, in the order of their UTF-8 bytes.
@@ -35,7 +36,7 @@ extension KeyValueStore {
   ) -> KeyValueScan<KeyValueEntry<Value>> {
     KeyValueScan(pages: pages(prefix: prefix, hasValues: true, timeout: timeout)) {
       item throws(KeyValueError) in
-      try item.entry(as: Value.self)
+      try item.entry(as: Value.self, isConventional: usesConventionalJSON)
     }
   }
 

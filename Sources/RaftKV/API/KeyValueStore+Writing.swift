@@ -76,7 +76,7 @@ extension KeyValueStore {
       let unchanged = KeyValueCondition.version(found.integer("version") ?? 0)
       let remaining =
         timeToLive ?? found.duration("ttl").map { min(max($0, .milliseconds(1)), Deadline.longest) }
-      let new = try change(try found.value(as: type, of: key))
+      let new = try change(try found.value(as: type, of: key, isConventional: usesConventionalJSON))
       let write: KeyValueWrite =
         new.map { .put($0, for: key, expiringIn: remaining, if: unchanged) } ?? .delete(key, if: unchanged)
       do {
@@ -104,7 +104,7 @@ extension KeyValueStore {
     var list = Bytes("[".utf8)
     for write in fences.map(\.check) + writes {
       if list.count > 1 { list += ",".utf8 }
-      list += try write.operation.get().object
+      list += try write.object(isConventional: usesConventionalJSON)
     }
     return StoreRequest("batch", on: .write, needsSession: true).with("namespace", namespace)
       .with("ops", json: list + "]".utf8)

@@ -13,13 +13,17 @@ import RaftTransport
 /// next one. A call ends when its timeout passes or its task is cancelled, with a ``KeyValueError`` that says
 /// whether the write may have been applied. Share one store among all tasks. Their requests travel together.
 public struct KeyValueStore: Sendable {
-  /// The timeouts of a store, and the settings of an embedded node.
+  /// The timeouts of a store, the form of its values, and the settings of an embedded node.
   public struct Options: Sendable {
     /// The timeout of a call that names none. Default 10 seconds.
     public var timeout = Duration.seconds(10)
     /// The time for which a node may leave a request unanswered before the store turns to the next one. While
     /// all nodes are slow, the store waits up to 16 times as long. Default 1 second.
     public var failoverTimeout = Duration.seconds(1)
+    /// Whether `Date` is stored as an ISO 8601 string, `Decimal` as a number, `Data` as base64 and `URL` as a string.
+    /// Values that were stored without this option stay readable, but only a store with it reads the new ones.
+    /// Default false.
+    public var usesConventionalJSON = false
     /// The options of an embedded node. Unlike those of a bare replica, they turn on `checks`, so the nodes compare
     /// their data every hour and around upgrades. To turn that off, set `replica.checks` to nil.
     public var replica = ReplicaOptions()
@@ -52,14 +56,17 @@ public struct KeyValueStore: Sendable {
   public private(set) var namespace = "default"
   /// The locks that each write requires.
   var fences: [FencingToken] = []
+  let usesConventionalJSON: Bool
 
   var client: StoreClient { lifetime.client }
 
   /// The node that runs in this process, for its status, events and membership; nil for a client.
   public var replica: KeyValueReplica? { client.backend.replica }
 
-  private init(_ client: StoreClient, timeout: Duration) {
-    (lifetime, self.timeout) = (Lifetime(client), timeout)
+  private init(_ client: StoreClient, options: Options) {
+    (lifetime, timeout, usesConventionalJSON) = (
+      Lifetime(client), options.timeout, options.usesConventionalJSON
+    )
   }
 
   /// Starts a node in this process, and returns its store. The node runs until ``close()``. It removes expired
@@ -92,7 +99,7 @@ public struct KeyValueStore: Sendable {
     let client = StoreClient(
       EmbeddedNode(replica, port: port), patience: options.failoverTimeout,
       window: min(StoreClient.windowMax, options.replica.sessionOutcomesMax))
-    return KeyValueStore(client, timeout: options.timeout)
+    return KeyValueStore(client, options: options)
   }
 
   /// Connects to a running cluster.
@@ -102,7 +109,7 @@ public struct KeyValueStore: Sendable {
   ///   - security: The means to encrypt connections, for a cluster with a key or certificates.
   ///   - user: The user to log in as. A client certificate or the cluster's key needs none.
   ///   - password: The user's password.
-  ///   - options: Timeouts.
+  ///   - options: Timeouts, and the form of values.
   /// - Returns: A store, once a node has accepted the connection and the login.
   public static func connect(
     to addresses: [String], security: Security? = nil, user: String? = nil, password: String = "",
@@ -122,9 +129,8 @@ public struct KeyValueStore: Sendable {
       throw KeyValueError(.invalidArgument, "a password is given, but no user; name one, such as \"default\"")
     }
     let ping = StoreRequest("ping", on: .local)
-    let login = user.map { StoreRequest("login", on: .local).with("user", $0).with("password", password) }
-    let nodes = RemoteNodes(endpoints: endpoints, security: security, greeting: login ?? ping)
-    let store = KeyValueStore(StoreClient(nodes, patience: options.failoverTimeout), timeout: options.timeout)
+    let nodes = RemoteNodes(endpoints: endpoints, security: security, login: user.map { ($0, password) })
+    let store = KeyValueStore(StoreClient(nodes, patience: options.failoverTimeout), options: options)
     _ = try await store.perform(ping, until: store.deadline(nil))
     return store
   }

@@ -23,6 +23,9 @@ public struct KeyValueWatchStart: Hashable, Sendable {
 /// outage. The nodes remember only the latest changes. If the reader falls behind them, the iterator throws
 /// ``KeyValueError/Code/historyLost`` and never skips. If a value has the wrong type, the iterator throws, and its
 /// next call continues after that change. A watch of a prefix omits the keys of locks.
+///
+/// Nodes remember that a hash or another collection has changed, but not how. The watch therefore reads the key, and
+/// the event's value may include later changes. If the key is gone by then, the watch reports only its removal.
 public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendable {
   let store: KeyValueStore
   let key: String
@@ -51,6 +54,10 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
     private var owesCurrentValues: Bool
     private var pages: ScanPages
     private var lastValue: Bytes?
+    /// The change whose collection is being read. If the read fails, the next call tries again.
+    private var unread: StoreAnswer?
+    /// The latest such read, which serves all changes up to its version.
+    private var collection: StoreAnswer?
 
     fileprivate init(_ watch: KeyValueWatch<Value>) {
       self.watch = watch
@@ -70,19 +77,36 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
         guard let item = try await nextCurrent(), let version: UInt64 = item.integer("version"),
           version < from
         else { continue }
-        guard let entry = try item.entry(as: Value.self) else { continue }
+        guard let entry = try item.entry(as: Value.self, isConventional: watch.store.usesConventionalJSON)
+        else { continue }
         if watch.omitsRepeats { lastValue = item.text("value") }
         return KeyValueEvent(
           key: entry.key, value: entry.value, kind: .put, version: entry.version, hasMore: true)
       }
       while true {
-        let line = try await changes.next()
+        let line = if let line = unread.take() { line } else { try await changes.next() }
         if watch.isPrefix, LockKeys.contain(line.string("key")) { continue }
         if watch.omitsRepeats, exchange(&lastValue, with: line.text("value")) == line.text("value") {
           continue
         }
-        return try KeyValueEvent(line)
+        guard let content = try await content(of: line) else { continue }
+        return try KeyValueEvent(line, content: content, isConventional: watch.store.usesConventionalJSON)
       }
+    }
+
+    /// Returns the object with the value for a change; nil for a collection that is gone.
+    private mutating func content(of line: StoreAnswer) async throws(KeyValueError) -> StoreAnswer? {
+      guard line.text("kind") != nil, let index: UInt64 = line.integer("index") else { return line }
+      if let collection, collection.text("key") == line.text("key"),
+        let version: UInt64 = collection.integer("version"), version >= index
+      {
+        return collection
+      }
+      let key = try line.key()
+      unread = line
+      let found = try await watch.store.lookUp(key, until: .never)
+      (unread, collection) = (nil, found)
+      return ["value", "value_base64", "kind"].contains { found.text($0) != nil } ? found : nil
     }
 
     private mutating func nextCurrent() async throws(KeyValueError) -> StoreAnswer? {

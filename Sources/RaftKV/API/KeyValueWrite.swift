@@ -27,8 +27,9 @@ public struct KeyValueCondition: Hashable, Sendable {
 /// One of the writes that ``KeyValueStore/apply(_:timeout:)`` makes together.
 public struct KeyValueWrite: Sendable {
   let key: String
-  /// The operation in a batch, or the reason why there is none.
-  private(set) var operation: Result<StoreRequest, KeyValueError>
+  /// The operation in a batch without its value, or the reason why there is none.
+  private var operation: Result<StoreRequest, KeyValueError>
+  private var value: CodedValue?
 
   private init(_ operation: StoreRequest, key: String, condition: KeyValueCondition?) {
     self.key = key
@@ -53,10 +54,11 @@ public struct KeyValueWrite: Sendable {
     do {
       let seconds = timeToLive.map { Bytes("\($0.millisecondsRoundedUp)e-3".utf8) }
       let put = StoreRequest("put", on: .write).with("ttl", json: seconds)
-        .with("value", json: try CodableJSON.encode(value))
-      return KeyValueWrite(put, key: key, condition: condition)
+      var write = KeyValueWrite(put, key: key, condition: condition)
+      write.value = try CodableJSON.tree(of: value)
+      return write
     } catch {
-      return KeyValueWrite(key: key, invalid: "the value can't be encoded: \(StoreAnswer.cause(of: error))")
+      return KeyValueWrite(key: key, invalid: reason(for: error))
     }
   }
 
@@ -70,6 +72,19 @@ public struct KeyValueWrite: Sendable {
     _ key: String, by amount: Int64 = 1, if condition: KeyValueCondition? = nil
   ) -> KeyValueWrite {
     KeyValueWrite(StoreRequest("incr", on: .write).with("by", amount), key: key, condition: condition)
+  }
+
+  private static func reason(for error: any Error) -> String {
+    "the value can't be encoded: \(StoreAnswer.cause(of: error))"
+  }
+
+  /// Returns the write as an object in a batch.
+  func object(isConventional: Bool) throws(KeyValueError) -> Bytes {
+    let text: Bytes?
+    do { text = try value.map { try CodableJSON.text(of: $0, isConventional: isConventional) } } catch {
+      throw KeyValueError(.invalidArgument, Self.reason(for: error), key: key)
+    }
+    return try operation.get().with("value", json: text).object
   }
 
   /// Returns the write for another namespace than that of its batch.

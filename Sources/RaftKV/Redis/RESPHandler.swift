@@ -30,7 +30,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   init(
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
-    among clients: RedisClients
+    among clients: RedisClients, as login: Login? = nil
   ) {
     self.clients = clients
     client = RESPConnection(
@@ -38,7 +38,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       channels: clients.channels, settings: clients.settings)
     connectedAt = connection.loop.milliseconds
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
-    client.session.login = context.access.login(of: connection)
+    client.session.login = login ?? context.access.login(of: connection)
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
   }

@@ -181,6 +181,11 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
   func decode(_ type: UInt128.Type) throws -> UInt128 { try integer() }
 
   func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    if let substitute = CodedSubstitution.current.get()?.decode, let value,
+      let own = try substitute(type, value, { codingPath })
+    {
+      return try own.decode(type)
+    }
     if type == Bytes.self, case .bytes(let bytes) = value, let whole = bytes as? Value { return whole }
     if case .bytes(let bytes) = value, let data = Self.data(bytes, as: type) { return data }
     return try attempt.gaps.isEmpty ? Value(from: self) : decodeWithGaps(type)

@@ -129,6 +129,7 @@ final class ValueDraft: Encoder {
     if Value.self == Bytes.self, let bytes = value as? Bytes { return .bytes(bytes) }
     let draft = ValueDraft(at: place())
     try value.encode(to: draft)
+    if let other = CodedSubstitution.current.get()?.encode?(Value.self, { draft.value }) { return other }
     guard draft.elements != nil, let hashed = Value.self as? any HashedCollection.Type,
       let elements = draft.value.elements
     else { return draft.value }

@@ -27,6 +27,23 @@ struct KeyValueWatchTests {
     }
   }
 
+  @Test("a watch of a hash has its latest fields", arguments: StoreFace.allCases)
+  func hashes(face: StoreFace) async throws {
+    try await withStore(face) { store, _ in
+      var events = try await store.watch("h", as: [String: String].self).started().makeAsyncIterator()
+      let long = String(repeating: "x", count: 65)
+      let steps: [(lines: [String], values: [[String: String]?])] = [
+        (["HSET h a 1"], [["a": "1"]]), (["HSET h a \(long)"], [["a": long]]),
+        (["HSET h b 2", "HDEL h a"], [["b": "2"], ["b": "2"]]), (["HSET h c 3", "DEL h"], [nil]),
+        (["HSET h d 4"], [["d": "4"]]),
+      ]
+      for (lines, values) in steps {
+        for line in lines { try await store.run(line) }
+        for value in values { #expect(try await events.next()?.value == value, "\(lines)") }
+      }
+    }
+  }
+
   @Test("current values come first, and a change during the scan comes once", arguments: StoreFace.allCases)
   func currentValues(face: StoreFace) async throws {
     var options = KeyValueStore.Options.patient

@@ -4,7 +4,7 @@ import RaftTransport
 import Synchronization
 import Testing
 
-/// A node whose connections misbehave when a client sends a write.
+/// A node whose connections misbehave when a client sends a write, or a Redis command for the key `faulty`.
 private final class FaultyNode: Sendable {
   enum Fault: Sendable {
     /// The node runs the write, and the connection breaks before the answer.
@@ -22,7 +22,8 @@ private final class FaultyNode: Sendable {
 
     func received(_ bytes: Bytes, on connection: StreamConnection) {
       guard !isSilent else { return }
-      let isWrite = bytes.starts(with: #"{"type":"batch""#.utf8)
+      let isWrite =
+        bytes.starts(with: #"{"type":"batch""#.utf8) || bytes.suffix(8).elementsEqual("faulty\r\n".utf8)
       let fault = isWrite ? node.faults.withLock { $0.isEmpty ? nil : $0.removeFirst() } : nil
       isSilent = fault == .swallows
       if !isSilent { inner.received(bytes, on: connection) }
@@ -80,6 +81,19 @@ struct StoreFailoverTests {
       }
       #expect(!refused.mayHaveBeenApplied && node.faults.withLock { $0.isEmpty })
       #expect(try await store.get("n", as: Int.self) == 1)
+    }
+  }
+
+  @Test("after a lost reply, a Redis command is repeated only if it is a read")
+  func lostReplies() async throws {
+    try await FaultyNode.run { node, connect in
+      let store = try await connect()
+      let watch = try await store.watch("faulty", as: Int.self).started()
+      node.faults.withLock { $0 = [.losesAnswer, .losesAnswer] }
+      let error = try await expectFailure(.outcomeUnknown) { try await store.command(["INCR", "faulty"]) }
+      _ = try await watch.collected(1)
+      let reply = try await store.command(["GET", "faulty"])
+      #expect(error.mayHaveBeenApplied && reply == .bulk("1") && node.faults.withLock { $0.isEmpty })
     }
   }
 

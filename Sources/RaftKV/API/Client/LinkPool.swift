@@ -44,8 +44,8 @@ final class LinkPool: @unchecked Sendable {
     let link = StoreLink(to: node, for: lane, in: self)
     links.append(link)
     link.whenReady { handler(node, $0) }
-    backend.dial(node, attempt: failures[node], with: dialer) { [backend] in
-      link.dialed($0, greeting: backend.greeting)
+    backend.dial(node, for: lane, attempt: failures[node], with: dialer) { [backend] in
+      link.dialed($0, greetings: backend.greetings(on: lane))
     }
   }
 
@@ -57,7 +57,12 @@ final class LinkPool: @unchecked Sendable {
   }
 
   func closeIfUnused(_ link: StoreLink) {
-    if link.node != current, link.load == 0 { link.fail(.closed) }
+    guard link.load == 0 else { return }
+    guard link.node == current else { return link.fail(.closed) }
+    guard link.lane.commandKind != nil else { return }
+    // Each namespace and each blocking command has its own link, so they would pile up.
+    let idle = links.filter { $0.lane.commandKind != nil && $0.load == 0 }
+    if idle.count > 16 { idle[0].fail(.closed) }
   }
 
   func remove(_ link: StoreLink, hasFailed: Bool) {
@@ -71,7 +76,7 @@ final class LinkPool: @unchecked Sendable {
 
   // MARK: - Patience
 
-  private var patienceMax: UInt64 { 16 * patienceMin }
+  var patienceMax: UInt64 { 16 * patienceMin }
 
   func noteAnswer(after milliseconds: UInt64) {
     silences = 0
@@ -92,10 +97,11 @@ extension StoreRequest.Lane {
     switch self {
     case .read: 16
     case .watch: 48
-    case .local, .write: .max
+    case .redis(.blocking, _): 1
+    case .local, .write, .redis: .max
     }
   }
 
   /// The maximum number of links to one node.
-  fileprivate var linksMax: Int { self == .watch ? .max : 16 }
+  fileprivate var linksMax: Int { self == .watch || commandKind == .blocking ? .max : 16 }
 }

@@ -8,6 +8,13 @@ struct StoreAnswer: Sendable {
   static let limits = JSONLimits(bytesMax: 3 << 29, nestingMax: 10_010, membersMax: 256)
 
   let document: JSONDocument
+  /// The reply to a Redis command. The object then has no members.
+  private(set) var reply: Reply?
+
+  init(reply: Reply) {
+    document = JSONDocument(text: [], members: [])
+    self.reply = reply
+  }
 
   init(_ document: JSONDocument) { self.document = document }
 

@@ -2,36 +2,52 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-/// The nodes behind a ``KeyValueStore``. A back end only opens connections. The store speaks the JSON protocol
+/// The nodes behind a ``KeyValueStore``. A back end only opens connections. The store speaks the same protocols
 /// on all of them, so limits, errors and watches are the same wherever the node runs.
 protocol StoreBackend: Sendable {
   /// The names of the nodes, at least one.
   var addresses: [String] { get }
-  /// The first request on each connection.
-  var greeting: StoreRequest { get }
+  /// The user that each connection logs in as.
+  var login: (user: String, password: String)? { get }
   /// The node that runs in this process, if any.
   var replica: KeyValueReplica? { get }
 
   /// Opens a connection to one of ``addresses``. Runs on the dialer's loop, as does `completion`.
   func dial(
-    _ node: Int, attempt: Int, with dialer: ClientDialer,
+    _ node: Int, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
     completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void)
 
   /// Stops whatever runs in this process.
   func stop() async
 }
 
+extension StoreBackend {
+  /// Returns the first requests on a connection.
+  func greetings(on lane: StoreRequest.Lane) -> [StoreRequest] {
+    guard case .redis(_, let namespace) = lane else {
+      guard let login else { return [StoreRequest("ping", on: lane)] }
+      return [StoreRequest("login", on: lane).with("user", login.user).with("password", login.password)]
+    }
+    var hello = ["HELLO", "3"]
+    if let login { hello += ["AUTH", login.user, login.password] }
+    // Even the default namespace needs SELECT, because a login can enter another one.
+    return [hello.map { Bytes($0.utf8) }, [Bytes("SELECT".utf8), namespace]].map {
+      StoreRequest($0, on: lane)
+    }
+  }
+}
+
 /// The nodes of a cluster that runs elsewhere.
 struct RemoteNodes: StoreBackend {
   let endpoints: [Endpoint]
   let security: KeyValueStore.Security?
-  let greeting: StoreRequest
+  let login: (user: String, password: String)?
 
   var addresses: [String] { endpoints.map(\.description) }
   var replica: KeyValueReplica? { nil }
 
   func dial(
-    _ node: Int, attempt: Int, with dialer: ClientDialer,
+    _ node: Int, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
     completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void
   ) {
     do {
@@ -63,17 +79,22 @@ final class EmbeddedNode: StoreBackend, @unchecked Sendable {
   }
 
   var addresses: [String] { [node.address] }
-  var greeting: StoreRequest { StoreRequest("ping", on: .local) }
+  var login: (user: String, password: String)? { nil }
   var replica: KeyValueReplica? { node }
 
   func dial(
-    _: Int, attempt: Int, with dialer: ClientDialer,
+    _: Int, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
     completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void
   ) {
     do {
       let connection = try dialer.dial(node.loop) { [node, port] connection in
-        let handler = JSONHandler(connection, of: node, in: port.context, among: port.jsonClients)
         // The program holds the data itself, so no rule for users could keep anything from it.
+        if lane.commandKind != nil {
+          connection.handler = RESPHandler(
+            connection, of: node, in: port.context, among: port.redisClients, as: .keyHolder)
+          return
+        }
+        let handler = JSONHandler(connection, of: node, in: port.context, among: port.jsonClients)
         handler.login = .keyHolder
         connection.handler = handler
       }

@@ -22,6 +22,8 @@ final class StoreCall: @unchecked Sendable {
   var stamp: (session: WriteSession, number: UInt64)?
   /// The node of the latest attempt.
   var node = 0
+  /// The link of the latest copy.
+  weak var link: StoreLink?
   /// Whether a copy is on its way, and its answer has not arrived.
   var isSent = false
   /// Whether an earlier copy may have taken effect.
@@ -43,7 +45,7 @@ final class StoreCall: @unchecked Sendable {
   func report(_ result: Result<StoreAnswer, KeyValueError>) {
     let result = result.mapError { error in
       var error = error
-      error.mayHaveBeenApplied = request.needsSession && (isSent || isInDoubt) && !error.isVerdict
+      error.mayHaveBeenApplied = request.mayChangeData && (isSent || isInDoubt) && !error.isVerdict
       return error
     }
     handler.take()?(result)

@@ -4,6 +4,7 @@ import RaftTransport
 
 /// Runs the requests of a ``KeyValueStore``. It repeats each one, on one node after another, until it has an
 /// answer, its deadline passes, or its task is cancelled. Writes run in a session, so repeating them is safe.
+/// Redis commands have none; see ``StoreCommand/Kind``.
 ///
 /// `@unchecked Sendable`: everything that changes is confined to `loop`.
 final class StoreClient: @unchecked Sendable {
@@ -106,7 +107,7 @@ final class StoreClient: @unchecked Sendable {
       switch result {
       case .failure(let error): handle(error, of: call)
       case .success(let link):
-        call.isSent = true
+        (call.isSent, call.link) = (true, link)
         link.send(call.stamped) { [self] in take($0, of: call, from: link) }
       }
     }
@@ -131,6 +132,10 @@ final class StoreClient: @unchecked Sendable {
   private func handle(_ error: KeyValueError, of call: StoreCall) {
     guard !call.isFinished else { return }
     if error.code == .sessionExpired { return renumber(call, after: error) }
+    if call.isInDoubt, !call.request.isRepeatable {
+      let message = "the command has no reply from \(backend.addresses[call.node]): \(error.message)"
+      return finish(call, .failure(KeyValueError(.outcomeUnknown, message)))
+    }
     if error.code == .stopping, backend.replica != nil {
       return finish(call, .failure(KeyValueError(.closed, "the store's node has stopped")))
     }
@@ -156,6 +161,8 @@ final class StoreClient: @unchecked Sendable {
 
   private func timeOut(_ call: StoreCall) {
     let message = "no node completed the request in time" + (obstacle.map { "; last obstacle: \($0)" } ?? "")
+    // Its link bears a long silence, so the next call would wait for the same frozen node.
+    if call.isSent, !call.request.isRepeatable { pool.leave(call.node) }
     finish(call, .failure(KeyValueError(.timedOut, message)))
   }
 
@@ -173,6 +180,8 @@ final class StoreClient: @unchecked Sendable {
     calls[ObjectIdentifier(call)] = nil
     if let (session, number) = call.stamp.take() { session.finish(number) }
     call.report(result)
+    // Otherwise, the command would go on waiting, and take an element that nobody receives.
+    if call.isSent, call.request.lane.commandKind == .blocking { call.link?.fail(.cancelled) }
     numberWrites()
     continueClosing()
   }

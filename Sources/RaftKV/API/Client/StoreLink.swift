@@ -16,7 +16,8 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   private let pool: LinkPool
   private var connection: StreamConnection?
   private var parser = JSONParser(limits: StoreAnswer.limits)
-  /// Whether the node has answered the greeting. Nothing else is sent before. Counter-example: a login fails,
+  private var replies = ReplyParser()
+  /// Whether the node has answered the greetings. Nothing else is sent before. Counter-example: a login fails,
   /// and the write behind it runs with the rights of the default user.
   private var isReady = false
   private var isOver = false
@@ -43,18 +44,25 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   }
 
   /// Takes the result of dialing, and greets the node.
-  func dialed(_ result: Result<StreamConnection, KeyValueError>, greeting: StoreRequest) {
+  func dialed(_ result: Result<StreamConnection, KeyValueError>, greetings: [StoreRequest]) {
     switch result {
     case .failure(let error): fail(error)
     case .success(let connection):
       guard !isOver else { return connection.close() }
       self.connection = connection
       connection.handler = self
-      send(greeting) { [self] result in
-        if case .failure(let error) = result { return fail(error) }
-        isReady = true
-        for handler in exchange(&waiting, with: []) { handler(.success(self)) }
-      }
+      greet(with: greetings[...])
+    }
+  }
+
+  private func greet(with greetings: ArraySlice<StoreRequest>) {
+    guard let first = greetings.first else {
+      isReady = true
+      for handler in exchange(&waiting, with: []) { handler(.success(self)) }
+      return
+    }
+    send(first) { [self] result in
+      if case .failure(let error) = result { fail(error) } else { greet(with: greetings.dropFirst()) }
     }
   }
 
@@ -86,18 +94,25 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
 
   // MARK: - Silence
 
+  /// The time for which the node may be silent, in milliseconds. A Redis write can't move to another node, so giving up
+  /// early would only lose its reply.
+  private var patience: UInt64 { isReady && lane.commandKind == .write ? pool.patienceMax : pool.patience }
+
+  /// Whether silence is a sign of trouble.
+  private var expectsAnswers: Bool { load > 0 && !(isReady && lane.commandKind == .blocking) }
+
   private func setTimer() {
-    guard timer == nil, !isOver, load > 0 else { return }
-    timer = pool.loop.schedule(at: silentSince + pool.patience) { [self] in
+    guard timer == nil, !isOver, expectsAnswers else { return }
+    timer = pool.loop.schedule(at: silentSince + patience) { [self] in
       timer = nil
-      if load > 0, pool.loop.milliseconds >= silentSince + pool.patience { actOnSilence() }
+      if expectsAnswers, pool.loop.milliseconds >= silentSince + patience { actOnSilence() }
       setTimer()
     }
   }
 
   private func actOnSilence() {
     guard isReady, asked.isEmpty else {
-      let error = KeyValueError(.unreachable, "no answer for \(pool.patience) milliseconds")
+      let error = KeyValueError(.unreachable, "no answer for \(patience) milliseconds")
       pool.noteSilence(of: node)
       return fail(error)
     }
@@ -111,8 +126,35 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
 
   func received(_ bytes: Bytes, on connection: StreamConnection) {
     let now = pool.loop.milliseconds
-    if isReady, !asked.isEmpty { pool.noteAnswer(after: now - silentSince) }
+    if isReady, expectsAnswers, !asked.isEmpty { pool.noteAnswer(after: now - silentSince) }
     silentSince = now
+    if lane.commandKind == nil { parseLines(bytes) } else { parseReplies(bytes) }
+    pool.closeIfUnused(self)
+  }
+
+  private func parseReplies(_ bytes: Bytes) {
+    replies.append(bytes)
+    do throws(KeyValueError) {
+      while !isOver, let reply = try replies.next() {
+        var result: Result<StoreAnswer, KeyValueError> = .success(StoreAnswer(reply: reply))
+        if case .error(let text) = reply {
+          let error = KeyValueError(reply: text)
+          // Without a request, this is the reason why the node closes the connection.
+          guard !asked.isEmpty else { throw error }
+          if !isReady || error.isTemporary || error.isRejection { result = .failure(error) }
+        }
+        asked.popFirst()?(result)
+        // The node closes the connection after this error, so no further command must go there.
+        if case .error(let text) = reply, text.hasPrefix("ERR Protocol error") {
+          throw KeyValueError(reply: text)
+        }
+      }
+    } catch {
+      fail(error)
+    }
+  }
+
+  private func parseLines(_ bytes: Bytes) {
     var position = 0
     while position < bytes.count, !isOver {
       do {
@@ -122,7 +164,6 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
       }
       if parser.isComplete { take(StoreAnswer(parser.takeDocument())) }
     }
-    pool.closeIfUnused(self)
   }
 
   private func take(_ line: StoreAnswer) {
@@ -169,7 +210,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
     isOver = true
     timer?.cancel()
     connection?.close()
-    pool.remove(self, hasFailed: load > 0)
+    pool.remove(self, hasFailed: load > 0 && error.code != .cancelled)
     var broken = KeyValueError(.unreachable, error.message)
     broken.mayHaveBeenApplied = true
     for subscription in exchange(&watches, with: [:]).values { subscription.end() }

@@ -1,29 +1,49 @@
 import RaftCore
 import RaftServer
 
-/// A request of the JSON protocol, as a ``KeyValueStore`` writes it.
+/// A request of the JSON protocol or a Redis command, as a ``KeyValueStore`` writes it.
 struct StoreRequest: Sendable {
   /// The kind of connection that a request needs. On one connection, a read waits for the writes before it
   /// and a write for the reads, so each kind has its own.
-  enum Lane: Sendable {
+  enum Lane: Equatable, Sendable {
     /// Requests that a node answers by itself.
     case local
     case read
     case write
     case watch
+    /// Redis commands in one namespace.
+    case redis(StoreCommand.Kind, Bytes)
+
+    /// The kind of its Redis commands; nil for the JSON protocol.
+    var commandKind: StoreCommand.Kind? { if case .redis(let kind, _) = self { kind } else { nil } }
   }
 
   let lane: Lane
-  /// Whether the request changes data, and so must run in a session.
-  let needsSession: Bool
+  let mayChangeData: Bool
+  /// The Redis command as it is sent; nil for the JSON protocol.
+  private var command: Bytes?
   /// The object without its closing brace.
   private var writer = JSONWriter()
 
   init(_ type: String, on lane: Lane, needsSession: Bool = false) {
-    (self.lane, self.needsSession) = (lane, needsSession)
+    (self.lane, mayChangeData) = (lane, needsSession)
     writer.write(raw: #"{"type":"#)
     writer.write(type)
   }
+
+  init(_ words: [Bytes], on lane: Lane, mayChangeData: Bool = false) {
+    (self.lane, self.mayChangeData) = (lane, mayChangeData)
+    command = words.reduce(into: Bytes("*\(words.count)\r\n".utf8)) { bytes, word in
+      bytes += "$\(word.count)\r\n".utf8
+      bytes += word
+      bytes += "\r\n".utf8
+    }
+  }
+
+  /// Whether the request must run in a session, which only the JSON protocol has.
+  var needsSession: Bool { mayChangeData && command == nil }
+  /// Whether the request may be sent again although it may have run.
+  var isRepeatable: Bool { command == nil || lane.commandKind == .read }
 
   /// A request that a node answers only while it is in contact with a majority. It is a linearizable read
   /// that needs no rights to any key, and has a short answer.
@@ -49,5 +69,5 @@ struct StoreRequest: Sendable {
 
   /// The request as it is sent. Without `keep`, a node closes the connection if it answers before the newline
   /// arrives.
-  var line: Bytes { writer.bytes + ",\"keep\":true}\n".utf8 }
+  var line: Bytes { command ?? writer.bytes + ",\"keep\":true}\n".utf8 }
 }
