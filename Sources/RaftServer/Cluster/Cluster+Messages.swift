@@ -18,8 +18,8 @@ extension Cluster {
     let isExpected =
       switch frame.header.kind {
       case .founded, .join: true
-      // From the node that received the request.
-      case .joinReply: around.linked.contains { $0.node == peer }
+      // From the node that received the request. The link that carried the request may have broken since.
+      case .joinReply: around.linked.contains { $0.node == peer } || isFellow(peer)
       default: isFellow(peer)
       }
     guard isExpected else { return reportStranger(frame) }
