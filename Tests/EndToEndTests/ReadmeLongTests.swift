@@ -51,7 +51,11 @@ extension EndToEnd {
       func build(_ program: String) throws -> String {
         try update("Sources/main.swift", program)
         let build = try ChildProcess(
-          "swift", ["build", "--package-path", path, "--disable-index-store", "-debug-info-format", "none"])
+          "sh",
+          [
+            BuiltProduct.packageFolder.path + "/Scripts/build.sh", "--package-path", path,
+            "--disable-index-store",
+          ])
         #expect(
           try build.awaitEnd(within: 800) == .exited(0), "\(build.output.suffix(4_000)) \(build.errors)")
         return "\(path)/.build/debug/App"

@@ -73,11 +73,17 @@ struct ClusterTests {
   }
 
   private func request(of number: UInt64, to target: NodeID) throws -> Frame {
-    var writer = ByteWriter()
     let member = Member(id: NodeID(number), address: "h\(number):1", store: .memory)
+    return try frame(.join, JoinRequest(member: member), from: member.id, to: target)
+  }
+
+  private func frame(_ kind: FrameKind, _ body: some ByteCodable, from sender: NodeID, to target: NodeID)
+    throws -> Frame
+  {
+    var writer = ByteWriter()
     writer.writeFrame(
-      FrameHeader(kind: .join, trafficClass: .consensus, target: target, sender: member.id, boot: 1)
-    ) { JoinRequest(member: member).encode(into: &$0) }
+      FrameHeader(kind: kind, trafficClass: .consensus, target: target, sender: sender, boot: 1)
+    ) { body.encode(into: &$0) }
     var decoder = FrameDecoder(frameBytesMax: 1 << 20)
     decoder.append(writer.bytes)
     return try #require(try decoder.next())
@@ -90,6 +96,23 @@ struct ClusterTests {
     #expect(host.cluster.identity.cluster != nil)
     host = Host(1, file: .init(note: nil, isDamaged: true))
     #expect(host.node == nil, "it cannot tell in which cluster it was")
+  }
+
+  @Test("an answer to a join without a link to its sender is a fault only if that is no member")
+  func lateAnswer() throws {
+    var host = Host(1, file: .init(note: nil, isDamaged: false))
+    for _ in 0..<500 where host.node?.isLeader != true { host.input { _ in } }
+    let asking = try request(of: 2, to: NodeID(1))
+    host.input { $0.connected(to: peer(2)) }
+    host.input { $0.receive(asking, from: NodeID(2)) }
+    host.input { $0.disconnected(from: "h2:1") }
+    host.input { $0.notice() }
+    let faults = try [NodeID(2), NodeID(3)].map { sender in
+      let answer = try frame(.joinReply, JoinReply.wait(reason: "later"), from: sender, to: NodeID(1))
+      host.input { $0.receive(answer, from: sender) }
+      return host.events.count { if case .violation = $0 { true } else { false } }
+    }
+    #expect(faults == [0, 1])
   }
 
   @Test("a leader admits no node while its file of members is outdated or could not be written")

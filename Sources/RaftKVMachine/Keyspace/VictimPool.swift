@@ -8,24 +8,40 @@ struct VictimPool {
     let head: (StoredValue.Header, Int)
   }
 
+  /// The room that some keys need.
+  struct Load {
+    private var count = 0
+    private var nameBytes = 0
+    private var valueBytes = 0
+
+    /// The percentage of a pool that they fill.
+    var percent: Int { max(count / 1_000, nameBytes / (40 << 10), valueBytes / (640 << 10)) }
+
+    mutating func add(_ stored: Bytes, valueBytes: Int) {
+      count += 1
+      nameBytes += stored.count
+      self.valueBytes += valueBytes
+    }
+  }
+
   /// The limits for one eviction.
   private static var victimsMax: Int { 4_096 }
   private static var nameBytesMax: Int { 512 << 10 }
 
   private var candidates: ArraySlice<Candidate> = []
   private var names: Bytes = []
-  private var valueBytes = 0
+  private var load = Load()
   /// The number of candidates up to the last victim of the latest choice.
   private var offered = 0
 
   var count: Int { candidates.count }
-  var isFull: Bool { count >= 32_768 || names.count >= 4 << 20 || valueBytes >= 64 << 20 }
+  var isFull: Bool { load.percent >= 100 }
 
   mutating func add(_ stored: Bytes, rank: UInt64, header: StoredValue.Header, valueBytes: Int) {
     let name = names.count..<names.count + stored.count
     candidates.append(Candidate(rank: rank, name: name, head: (header, valueBytes)))
     names += stored
-    self.valueBytes += valueBytes
+    load.add(stored, valueBytes: valueBytes)
   }
 
   /// Orders the candidates, and keeps up to a number of the best.

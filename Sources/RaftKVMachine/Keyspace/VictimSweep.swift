@@ -14,9 +14,22 @@ struct VictimSweep {
     /// The stored key at which the next step starts.
     var hand: Bytes
     var remaining = RankSample()
+    var remainingLoad = VictimPool.Load()
     var hasEvictable = false
     /// The number of records that the policy spares.
     var spared = 0
+
+    mutating func leave(_ stored: Bytes, rank: UInt64, valueBytes: Int) {
+      remaining.add(rank)
+      remainingLoad.add(stored, valueBytes: valueBytes)
+    }
+
+    /// Returns the highest rank for the next lap. Visits in a database are dear, so there it collects up to half of the
+    /// keys, if one pool can sort them all. Counter-example to overfilling it: the first pool has only keys `active:*`.
+    func cutoff(inDatabase: Bool) -> UInt64? {
+      let parts = inDatabase ? max(remainingLoad.percent / 80 + 1, 2) : .max
+      return remaining.endOfLowest(of: min(parts, VictimSweep.visitsPerVictim))
+    }
   }
 
   static var visitsPerVictim: Int { 6 }
@@ -74,7 +87,7 @@ struct VictimSweep {
       }
       lap.hasEvictable = true
       let isLow = cutoff.map { rank <= $0 } ?? false
-      if !isLow { lap.remaining.add(rank) }
+      if !isLow { lap.leave(stored, rank: rank, valueBytes: total) }
       if isLow || takesAll { found.add(stored, rank: rank, header: header, valueBytes: total) }
       return true
     }
@@ -82,7 +95,7 @@ struct VictimSweep {
     if !isOver {
       self.lap = lap
     } else if policy.followsUse {
-      cutoff = lap.remaining.endOfLowest(of: Self.visitsPerVictim)
+      cutoff = lap.cutoff(inDatabase: loadsValues)
     }
     guard found.count > 0, isOver || isHurried || found.isFull else { return nil }
     found.sort(keeping: takesAll ? found.count / Self.visitsPerVictim + 1 : .max)

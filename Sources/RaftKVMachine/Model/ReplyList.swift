@@ -34,8 +34,9 @@ struct ReplyList: ByteStringList {
   }
 
   mutating func add(score: Double) {
-    let text = ScoreText.bytes(score)
-    if !addFlat(text, isDouble: true) { add(reply: .double(String(decoding: text, as: UTF8.self))) }
+    guard isFlat, addFlat(ScoreText.bytes(score), isDouble: true) else {
+      return add(reply: ScoreText.reply(score))
+    }
   }
 
   @inline(__always)
