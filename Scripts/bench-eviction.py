@@ -168,6 +168,9 @@ def main() -> None:
             single.limit()
             full = set_seconds(single, options.keys)
             print(f"  a SET that evicts: {full * 1e6:.1f} µs, {full / plain:.1f} times one that doesn't")
+            # The first figure began with an empty database, which has no files to search or to compact.
+            single.writer.insist("CONFIG", "SET", "maxmemory", 0)
+            print(f"    {full / set_seconds(single, options.keys // 2):.1f} times one after the limit is lifted")
             if store != "Redis" and full > 3 * plain:
                 missed.append(f"{store}: the cost of SET")
             hashes = options.keys // 4
