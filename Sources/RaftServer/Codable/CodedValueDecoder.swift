@@ -209,7 +209,8 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
   /// It goes by the name, because this module doesn't link Foundation.
   private static func data<Value>(_ bytes: Bytes, as type: Value.Type) -> Value? {
     func make<Run: RangeReplaceableCollection>(_: Run.Type) -> Value? {
-      (bytes as? [Run.Element]).flatMap { Run($0) as? Value }
+      // Without `Any`, the compiler casts each byte by itself.
+      ((bytes as Any) as? [Run.Element]).flatMap { Run($0) as? Value }
     }
     guard let collection = type as? any RangeReplaceableCollection.Type,
       ["Foundation.Data", "FoundationEssentials.Data"].contains(String(reflecting: type))
