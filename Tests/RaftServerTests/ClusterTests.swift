@@ -65,24 +65,24 @@ private struct Host {
 
 @Suite("Membership as a value")
 struct ClusterTests {
-  private func peer(_ number: UInt64) -> RemotePeer {
+  private func peer(_ number: UInt64, in cluster: ClusterID? = nil) -> RemotePeer {
     let identity = LocalIdentity(
-      node: NodeID(number), boot: 1, cluster: nil, address: "h\(number):1", founders: [], store: .memory,
+      node: NodeID(number), boot: 1, cluster: cluster, address: "h\(number):1", founders: [], store: .memory,
       level: FeatureLevel.highest)
     return RemotePeer(address: identity.address, identity: identity, version: 1, features: 0)
   }
 
-  private func request(of number: UInt64, to target: NodeID) throws -> Frame {
-    let member = Member(id: NodeID(number), address: "h\(number):1", store: .memory)
-    return try frame(.join, JoinRequest(member: member), from: member.id, to: target)
+  private func member(_ number: UInt64) -> Member {
+    Member(id: NodeID(number), address: "h\(number):1", store: .memory)
   }
 
-  private func frame(_ kind: FrameKind, _ body: some ByteCodable, from sender: NodeID, to target: NodeID)
+  private func message(_ body: some ByteCodable, _ kind: FrameKind, from sender: UInt64, to target: UInt64)
     throws -> Frame
   {
     var writer = ByteWriter()
     writer.writeFrame(
-      FrameHeader(kind: kind, trafficClass: .consensus, target: target, sender: sender, boot: 1)
+      FrameHeader(
+        kind: kind, trafficClass: .consensus, target: NodeID(target), sender: NodeID(sender), boot: 1)
     ) { body.encode(into: &$0) }
     var decoder = FrameDecoder(frameBytesMax: 1 << 20)
     decoder.append(writer.bytes)
@@ -98,17 +98,32 @@ struct ClusterTests {
     #expect(host.node == nil, "it cannot tell in which cluster it was")
   }
 
+  @Test(
+    "a founder that restarts with a further peer learns of its cluster from a member, and not from a stranger"
+  )
+  func furtherPeer() throws {
+    var host = Host(2, peers: ["h1:1", "h3:1"])
+    let founded = Founded(
+      cluster: ClusterID(7), configuration: try Configuration(voters: [member(1), member(2)]))
+    let frame = try message(founded, .founded, from: 1, to: 2)
+    host.input { $0.receive(frame, from: NodeID(1)) }
+    #expect(host.cluster.identity.cluster == nil)
+    host.input { $0.connected(to: peer(1, in: founded.cluster)) }
+    host.input { $0.receive(frame, from: NodeID(1)) }
+    #expect(host.cluster.identity.cluster == founded.cluster)
+  }
+
   @Test("an answer to a join without a link to its sender is a fault only if that is no member")
   func lateAnswer() throws {
     var host = Host(1, file: .init(note: nil, isDamaged: false))
     for _ in 0..<500 where host.node?.isLeader != true { host.input { _ in } }
-    let asking = try request(of: 2, to: NodeID(1))
+    let asking = try message(JoinRequest(member: member(2)), .join, from: 2, to: 1)
     host.input { $0.connected(to: peer(2)) }
     host.input { $0.receive(asking, from: NodeID(2)) }
     host.input { $0.disconnected(from: "h2:1") }
     host.input { $0.notice() }
     let faults = try [NodeID(2), NodeID(3)].map { sender in
-      let answer = try frame(.joinReply, JoinReply.wait(reason: "later"), from: sender, to: NodeID(1))
+      let answer = try message(JoinReply.wait(reason: "later"), .joinReply, from: sender.rawValue, to: 1)
       host.input { $0.receive(answer, from: sender) }
       return host.events.count { if case .violation = $0 { true } else { false } }
     }
@@ -122,7 +137,7 @@ struct ClusterTests {
     try #require(host.node?.isLeader == true)
     host.cluster.file?.writes = 1
     host.input { $0.connected(to: peer(2)) }
-    let frame = try request(of: 2, to: NodeID(1))
+    let frame = try message(JoinRequest(member: member(2)), .join, from: 2, to: 1)
     host.input { $0.receive(frame, from: NodeID(2)) }
     let isPut: (JoinReply) -> Bool = {
       if case .wait(let reason) = $0 { reason.contains("--volume") } else { false }

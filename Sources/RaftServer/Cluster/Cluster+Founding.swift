@@ -113,8 +113,13 @@ extension Cluster {
   mutating func receiveFounded(_ frame: Frame) throws(MalformedBytes) {
     guard let founding else { return }
     let founded = try Founded(decoding: frame.body)
+    // Counter-example to always requiring the same addresses: A bootstraps a cluster with B, which crashes before it
+    // has stored that. B restarts with C as a further peer, and refuses forever, while A waits for its vote.
+    let isFromMember = around.linked.contains {
+      $0.node == frame.header.sender && $0.cluster == founded.cluster
+    }
     guard founded.configuration.member(identity.node) == founding.own,
-      founded.configuration.members.map(\.address).sorted() == founding.founders
+      isFromMember || founded.configuration.members.map(\.address).sorted() == founding.founders
     else { return reportViolation(frame, "a founding that this node is no part of") }
     begin(founded)
   }
