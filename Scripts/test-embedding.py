@@ -183,7 +183,7 @@ def await_health(servers: list[Server]) -> None:
 
 def check_monitoring(servers: list[Server]) -> None:
     expect("<title>raftnode</title>" in fetch(f"{servers[0].address}/"), "there is no status page")
-    shown = set(re.findall(r"raftnode_\w+", (ROOT / "Docs/operating/grafana.json").read_text()))
+    shown = set(re.findall(r"(?:raftnode|process)_\w+", (ROOT / "Docs/operating/grafana.json").read_text()))
     wanted = {name for name in shown if not ABSENT_METRICS.fullmatch(name)}
 
     def served() -> set[str]:
@@ -199,6 +199,7 @@ def check_operations(servers: list[Server], texts: list[str], backups: Path) -> 
     backups.mkdir()
     operate("backup", "schedule", backups.as_uri(), *ip)
     eventually("the first backup is complete", lambda: first.health()["backup"]["last"])
+    eventually("a server logs it", lambda: any("is complete, with" in server.log.read_text() for server in servers))
 
     last.lose_disk()
     last.start()
@@ -264,6 +265,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     os.environ.pop("CI", None)
     os.environ.pop("RAFT_STRICT", None)
+    os.environ["WHOLE_MODULES"] = "1"
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
         folder = Path(name)

@@ -69,6 +69,11 @@ private struct Cursor {
   /// the parts of large commands. The two highest bits of the level say whether it has a revision and such parts.
   mutating func skipHead() throws(VolumeRefusal) {
     let mark = try number(1)
+    guard mark != SnapshotLabel.mark else {
+      throw .unfit(
+        "the data is of a program's own state machine, which has no keys; to copy it, use raftnode snapshot save"
+      )
+    }
     guard mark & 0x3F <= FeatureLevel.highest else {
       throw .unfit(
         "the data is of feature level \(mark & 0x3F); use the version of raftnode that the nodes run")

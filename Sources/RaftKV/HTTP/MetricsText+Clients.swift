@@ -21,12 +21,10 @@ extension MetricsText {
       "process_start_time_seconds", .gauge, "Start time of the process since unix epoch in seconds.",
       clients.startSeconds)
     guard let process = clients.process() else { return }
-    write(
-      "process_cpu_seconds_total", .counter, "Total user and system CPU time spent in seconds.",
-      Double(process.userMicroseconds &+ process.systemMicroseconds) / 1e6)
-    write(
-      "process_resident_memory_bytes", .gauge, "Resident memory size in bytes.", process.residentBytes)
-    writeFiles(of: process)
+    writeProcess(
+      microseconds: process.userMicroseconds &+ process.systemMicroseconds,
+      residentBytes: process.residentBytes,
+      files: process.openFiles, filesMax: process.openFilesMax)
   }
 
   private mutating func write(_ requests: RequestCounts) {
@@ -41,10 +39,5 @@ extension MetricsText {
       }
     }
     write(requests: counts, reads: requests.durations.reads, writes: requests.durations.writes)
-  }
-
-  private mutating func writeFiles(of process: NodeUsage.Process) {
-    write("process_open_fds", .gauge, "Number of open file descriptors.", process.openFiles)
-    write("process_max_fds", .gauge, "Maximum number of open file descriptors.", process.openFilesMax)
   }
 }

@@ -4,7 +4,7 @@ import RaftCore
 /// code. Snapshots of the key-value machine, and those that nodes send each other, have no label.
 package struct SnapshotLabel: ByteCodable, Sendable {
   /// The first byte. Every other snapshot has its feature level there.
-  static var mark: UInt8 { 0 }
+  package static var mark: UInt8 { 0 }
 
   /// Whether the machine keeps its state in the node's folder, so that only its code can fill one.
   package let keepsState: Bool

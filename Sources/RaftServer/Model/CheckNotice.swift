@@ -1,4 +1,4 @@
-/// A report about checks and repairs, for a log. ``NodeStatus/checks`` has the details.
+/// A report about checks, repairs and backups, for a log. ``NodeStatus/checks`` has the details of checks.
 public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
   /// The subject of a notice. Later versions may add kinds.
   public struct Kind: RawRepresentable, Hashable, Sendable {
@@ -24,6 +24,10 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
     public static let replaced = Kind(rawValue: "replaced")
     /// Replicas may come to differ unnoticed: old data lacks a field that has no default, or the state can't be hashed.
     public static let warning = Kind(rawValue: "warning")
+    /// This replica has begun or completed a backup. Only a replica with ``ReplicaOptions/servesOperators`` reports backups.
+    public static let backup = Kind(rawValue: "backup")
+    /// This replica could not write a backup, or remove old ones.
+    public static let backupFailed = Kind(rawValue: "backup_failed")
   }
 
   /// The subject of the notice.
@@ -32,5 +36,5 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
   public let description: String
 
   /// Whether an operator has to act.
-  public var isError: Bool { [.difference, .outvoted, .repairFailed].contains(kind) }
+  public var isError: Bool { [.difference, .outvoted, .repairFailed, .backupFailed].contains(kind) }
 }

@@ -51,9 +51,12 @@ extension OperatedReplica {
       return HTTPResponse(
         reason == nil ? .ok : .unavailable, type: "application/json", body: writer.bytes)
     case "/metrics":
+      var metrics = metricsText(clients: clients)
+      // Not for swift-metrics, where another package may report these names.
+      if clients == nil { metrics.writeOwnProcess() }
       return HTTPResponse(
         .ok, type: "text/plain; version=0.0.4; charset=utf-8",
-        body: Bytes(metricsText(clients: clients).text.utf8))
+        body: Bytes(metrics.text.utf8))
     default: return HTTPResponse(.notFound, "there are /, /health, /livez, /metrics and /readyz")
     }
   }

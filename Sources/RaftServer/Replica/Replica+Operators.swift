@@ -7,8 +7,9 @@ extension Replica: OperatedReplica {
   /// With ``ReplicaOptions/servesOperators``, starts the backups, and serves the connections that the program declines.
   func addingOperators(to clients: Accept?) -> Accept? {
     guard host.options.servesOperators else { return clients }
-    // The cluster records the result of each backup, so nothing is lost without a log.
-    let scheduler = BackupScheduler(of: self) { _, _ in }
+    let scheduler = BackupScheduler(of: self) { [notices = host.observers.checks] line, isFailure in
+      notices.send(CheckNotice(kind: isFailure ? .backupFailed : .backup, description: line))
+    }
     return { [weak self] connection, bytes in
       withExtendedLifetime(scheduler) {}
       guard let self else { return nil }

@@ -66,7 +66,7 @@ extension Logger {
     for await notice in notices {
       let level: Level =
         switch notice.kind {
-        case .passed: .info
+        case .passed, .backup: .info
         case .warning: .warning
         default: notice.isError ? .error : .notice
         }

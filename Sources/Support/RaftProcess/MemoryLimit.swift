@@ -21,13 +21,15 @@ package struct MemoryLimit {
   }
 
   private var processLimits: [Int] {
-    SystemFile.text("\(root)proc/self/limits").split(separator: "\n").filter { $0.hasPrefix("Max data size") }
-      .compactMap { $0.split(separator: " ").dropFirst(3).first.flatMap { Int($0) } }.filter { $0 > 0 }
+    VirtualFile.text("\(root)proc/self/limits").split(separator: "\n").filter {
+      $0.hasPrefix("Max data size")
+    }
+    .compactMap { $0.split(separator: " ").dropFirst(3).first.flatMap { Int($0) } }.filter { $0 > 0 }
   }
 
   /// The limits of the groups that the process belongs to. The groups above them limit the process as well.
   private var groupLimits: [Int] {
-    SystemFile.text("\(root)proc/self/cgroup").split(separator: "\n").flatMap { line -> [Int] in
+    VirtualFile.text("\(root)proc/self/cgroup").split(separator: "\n").flatMap { line -> [Int] in
       let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
       guard fields.count == 3 else { return [] }
       // Version 2 has a single hierarchy without a name. Version 1 has a separate one for memory.
@@ -49,44 +51,21 @@ package struct MemoryLimit {
     let names = path.split(separator: "/")
     return (0...names.count).compactMap { count in
       let group = names.prefix(count).map { "/\($0)" }.joined()
-      let text = SystemFile.text("\(folder)\(group)/\(file)").split(separator: "\n").first
+      let text = VirtualFile.text("\(folder)\(group)/\(file)").split(separator: "\n").first
       // "max" isn't a number. It means that there is no limit.
       return text.flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
     }
   }
 }
 
-/// A virtual file of the system, which has no length until it is read.
-enum SystemFile {
-  /// Returns the text of a short file; empty if it can't be read.
-  static func text(_ path: String) -> String {
-    guard let file = fopen(path, "re") else { return "" }
-    defer { fclose(file) }
-    var bytes = [UInt8](repeating: 0, count: 16 << 10)
-    let count = fread(&bytes, 1, bytes.count, file)
-    return String(decoding: bytes[..<count], as: UTF8.self)
-  }
-}
-
 extension NodeUsage.Process {
-  /// The memory that this process uses, in bytes.
-  static var residentBytesNow: Int {
-    let pages = SystemFile.text("/proc/self/statm").split(separator: " ").dropFirst().first.flatMap {
-      Int($0)
-    }
-    return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
-  }
-
   /// The current resource usage of this process.
   package static var current: Self {
-    let usage = SystemUsage.current
-    func microseconds(_ time: timeval) -> UInt64 {
-      UInt64(max(time.tv_sec, 0)) * 1_000_000 + UInt64(time.tv_usec)
-    }
+    let time = SystemUsage.microseconds
     var process = Self(
-      id: Int(getpid()), residentBytes: residentBytesNow,
-      userMicroseconds: microseconds(usage.ru_utime), systemMicroseconds: microseconds(usage.ru_stime))
-    process.countFiles()
+      id: Int(getpid()), residentBytes: SystemUsage.residentBytes, userMicroseconds: time.user,
+      systemMicroseconds: time.system)
+    (process.openFiles, process.openFilesMax) = (SystemUsage.openFiles, OpenFileLimit.current?.now)
     return process
   }
 }

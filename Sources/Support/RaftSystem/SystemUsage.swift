@@ -11,6 +11,21 @@ package enum SystemUsage {
     return usage
   }
 
+  /// The processor time so far.
+  package static var microseconds: (user: UInt64, system: UInt64) {
+    func count(_ time: timeval) -> UInt64 { UInt64(max(time.tv_sec, 0)) * 1_000_000 + UInt64(time.tv_usec) }
+    let usage = current
+    return (count(usage.ru_utime), count(usage.ru_stime))
+  }
+
+  /// The memory in use; 0 if the system doesn't tell.
+  package static var residentBytes: Int {
+    let pages = VirtualFile.text("/proc/self/statm").split(separator: " ").dropFirst().first.flatMap {
+      Int($0)
+    }
+    return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
+  }
+
   /// Raises `SIGPROF` after the given additional processor time. With 0, there is no limit.
   package static func limitProcessorTime(milliseconds: Int) {
     var timer = itimerval()

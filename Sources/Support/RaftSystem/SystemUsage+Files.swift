@@ -1,21 +1,18 @@
-import RaftKV
-import RaftSystem
 import Synchronization
 
-extension NodeUsage.Process {
+extension SystemUsage {
   /// The last count, and the second at which it was taken.
   private static let counted = Mutex<(second: Int, count: Int)?>(nil)
   private static let countSeconds = 5
 
-  /// Updates the number of files and connections that this process has open, and its limit.
+  /// The number of files and connections that this process has open.
   ///
   /// Counting takes a microsecond for each, so the count is cached. A client can ask for it thousands of
   /// times at once.
-  mutating func countFiles() {
-    if let limit = OpenFileLimit.current { openFilesMax = limit.now }
+  package static var openFiles: Int {
     var now = timespec()
     clock_gettime(CLOCK_MONOTONIC, &now)
-    openFiles = Self.counted.withLock { counted in
+    return Self.counted.withLock { counted in
       if let counted, now.tv_sec < counted.second + Self.countSeconds { return counted.count }
       let count = Self.openFilesNow
       counted = (now.tv_sec, count)
