@@ -90,8 +90,9 @@ test-package: package ## Install the package on three minimal Debian machines, a
 	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
 	@Scripts/try-package.py .build/debian/raftnode_*.deb
 
-test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join and a full disk (needs root); ARGUMENTS: --mebibytes N, --kills N
+test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk and a restore (needs root); ARGUMENTS: --mebibytes N, --kills N
 	@Scripts/prerequisites.sh python3 libsqlite3-dev
+	Scripts/build.sh --product raftnode
 	Scripts/build.sh --package-path Examples/ReplicatedSQLite --build-tests
 	swift test --package-path Examples/ReplicatedSQLite --skip-build --disable-xctest
 	@Scripts/test-sqlite.py Examples/ReplicatedSQLite/.build/debug/ReplicatedSQLite $(ARGUMENTS)

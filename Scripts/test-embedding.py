@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from harness.cluster import eventually, free_ports
+from harness.operating import operate
 
 ROOT = Path(__file__).resolve().parent.parent
 VERSION = "0.4.0"
@@ -97,14 +98,6 @@ def fetch(place: str, data: bytes | None = None) -> str:
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with direct.open(f"http://{place}", data, timeout=30) as response:
         return str(response.read(), "utf-8")
-
-
-def operate(*words: object) -> subprocess.CompletedProcess[str]:
-    """Runs a command of the debug build, which must succeed."""
-    command = [str(word) for word in (ROOT / ".build/debug/raftnode", *words)]
-    result = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
-    expect(result.returncode == 0, f"{' '.join(command)}: status {result.returncode}\n{result.stdout}{result.stderr}")
-    return result
 
 
 class Server:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tries Examples/ReplicatedSQLite as real processes: kills under load, a join under load, and a full disk."""
+"""Tries Examples/ReplicatedSQLite as real processes: kills and a join under load, a full disk, and a restore."""
 
 import argparse
 import hashlib
@@ -7,6 +7,7 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import sqlite3
 import subprocess
@@ -21,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from harness.cluster import NeverHappened, eventually, free_ports
+from harness.operating import operate
 
 PATIENCE = 900
 SCHEMA = """
@@ -44,6 +46,7 @@ class Node:
         self.folder, self.log = root / str(port), root / f"{port}.log"
         addresses = [f"127.0.0.1:{each}" for each in dict.fromkeys([port, *peers])]
         self.command = [str(executable), str(self.folder), *addresses]
+        self.ip = ("--ip", addresses[0])
         self.lock = threading.Lock()
 
     def start(self) -> None:
@@ -178,7 +181,7 @@ def kills_and_join(stack: ExitStack, executable: Path, root: Path, mebibytes: in
         expect(len(acknowledged) > before, "writes go on during a join")
         print(f"a node joined in {time.monotonic() - start:.0f} s, during {len(acknowledged) - before} writes")
     compare(everyone, acknowledged)
-    eventually("the leader starts a check", lambda: any(node.ask(op="check") == {} for node in everyone))
+    operate("verify", *joining.ip, seconds=PATIENCE)
     verdict = joining.wait_for("all 4 members have the same state|the states of the members differ")[0]
     expect(verdict.startswith("all"), "the check passes")
     print(f"{verdict}; peak memory: {[node.figure('status', 'VmHWM') >> 10 for node in everyone]} MiB", flush=True)
@@ -201,6 +204,27 @@ def full_disk(stack: ExitStack, executable: Path, root: Path) -> None:
     expect(list(small.rows("SELECT count(*) FROM bulk")) == [(64 * 64,)], "each row is there once")
 
 
+def lost_disks(stack: ExitStack, executable: Path, root: Path) -> None:
+    ports = free_ports(3)
+    first, *_ = nodes = [Node(executable, root, port, ports) for port in ports]
+    fill(stack, nodes, 8)
+    acknowledged: list[tuple[Any, ...]] = []
+    (backups := root / "backups").mkdir()
+    with load(nodes, acknowledged):
+        operate("backup", "schedule", backups.as_uri(), *first.ip)
+        eventually("a backup is complete", lambda: any("is complete, with" in node.log.read_text() for node in nodes))
+    operate("backup", "now", *first.ip)
+    for node in nodes:
+        node.kill()
+        shutil.rmtree(node.folder)
+    operate("snapshot", "restore", backups.as_uri(), "--volume", first.folder, *first.ip)
+    for node in nodes:
+        node.start()
+    compare(nodes, acknowledged)
+    operate("verify", *first.ip)
+    print("all disks were lost, and a backup has brought every write back", flush=True)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("executable", type=Path)
@@ -209,10 +233,12 @@ def main() -> None:
     options = parser.parse_args()
     if os.geteuid() != 0:
         parser.error("it needs root, to mount a small disk")
+    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     try:
-        with tempfile.TemporaryDirectory() as root, ExitStack() as stack:
-            full_disk(stack, options.executable, Path(root))
+        for scene in (lost_disks, full_disk):
+            with tempfile.TemporaryDirectory() as root, ExitStack() as stack:
+                scene(stack, options.executable, Path(root))
         with tempfile.TemporaryDirectory() as root, ExitStack() as stack:
             kills_and_join(stack, options.executable, Path(root), options.mebibytes, options.kills)
     except NeverHappened as error:

@@ -59,7 +59,7 @@ final class OperationsTests: Sendable {
     var replica = try await start(machine, at: address, in: "old")
     _ = try await replica.propose(true)
     try await replica.scheduleBackups(schedule)
-    while try await replica.backups().success == nil { try await Task.sleep(for: .milliseconds(20)) }
+    _ = await replica.checkNotices.first { $0.kind == .backup && $0.description.contains("is complete") }
     let before = try await replica.backups()
     await replica.stop()
 
@@ -75,6 +75,16 @@ final class OperationsTests: Sendable {
       replica = try await start(machine, at: address, in: "\(count)")
       let (backups, found) = (try await replica.backups(), try await replica.read(()))
       #expect(found == count && backups.isPaused && backups.schedule == schedule)
+      await replica.stop()
+    }
+
+    // `raftnode snapshot restore` lacks the machine's code. The second start must not go back to the snapshot.
+    _ = try SavedSnapshot(file: "\(folder)/saved").restore(
+      UnknownMachine(), into: "\(folder)/blind", as: NodeIdentity(foundingAt: address))
+    for count in 3...4 {
+      replica = try await start(machine, at: address, in: "blind")
+      let (backups, found) = (try await replica.backups(), try await replica.propose(true))
+      #expect(found == count && backups.isPaused)
       await replica.stop()
     }
   }

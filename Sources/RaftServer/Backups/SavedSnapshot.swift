@@ -62,14 +62,19 @@ package struct SavedSnapshot {
       var applier: Applier<Machine>
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
-      try RestoredVolume.make(at: folder, last: last, identity, level: applier.level, version: version) {
+      try RestoredVolume.make(
+        at: folder, last: last, identity, level: applier.level, version: version,
+        isPacked: label?.keepsState == true
+      ) {
         draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
       }
       return paused
     }
     try RestoredVolume.make(
       at: folder, last: last, identity, version: version,
-      open: { options throws(StoreError) in try ReplicaStore.openVolume(options, for: Machine.self) },
+      open: { options throws(StoreError) in
+        try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
+      },
       { state throws(StoreError) in
         var applier = try load(machine, in: state)
         paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)

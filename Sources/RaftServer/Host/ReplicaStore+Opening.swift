@@ -16,11 +16,23 @@ extension ReplicaStore {
   }
 
   static func openVolume<Machine: StateMachine>(
-    _ options: VolumeOptions, for machine: Machine.Type
+    _ options: VolumeOptions, for blank: Applier<Machine>
   ) throws(StoreError) -> DurableStore<RocksBackend> {
     var options = options
-    options.hasMachineFiles = machine.hasOwnFiles
-    let store = try Volume.open(options, keepsState: machine is any StoredStateMachine.Type)
+    options.hasMachineFiles = Machine.hasOwnFiles
+    var store = try Volume.open(options, keepsState: Machine.self is any StoredStateMachine.Type)
+    try store.unpack { snapshot, store throws(StoreError) in
+      guard Machine.knownBackups == nil else {
+        throw .failed(
+          "\(options.path) was restored for a program's own state machine: start that program with it")
+      }
+      let version = snapshot.configuration.configuration.machineVersion
+      guard version <= Machine.version else {
+        throw .tooNew(
+          "\(options.path) is of version \(version) of the machine, and this program runs \(Machine.version)")
+      }
+      _ = try blank.loading(snapshot, from: &store)
+    }
     try store.expectState(in: options.path) { state throws(StoreError) in
       try StateProgress.lastEntry(of: state)
     }
@@ -42,7 +54,7 @@ extension ReplicaStore {
       let store: any LogStore & SnapshotStore =
         switch self {
         case .memory: MemoryLogStore()
-        case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: Machine.self)
+        case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: blank)
         case .custom(_, let open): try open()
         }
       let opened = try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)

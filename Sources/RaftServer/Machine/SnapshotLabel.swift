@@ -6,8 +6,8 @@ package struct SnapshotLabel: ByteCodable, Sendable {
   /// The first byte. Every other snapshot has its feature level there.
   package static var mark: UInt8 { 0 }
 
-  /// Whether the machine keeps its state in the node's folder, so that only its code can fill one.
-  package let keepsState: Bool
+  /// Whether the machine keeps its state in the node's folder, and not in snapshots.
+  let keepsState: Bool
   /// The version of the cluster's state machine, which otherwise only the configuration records.
   let version: UInt32
 

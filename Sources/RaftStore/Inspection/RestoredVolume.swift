@@ -34,15 +34,16 @@ package enum RestoredVolume {
   }
 
   /// Does the same for a machine that starts from a snapshot. Here the identity comes last, because no node starts from a
-  /// log without one.
+  /// log without one. With `isPacked`, the machine turns the snapshot into a stored state at its first start.
   package static func make(
-    at path: String, last: EntryID, _ identity: NodeIdentity, level: UInt8, version: UInt32,
+    at path: String, last: EntryID, _ identity: NodeIdentity, level: UInt8, version: UInt32, isPacked: Bool,
     _ write: (SnapshotDraft, IndexedConfiguration) throws(StoreError) -> Snapshot
   ) throws(VolumeRefusal) {
     try inEmptyFolder(path) { () throws(StoreError) in
       var store = try Volume.open(VolumeOptions(path: path))
       guard try store.recover() == nil else { throw .notEmpty }
       let configuration = try configuration(of: identity, at: last, level: level, version: version)
+      if isPacked { store.lastState = BaseRecord.packedState }
       try store.found(emptyLog(after: last, configuration))
       let draft = store.beginSnapshot()
       try store.save(try write(draft, configuration), draft)

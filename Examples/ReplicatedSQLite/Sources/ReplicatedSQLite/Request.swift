@@ -10,8 +10,6 @@ struct Request: Decodable {
     case execute, query
     /// Opens a session. An `execute` with a session and a sequence number runs once, however often it is sent.
     case session
-    /// Starts a comparison of all replicas. Only the leader can.
-    case check
   }
 
   private struct Response: Encodable {
@@ -47,9 +45,6 @@ struct Request: Decodable {
     let reply: Reply
     switch op {
     case .session: return Response(session: try await replica.openSession().id)
-    case .check:
-      try await replica.checkStates()
-      return Response()
     case .query: reply = try await replica.read(script)
     case .execute:
       let stamp = SessionStamp(

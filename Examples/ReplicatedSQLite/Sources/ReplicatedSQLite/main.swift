@@ -4,6 +4,7 @@
 //   {"op": "execute", "sql": "CREATE TABLE notes (text, at DEFAULT CURRENT_TIMESTAMP)"}
 //   {"op": "execute", "sql": "INSERT INTO notes (text) VALUES (?) RETURNING rowid", "arguments": ["hello"]}
 //   {"op": "query", "sql": "SELECT * FROM notes"}
+//   raftnode status --ip 127.0.0.1:5001
 
 import Foundation
 import RaftServer
@@ -14,6 +15,7 @@ func log(_ text: String) { try? FileHandle.standardError.write(contentsOf: Data(
 func start(in folder: String, at me: String, among all: [String]) async throws -> SQLiteReplica {
   var options = ReplicaOptions()
   options.checks = StateCheckOptions()
+  options.servesOperators = true
   let machine = DurableMachine { try SQLiteMachine(folder: $0) }
   return try await Replica.start(machine, at: me, peers: all, store: .folder(folder), options: options)
 }

@@ -90,13 +90,8 @@ struct SnapshotCommand: ParsableCommand {
 
     /// Creates the directory, and returns the place of the backups that are paused in it.
     private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeRefusal) -> String? {
-      guard let label = saved.label else {
+      guard saved.label != nil else {
         return try saved.restore(KeyValueMachine(), into: volume, as: identity)?.place
-      }
-      guard !label.keepsState else {
-        throw .unfit(
-          "\(source) is of a program whose machine stores its own state, so only that program can fill a directory; "
-            + "let it call Replica.restore with the file")
       }
       return try saved.restore(UnknownMachine(), into: volume, as: identity)?.place
     }
