@@ -193,7 +193,7 @@ def full_disk(stack: ExitStack, executable: Path, root: Path) -> None:
     small = nodes[0]
     small.folder.mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", small.folder], check=True)
-    stack.callback(subprocess.run, ["umount", small.folder])
+    stack.callback(subprocess.run, ["umount", str(small.folder)])
     fill(stack, nodes, 64)
     print(small.wait_for("the store failed.*")[0])
     expect(small.process.wait(PATIENCE) == 74, "the node on the full disk ends with status 74")

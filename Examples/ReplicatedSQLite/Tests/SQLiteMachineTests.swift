@@ -58,6 +58,10 @@ private func draw(_ random: inout RandomSource) -> Script {
     "CREATE TEMP TABLE x (y)", "CREATE TABLE temp.x (y)", "DROP TABLE RAFT_RECORDS",
     "SELECT count(*) FROM raft_records",
     "SELECT total_changes()", "SELECT ?", "INSERT INTO a (id) VALUES (9223372036854775807), (NULL)",
+    "UPDATE sqlite_sequence SET seq = 9223372036854775807", "ALTER TABLE c RENAME TO Pragma_table_list",
+    "CREATE TABLE s AS SELECT 'oops' AS a; ALTER TABLE s ADD b AS (json_extract(a, '$.x'))",
+    "CREATE TABLE s (a INT) STRICT; INSERT INTO s VALUES (1); ALTER TABLE s ADD b INT DEFAULT 'x'",
+    "CREATE TABLE s (\((1...2_000).map { "c\($0)" }.joined(separator: ", ")))",
   ]
   for sql in refused { #expect(try apply("DELETE FROM c; " + sql).error != nil, "\(sql)") }
   #expect(try apply("SELECT unixepoch(), count(*) FROM c").rows == [[.integer(86_400), .integer(5)]])

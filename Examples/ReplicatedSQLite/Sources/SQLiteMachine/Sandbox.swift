@@ -16,6 +16,7 @@ final class Sandbox: @unchecked Sendable {
   private let context: ApplyContext?
   private var random: RandomSource
   private var hasLargestRowID = false
+  private var alteredTable: String?
 
   init(_ context: ApplyContext?) {
     self.context = context
@@ -27,6 +28,9 @@ final class Sandbox: @unchecked Sendable {
     sqlite3_update_hook(
       db.sqliteConnection, { _, _, _, _, row in if row == .max { Sandbox.current?.hasLargestRowID = true } },
       nil)
+    // A snapshot reads the rowid as one more column.
+    let columnsMax = sqlite3_limit(db.sqliteConnection, SQLITE_LIMIT_COLUMN, 1_999)
+    defer { sqlite3_limit(db.sqliteConnection, SQLITE_LIMIT_COLUMN, columnsMax) }
     let result = Result { try Self.$current.withValue(self) { try rows(of: script, in: db) } }
     if hasLargestRowID {
       throw DatabaseError(message: "after the largest rowid, SQLite would draw random ones")
@@ -46,9 +50,30 @@ final class Sandbox: @unchecked Sendable {
       }
       try statement.run(Array(arguments.prefix(statement.argumentCount))) { rows.append($0) }
       arguments.removeFirst(statement.argumentCount)
+      if !statement.isReadonly { try expectUsable(db) }
     }
     guard arguments.isEmpty else { throw DatabaseError(message: "too many arguments") }
     return rows
+  }
+
+  /// Refuses a state that SQLite accepts, but in which a later command or snapshot would fail on every replica.
+  private func expectUsable(_ db: Database) throws {
+    // SQLite reports an exhausted counter as a full disk, and such names would hide functions that snapshots call.
+    let faults = """
+      SELECT 'AUTOINCREMENT is exhausted' FROM sqlite_sequence WHERE CAST(seq AS INTEGER) >= 1 << 62
+      UNION ALL SELECT 'the name ' || name || ' is reserved' FROM sqlite_schema WHERE lower(name) GLOB 'pragma_*'
+      """
+    if let fault = try String.fetchOne(db.cachedStatement(sql: faults)) {
+      throw DatabaseError(message: fault)
+    }
+    // A new column may be invalid in old rows, which a snapshot then couldn't insert.
+    guard let table = alteredTable.take(),
+      let quoted = try String.fetchOne(
+        db, sql: #"SELECT printf('"%w"', name) FROM sqlite_schema WHERE name = ?"#, arguments: [table])
+    else { return }
+    try db.makeStatement(sql: "SELECT * FROM \(quoted)").run()
+    let verdict = try String.fetchOne(db, sql: "PRAGMA quick_check(\(quoted))")
+    guard verdict == "ok" else { throw DatabaseError(message: verdict) }
   }
 
   /// Replaces the clock of SQLite. Outside of commands, it still shows the real time.
@@ -84,6 +109,7 @@ final class Sandbox: @unchecked Sendable {
       db.sqliteConnection,
       { _, action, first, second, schema, _ in
         guard Sandbox.current != nil else { return SQLITE_OK }
+        if action == SQLITE_ALTER_TABLE { Sandbox.current?.alteredTable = second.map { String(cString: $0) } }
         let names = [first, second, schema].map { $0.map { String(cString: $0).lowercased() } ?? "" }
         return Sandbox.allows(action, names) ? SQLITE_OK : SQLITE_DENY
       }, nil)
