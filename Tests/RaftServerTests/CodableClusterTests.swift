@@ -61,6 +61,13 @@ struct CodableClusterTests {
     try cluster.check()
     #expect(try cluster.status(roles[1]).difference?.members.filter(\.isOutvoted).count == 1)
     #expect(cluster.withdrawn == [])
+    var backups = BackupState()
+    backups.next = 0
+    var status = cluster.network.drivers[roles[0]].status
+    status.members.removeAll { $0.id == cluster.network.drivers[roles[2]].status.id }
+    #expect(backups.nextRunner(at: 0, status) == status.id, "the member that differs makes no backup")
+    status.checks = nil
+    #expect(backups.nextRunner(at: 0, status) != status.id)
     cluster.network.drivers[roles[1]].resumeChecks(
       from: cluster.shelves[roles[1]].record.withLock { $0 }, on: cluster.shelves[roles[1]])
     #expect(cluster.withdrawn == [])
@@ -81,17 +88,23 @@ struct CodableClusterTests {
     #expect(options.completed(for: machine).checks?.stopsOutvotedReplica == true)
   }
 
-  @Test("a state that can't be encoded is a warning of the default check, and the replica goes on")
+  @Test(
+    "a state that can't be encoded is a warning of the default check, fails a backup, and the replica goes on"
+  )
   func unencodable() async throws {
     struct Spoiled: CodableStateMachine {
       func apply(_ amount: Int, at context: ApplyContext) -> Result<Int, Never> { .success(amount) }
       func encode(to encoder: any Encoder) throws { throw CancellationError() }
     }
-    let replica = try await Replica.start(Spoiled(), at: "127.0.0.1:27843")
+    var options = ReplicaOptions()
+    options.servesOperators = true
+    let replica = try await Replica.start(Spoiled(), at: "127.0.0.1:27843", options: options)
     try await replica.ready()
     try await replica.propose(1)
     try await replica.checkStates()
     _ = await replica.checkNotices.first { $0.kind == .warning }
+    try await replica.scheduleBackups(.init(place: "file:///nowhere", seconds: 3_600, keep: 3))
+    _ = await replica.checkNotices.first { $0.description.contains("failed: the state machine cannot write") }
     #expect(try await replica.openSession().propose(2) == .success(2))
     await replica.stop()
   }

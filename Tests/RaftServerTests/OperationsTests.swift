@@ -90,14 +90,14 @@ final class OperationsTests: Sendable {
   }
 
   @Test("a machine that starts from snapshots is backed up and restored")
-  func snapshots() async throws { try await backUpAndRestore(Tally<Void>(), at: "127.0.0.1:27841") }
+  func snapshots() async throws { try await backUpAndRestore(Tally<Void>(), at: "127.0.0.1:27871") }
 
   @Test("a machine that stores its state is backed up and restored")
-  func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: "127.0.0.1:27842") }
+  func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: "127.0.0.1:27872") }
 
   @Test("a cluster at level 6 refuses a schedule, and the chunks of its held snapshot can be restored")
   func heldLevel() async throws {
-    let (machine, address) = (Tally<Void>(), "127.0.0.1:27843")
+    let (machine, address) = (Tally<Void>(), "127.0.0.1:27873")
     let replica = try await start(machine, at: address, heldLevel: 6)
     await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) {
       try await replica.scheduleBackups(self.schedule)
@@ -125,7 +125,7 @@ final class OperationsTests: Sendable {
 
   @Test("each request needs its rights, and a wrong one gets its reason")
   func requests() async throws {
-    let replica = try await start(Tally<Void>(), at: "127.0.0.1:27844")
+    let replica = try await start(Tally<Void>(), at: "127.0.0.1:27874")
     let cases: [(fields: String, needs: OperatorRights, reply: String)] = [
       (#""status""#, .watching, #""role":"leader""#), (#""backup""#, .watching, #""to":null"#),
       (#""backup","action":"now""#, .managing, "there is no schedule"),

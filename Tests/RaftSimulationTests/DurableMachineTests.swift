@@ -97,6 +97,22 @@ final class DurableMachineTests {
     await second.stop()
   }
 
+  @Test("a restore that the machine fails leaves no empty node, and the next start completes it")
+  func failedRestore() async throws {
+    let first = try await start(store: .folder(folder + "/old"))
+    _ = try await first.propose(7, within: 600_000)
+    try await first.saveSnapshot(to: folder + "/saved")
+    await first.stop()
+    let small = DurableMachine { try FileCounter(in: $0, sumMax: 5) }
+    await #expect(throws: StoreError.self) {
+      try await Counter.restore(
+        small, from: self.folder + "/saved", into: self.folder + "/new", at: first.address)
+    }
+    let second = try await start(store: .folder(folder + "/new"))
+    #expect(try await second.propose(1, within: 600_000) == 8)
+    await second.stop()
+  }
+
   @Test("a store without a folder is refused")
   func memoryStore() async {
     await #expect(throws: ReplicaOptionsError.self) { try await self.start(store: .memory()) }

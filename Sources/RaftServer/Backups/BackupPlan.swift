@@ -30,13 +30,19 @@ extension BackupState {
 
   /// Returns the best member for a backup. That is the most up-to-date follower that has not just failed.
   private static func runner(of status: NodeStatus, avoiding failed: NodeID?) -> NodeID? {
+    // If checks only report, such a member keeps serving.
+    let outvoted = status.checks?.difference?.members.filter(\.isOutvoted).map(\.address) ?? []
     let others = status.members.filter { member in
       member.id != status.id && member.isReachable && member.isCaughtUp ?? false
         && member.isWithdrawn != true && member.silenceMilliseconds ?? .max < silenceMillisecondsMax
+        && !outvoted.contains(member.address)
     }
     let rested = others.filter { $0.id != failed }
     // If the only other node has just failed, the leader makes the backup itself.
-    if rested.isEmpty { return status.id == failed ? others.first?.id ?? status.id : status.id }
+    if rested.isEmpty {
+      return status.id == failed || outvoted.contains(status.address)
+        ? others.first?.id ?? status.id : status.id
+    }
     return rested.max { one, other in
       let matches = (one.matchIndex ?? .zero, other.matchIndex ?? .zero)
       return matches.0 == matches.1 ? one.id > other.id : matches.0 < matches.1

@@ -106,8 +106,10 @@ package final class BackupScheduler: @unchecked Sendable {
     (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)
     replica.holdCurrentSnapshot { [weak self, loop = replica.loop] result in
       guard let self else { return }
-      if case .failure(.notExecuted(.diskFull)) = result {
-        let reason = ReplicaError.Reason.diskFull.explanation
+      if case .failure(.notExecuted(let cause)) = result, cause == .diskFull || cause == .unreadable {
+        let reason =
+          cause == .diskFull
+          ? cause.explanation : "the state machine cannot write its state; see the node's log"
         return report(
           .fail(run: run.index, attempt: run.attempt, .init(node: address, time: 0, reason: reason)), of: work
         )

@@ -56,33 +56,46 @@ package struct SavedSnapshot {
   package func restore<Machine: StateMachine>(
     _ machine: Machine, into folder: String, as identity: NodeIdentity
   ) throws(VolumeRefusal) -> BackupState.Schedule? {
-    let version = label?.version ?? 1
+    let version =
+      label?.version ?? (Machine.version > 1 && hasMachineVersions ? UInt32(clamping: Machine.version) : 1)
     var paused: BackupState.Schedule?
-    guard Machine.self is any StoredStateMachine.Type else {
-      var applier: Applier<Machine>
+    func save<Other: StateMachine>(_ machine: Other, isPacked: Bool) throws(VolumeRefusal) {
+      var applier: Applier<Other>
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
       try RestoredVolume.make(
-        at: folder, last: last, identity, level: applier.level, version: version,
-        isPacked: label?.keepsState == true
+        at: folder, last: last, identity, level: applier.level, version: version, isPacked: isPacked
       ) {
         draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
       }
+    }
+    guard Machine.self is any StoredStateMachine.Type else {
+      try save(machine, isPacked: label?.keepsState == true)
       return paused
     }
-    try RestoredVolume.make(
-      at: folder, last: last, identity, version: version,
-      open: { options throws(StoreError) in
-        try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
-      },
-      { state throws(StoreError) in
-        var applier = try load(machine, in: state)
-        paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
-        applier.commit()
-        if let failure = applier.failure { throw failure }
-        return applier.level
-      })
+    guard let ownBackups = Machine.knownBackups else {
+      // Counter-example to filling the state directly: the machine fails and rolls back, and the folder starts as a new,
+      // empty node.
+      try save(UnknownMachine(), isPacked: true)
+      do throws(StoreError) {
+        _ = try ReplicaStore.openVolume(
+          VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))
+      } catch { throw .unfit("\(error)") }
+      return paused
+    }
+    try RestoredVolume.make(at: folder, last: last, identity) { state throws(StoreError) in
+      var applier = try load(machine, in: state)
+      paused = ownBackups.pause(state)
+      applier.commit()
+      if let failure = applier.failure { throw failure }
+      return applier.level
+    }
     return paused
+  }
+
+  /// Whether the feature level, with which a snapshot without a label begins, knows versions of machines.
+  private var hasMachineVersions: Bool {
+    ((try? open()()?.first) ?? 0) & 0x3F >= FeatureLevel.ofMachineVersions
   }
 
   private func load<Machine>(_ machine: Machine, in state: MachineState?) throws(StoreError) -> Applier<

@@ -26,7 +26,9 @@ final class StateReader: Sendable {
         }
       }
       // An error stops the node. Unless its disk has failed, a check that only reports has an empty digest instead.
-      if case .failure = result, !options.stopsOutvotedReplica, state.view == nil { result = .success([]) }
+      if case .failure = result, !options.stopsOutvotedReplica, state.view?.failure == nil {
+        result = .success([])
+      }
       if wanted.load(ordering: .relaxed) == number { handler(result) }
     }
   }

@@ -6,23 +6,23 @@ final class EmptiedFields: Sendable {
   /// A type may take the names of its keys from the data.
   private static let countMax = 64
 
-  private let state = Mutex<(names: [String], report: (@Sendable (CheckNotice) -> Void)?)>(([], nil))
+  private let state = Mutex<(names: [String], receiver: (@Sendable (CheckNotice) -> Void)?)>(([], nil))
 
   func add(_ names: [String]) {
     for name in names {
       state.withLock { state in
         guard state.names.count < Self.countMax, !state.names.contains(name) else { return }
         state.names.append(name)
-        state.report?(Self.warning(about: name))
+        state.receiver?(Self.warning(about: name))
       }
     }
   }
 
-  /// Passes the warnings so far, and all later ones, to `report`.
-  func warn(through report: @escaping @Sendable (CheckNotice) -> Void) {
+  /// Passes the warnings so far, and all later ones, to `receiver`.
+  func warn(through receiver: @escaping @Sendable (CheckNotice) -> Void) {
     state.withLock { state in
-      state.report = report
-      for name in state.names { report(Self.warning(about: name)) }
+      state.receiver = receiver
+      for name in state.names { receiver(Self.warning(about: name)) }
     }
   }
 
@@ -31,6 +31,7 @@ final class EmptiedFields: Sendable {
       kind: .warning,
       description:
         "old data lacks \(name), which is now zero, false or empty there, whatever default it declares. Replicas may "
-        + "differ: make the field optional, or conform the type that has it to CodableDefaults")
+        + "differ: conform the type that has it to CodableDefaults, or make the field optional with nil as its default"
+    )
   }
 }

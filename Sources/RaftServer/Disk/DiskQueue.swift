@@ -160,7 +160,7 @@ final class DiskQueue: @unchecked Sendable {
         loop.async { handler(result.map { .checked(.digest(last, $0)) }) }
       }
     case .check(.copy(let state)):
-      hold(state.write) { held in handler(held.map { .checked(.copied($0)) }) }
+      hold(state.write) { held in handler(held.mapError(\.cause).map { .checked(.copied($0)) }) }
     default: preconditionFailure("work that takes no time is not done beside everything else")
     }
   }

@@ -170,6 +170,11 @@ extension DriverCore {
     endRepair(repair)
   }
 
+  /// The size of the data. A `Codable` machine reports none, so its newest snapshot stands for it.
+  var estimatedDataBytes: Int {
+    options.machineOutline == nil ? machine.dataBytes : Int(clamping: disk.newest?.bytes ?? 0)
+  }
+
   /// The reason why a repair gives way to a leader's snapshot. A store receives only one at a time.
   static var overtakenRepair: String { "the leader sent a snapshot in the meantime" }
 }
@@ -188,7 +193,7 @@ extension Driver {
 
   /// Returns whether the disk has room for copies of the state, which also store metadata for each value.
   func hasRoom(forCopies count: Int) -> Bool {
-    let bytes = core.machine.dataBytes
+    let bytes = core.estimatedDataBytes
     return core.space?.hasRoom(for: count * (bytes + bytes / 4)) ?? true
   }
 

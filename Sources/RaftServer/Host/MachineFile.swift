@@ -15,15 +15,16 @@ struct MachineFile {
   /// Reads the file. Returns nil if the store has no folder, or the machine no outline.
   ///
   /// - Throws: `StoreError` if the folder is that of another machine.
-  init?(in store: ReplicaStore, for outline: MachineOutline?) throws(StoreError) {
-    guard case .durable(let volume) = store, let outline else { return nil }
+  init?(in store: ReplicaStore, for outline: MachineOutline?, keepsState: Bool) throws(StoreError) {
+    guard case .durable(let volume) = store else { return nil }
     let path = "\(volume.path)/MACHINE"
     let stored = Self.outline(at: path)
-    if let stored, !stored.fits(outline) {
+    if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
       throw .failed(
-        "the folder \(volume.path) belongs to the state machine \(stored), and this program runs \(outline). "
+        "the folder \(volume.path) belongs to the state machine \(stored), and this program runs \(outline?.description ?? "another"). "
           + "Choose another folder; or, if this machine is meant to read that data, remove \(path)")
     }
+    guard let outline else { return nil }
     (self.path, own, self.stored) = (path, outline, stored)
   }
 

@@ -53,19 +53,25 @@ extension DiskQueue {
   /// Writes a copy of the state in the background and makes the store hold it. Calls the handler on the loop.
   func hold(
     _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
-    then handler: @escaping @Sendable (Result<Snapshot, StoreError>) -> Void
+    then handler: @escaping @Sendable (Result<Snapshot, HoldFailure>) -> Void
   ) {
     use { store in
       store.beginSnapshot()
     } then: { [self] draft in
-      guard case .success(let draft) = draft else { return handler(.failure(.failed("the store is closed"))) }
+      guard case .success(let draft) = draft else {
+        return handler(.failure(.store(.failed("the store is closed"))))
+      }
       inBulk(draft, write) { [self] written in
-        use { store throws(StoreError) in
+        use { store throws(StoreError) -> Result<Snapshot, HoldFailure> in
+          if draft.hasMachineFailed, case .failure(let error) = written {
+            try draft.discard()
+            return .failure(.machine(error))
+          }
           let snapshot = try written.get()
           try store.hold(snapshot, draft)
-          return snapshot
-        } then: {
-          handler($0)
+          return .success(snapshot)
+        } then: { result in
+          handler(result.mapError(HoldFailure.store).flatMap { $0 })
         }
       }
     }
@@ -103,11 +109,15 @@ extension ReplicaHost {
     }
   }
 
-  private func didHold(_ result: Result<Snapshot, StoreError>, of cluster: ClusterID, _ number: UInt64) {
+  private func didHold(_ result: Result<Snapshot, HoldFailure>, of cluster: ClusterID, _ number: UInt64) {
     guard let handler = held.takers.removeValue(forKey: number) else { return }
     guard !isStopped else { return handler(.failure(.notExecuted(.stopping))) }
     switch result {
-    case .failure(let error):
+    case .failure(.machine(let error)):
+      observers.checks.send(
+        CheckNotice(kind: .backupFailed, description: "the state cannot be copied: \(error)"))
+      handler(.failure(.notExecuted(.unreadable)))
+    case .failure(.store(let error)):
       handler(.failure(.notExecuted(.stopping)))
       fail(error)
     case .success(let snapshot):

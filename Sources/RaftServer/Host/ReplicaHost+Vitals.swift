@@ -16,7 +16,7 @@ extension ReplicaHost {
     status.version = options.version
     status.space = space
     status.founders = cluster.founders
-    status.dataBytes = running?.driver.dataBytes ?? 0
+    status.dataBytes = running?.driver.core.estimatedDataBytes ?? 0
     status.dataBytesMax = [dataBytesMax, dataPolicy.bytesMax].compactMap { $0 }.min()
     status.evicts = dataPolicy.evicts ? true : nil
     addVitals(to: &status)

@@ -50,7 +50,8 @@ extension ReplicaStore {
       ])
     }
     @Sendable func recover() throws -> OpenedStore<Machine> {
-      let machineFile = try MachineFile(in: self, for: replica.machineOutline)
+      let machineFile = try MachineFile(
+        in: self, for: replica.machineOutline, keepsState: Machine.self is any StoredStateMachine.Type)
       let store: any LogStore & SnapshotStore =
         switch self {
         case .memory: MemoryLogStore()

@@ -26,7 +26,7 @@ public struct CheckNotice: Hashable, Sendable, CustomStringConvertible {
     public static let warning = Kind(rawValue: "warning")
     /// This replica has begun or completed a backup. Only a replica with ``ReplicaOptions/servesOperators`` reports backups.
     public static let backup = Kind(rawValue: "backup")
-    /// This replica could not write a backup, or remove old ones.
+    /// This replica could not copy its state, write a backup, or remove old ones.
     public static let backupFailed = Kind(rawValue: "backup_failed")
   }
 

@@ -33,7 +33,7 @@ public struct SnapshotWriter: Sendable {
 
   mutating func write(raw byte: UInt8) { writer.write(byte) }
 
-  /// Makes the snapshot fail, which stops the node. Counter-example to writing what there is: the snapshot
+  /// Makes the snapshot fail. If the protocol needs it, the node stops. Counter-example to writing what there is: the snapshot
   /// replaces the log, and the state is lost.
   mutating func fail(_ reason: String) { outlet?.fail(.failed(reason)) }
 
@@ -55,7 +55,9 @@ final class SnapshotOutlet: @unchecked Sendable {
 
   init(_ draft: SnapshotDraft) { self.draft = draft }
 
-  func fail(_ error: StoreError) { failure = failure ?? error }
+  func fail(_ error: StoreError) {
+    if failure == nil { (failure, draft.hasMachineFailed) = (error, true) }
+  }
 
   func add(_ bytes: Bytes) {
     guard failure == nil else { return }

@@ -13,7 +13,7 @@ extension DurableStore: SnapshotStore {
     let generation = lastGeneration
     var area = data
     let (pieceBytesMax, failure) = (pieceBytesMax, failure)
-    return SnapshotDraft(generation: generation) { offset, bytes throws(StoreError) in
+    let draft = SnapshotDraft(generation: generation) { offset, bytes throws(StoreError) in
       do throws(StoreError) {
         if let error = failure.error { throw error }
         try Self.put(bytes, generation: generation, offset: offset, pieceBytesMax, into: &area)
@@ -22,6 +22,8 @@ extension DurableStore: SnapshotStore {
         throw error
       }
     }
+    draft.discard = { () throws(StoreError) in try area.apply(Self.removal(of: generation)) }
+    return draft
   }
 
   /// Makes a snapshot take effect.
@@ -299,11 +301,15 @@ extension DurableStore: SnapshotStore {
   }
 
   private mutating func remove(generation: UInt64) throws(StoreError) {
+    try change { stores throws(StoreError) in try stores.data.apply(Self.removal(of: generation)) }
+  }
+
+  private static func removal(of generation: UInt64) -> WriteBatch {
     var removal = WriteBatch()
     removal.deleteRange(
       from: StoredKey.piece(generation: generation, offset: 0),
       to: StoredKey.piece(generation: generation + 1, offset: 0))
-    try change { stores throws(StoreError) in try stores.data.apply(removal) }
+    return removal
   }
 
   private func scanPieces(

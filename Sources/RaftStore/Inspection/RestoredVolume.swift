@@ -12,21 +12,17 @@ package enum RestoredVolume {
   ///   - path: The folder.
   ///   - last: The last entry reflected in the state.
   ///   - identity: The node's identity in the new cluster.
-  ///   - version: The version of the state machine.
-  ///   - open: Opens the folder, if the machine needs that done in its own way.
   ///   - fill: Writes the state, and returns its feature level. Counter-example to starting at level 1: the level
   ///     rises only after a check of all data, and until then the node refuses most commands.
   /// - Throws: ``VolumeRefusal``.
   package static func make(
-    at path: String, last: EntryID, _ identity: NodeIdentity, version: UInt32 = 1,
-    open: ((VolumeOptions) throws(StoreError) -> DurableStore<RocksBackend>)? = nil,
+    at path: String, last: EntryID, _ identity: NodeIdentity,
     _ fill: (MachineState) throws(StoreError) -> UInt8
   ) throws(VolumeRefusal) {
     try inEmptyFolder(path) { () throws(StoreError) in
-      let options = VolumeOptions(path: path)
-      var store = if let open { try open(options) } else { try Volume.open(options, keepsState: true) }
+      var store = try Volume.open(VolumeOptions(path: path), keepsState: true)
       guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
-      let configuration = try configuration(of: identity, at: last, level: try fill(state), version: version)
+      let configuration = try configuration(of: identity, at: last, level: try fill(state), version: 1)
       try state.flush()
       try store.setIdentity(identity)
       try store.found(emptyLog(after: last, configuration))

@@ -16,6 +16,10 @@ public final class SnapshotDraft: @unchecked Sendable {
   public var isBroken: @Sendable () -> Bool = { false }
   /// The written bytes, if they stay in memory.
   let content: DraftContent?
+  /// Whether the state machine has failed to write its state, while the store is sound.
+  package var hasMachineFailed = false
+  /// Removes the chunks of a draft that will not be finished.
+  package internal(set) var discard: () throws(StoreError) -> Void = {}
 
   init(
     generation: UInt64, content: DraftContent? = nil,

@@ -78,7 +78,8 @@ extension WaitingOptions {
       let status = try view()
       guard let checks = status.checks else {
         throw .senseless(
-          "\(status.address) runs version 0.3, or with --verify off; name another node in --ip")
+          "\(status.address) runs version 0.3, or with --verify off; name another node in --ip. A program's own machine needs ReplicaOptions.checks"
+        )
       }
       result = checks
       guard let latest = checks.latest, latest.index >= index else { return "the check is about to begin" }
