@@ -19,8 +19,8 @@ private let scripts = [
   "INSERT OR ROLLBACK INTO a (n) VALUES (1)",
   "DELETE FROM a WHERE id = (SELECT max(id) FROM a)",
   #"DELETE FROM "b ""b" WHERE random() % 2 RETURNING rowid"#,
-  "REPLACE INTO c VALUES (1, julianday('now')), (2, last_insert_rowid())",
-  "REPLACE INTO c VALUES (3, CAST(x'ff0041' AS TEXT)), (4, x''), (5, '')",
+  "REPLACE INTO c (k, v) VALUES (1, julianday('now')), (2, last_insert_rowid())",
+  "REPLACE INTO c (k, v) VALUES (3, CAST(x'ff0041' AS TEXT)), (4, x''), (5, '')",
   "SELECT k, hex(v), typeof(v) FROM c",
 ]
 
