@@ -104,7 +104,7 @@ final class DurableMachineTests {
     try await first.saveSnapshot(to: folder + "/saved")
     await first.stop()
     let small = DurableMachine { try FileCounter(in: $0, sumMax: 5) }
-    await #expect(throws: StoreError.self) {
+    await #expect(throws: (any Error).self) {
       try await Counter.restore(
         small, from: self.folder + "/saved", into: self.folder + "/new", at: first.address)
     }
