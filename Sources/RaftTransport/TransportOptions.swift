@@ -3,6 +3,8 @@ public struct TransportOptions: Hashable, Sendable {
   /// The maximum number of connected clients, 1 to 1,000,000. When the node starts to listen, the limit may
   /// drop to fit the number of file descriptors that the system grants.
   public var clientConnectionsMax = 10_000
+  /// Whether HTTP clients are asked for a certificate too, because they have no other way to log in.
+  package var asksHTTPClients = false
   /// The number of connections beyond ``clientConnectionsMax`` that are briefly accepted, to find out whether
   /// they are peers, 1 to 10,000.
   public var reserveConnectionsMax = 64

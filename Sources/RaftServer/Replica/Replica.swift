@@ -81,6 +81,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let described = machine as? any DescribedMachine
     var options = try options.validated().completed(for: described).placingChecks(in: store)
     options.machineVersion = version
+    options.transport.asksHTTPClients = options.servesOperators
     // Without clients, only frozen peers keep a stopping node waiting, and they need nothing from it.
     if clients == nil, options.transport.stopMillisecondsMax == TransportOptions().stopMillisecondsMax {
       options.transport.stopMillisecondsMax = 200

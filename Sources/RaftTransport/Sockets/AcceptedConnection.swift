@@ -122,7 +122,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     isShakingHands = true
     // Connections in the reserve already have a shorter timeout.
     if share != .reserve { limitHandshake() }
-    connection.encrypt(by: TLSSession(security.context, .accepting), owner.handshakes, firstBytes: bytes)
+    let session = TLSSession(security.context, .accepting, asksHTTPClients: owner.options.asksHTTPClients)
+    connection.encrypt(by: session, owner.handshakes, firstBytes: bytes)
   }
 
   private func limitHandshake() {

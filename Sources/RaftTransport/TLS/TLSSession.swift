@@ -28,6 +28,7 @@ package final class TLSSession: @unchecked Sendable {
 
   private let context: TLSContext
   private let role: Role
+  private let asksHTTPClients: Bool
   private(set) var pointer: OpaquePointer?
   private var input: OpaquePointer?
   private var output: OpaquePointer?
@@ -52,7 +53,8 @@ package final class TLSSession: @unchecked Sendable {
   private static let pieceBytes = 16 << 10
 
   /// Creates a session. Nothing expensive happens before ``shakeHands()``.
-  package init(_ context: TLSContext, _ role: Role) {
+  package init(_ context: TLSContext, _ role: Role, asksHTTPClients: Bool = false) {
+    self.asksHTTPClients = asksHTTPClients
     self.context = context
     self.role = role
   }
@@ -67,7 +69,8 @@ package final class TLSSession: @unchecked Sendable {
     SSL_set_bio(pointer, input, output)
     (self.pointer, self.input, self.output) = (pointer, input, output)
     SSL_set_ex_data(pointer, 0, Unmanaged.passUnretained(self).toOpaque())
-    SSL_set_verify(pointer, SSL_VERIFY_PEER, judgeCertificate)
+    SSL_set_verify(
+      pointer, SSL_VERIFY_PEER | (asksHTTPClients ? SSL_VERIFY_CLIENT_ONCE : 0), judgeCertificate)
     guard case .dialing(let host) = role else {
       SSL_set_accept_state(pointer)
       return pointer

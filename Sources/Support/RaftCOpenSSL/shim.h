@@ -14,7 +14,7 @@ static inline int raftnode_offers_own_protocol(const void *message, size_t lengt
 }
 
 // Chooses among the protocols that a client offers. Nodes must show a certificate. Browsers are not asked for one, because
-// they would ask their user.
+// they would ask their user, unless the session has SSL_VERIFY_CLIENT_ONCE. Without renegotiation, that flag does nothing else.
 static inline int raftnode_choose_protocol(SSL *session, const unsigned char **chosen, unsigned char *length,
                                            const unsigned char *offered, unsigned int count, void *argument) {
   static const unsigned char protocols[] = "\x08raftnode\x08http/1.1";
@@ -23,6 +23,7 @@ static inline int raftnode_choose_protocol(SSL *session, const unsigned char **c
   if (SSL_select_next_proto(&found, length, protocols, sizeof(protocols) - 1, offered, count) != OPENSSL_NPN_NEGOTIATED)
     return SSL_TLSEXT_ERR_NOACK;
   *chosen = found;
+  if (found[0] != 'r' && (SSL_get_verify_mode(session) & SSL_VERIFY_CLIENT_ONCE)) return SSL_TLSEXT_ERR_OK;
   int mode = found[0] == 'r' ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE;
   SSL_set_verify(session, mode, SSL_get_verify_callback(session));
   return SSL_TLSEXT_ERR_OK;
