@@ -73,6 +73,8 @@ struct JSON: Codable {
       value = .integer(number)
     } else if let number = try? json.decode(Double.self) {
       value = .real(number)
+    } else if let isTrue = try? json.decode(Bool.self) {
+      value = .integer(isTrue ? 1 : 0)
     } else {
       value = .blob(try json.decode(Bytes.self))
     }
