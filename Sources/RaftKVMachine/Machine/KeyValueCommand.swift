@@ -111,6 +111,13 @@ public enum KeyValueCommand: ByteCodable, Hashable {
     try self.init(from: &reader, isInner: false)
   }
 
+  /// Returns whether an encoded command is a tick, or a change of backups without a user.
+  static func isHousekeeping(_ encoded: ByteReader) -> Bool {
+    var reader = encoded
+    let operation = try? reader.readOperation(format: format)
+    return operation == 4 || operation == 8
+  }
+
   /// Reads a command. An inner command must not name a user again.
   private init(from reader: inout ByteReader, isInner: Bool) throws(MalformedBytes) {
     let operation = try reader.readOperation(format: Self.format)

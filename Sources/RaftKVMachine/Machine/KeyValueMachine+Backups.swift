@@ -23,7 +23,8 @@ extension KeyValueMachine {
     var state = backups
     guard
       state.make(
-        change, at: keyspace.revision, keyspace.time, datesRetries: keyspace.rules.datesRetriedBackups)
+        change, at: keyspace.revision, keyspace.time, datesRetries: keyspace.rules.datesRetriedBackups,
+        keepsHistory: keyspace.rules.keepsBackupHistory)
     else { return .changed }
     keyspace.backend.put(state.encoded(), for: StoredTable.backups.prefix)
     return .made(version: keyspace.revision, [])
@@ -42,6 +43,6 @@ extension KeyValueMachine: MachineWithBackups {
         }
         state.put(backups.encoded(), for: StoredTable.backups.prefix)
         return schedule
-      })
+      }, isHousekeeping: { KeyValueCommand.isHousekeeping($0) })
   }
 }

@@ -14,7 +14,7 @@ extension KeyValueMachine {
     switch command {
     case .by(_, let command): max(2, level(of: command))
     case .users(let changes): changes.reduce(2) { max($0, $1.user?.level ?? $0) }
-    case .backup: 3
+    case .backup(let change): change.level
     case .run(let calls, _):
       calls.indices.reduce(FeatureLevel.lowest) {
         max($0, calls[$1].info?.level ?? (calls[$1].isReserved ? ReservedCall.level(of: calls[$1]) : $0))

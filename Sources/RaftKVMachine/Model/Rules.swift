@@ -135,6 +135,8 @@ struct Rules: Hashable, Sendable {
   var hasMemberOptions: Bool { level >= 7 }
   /// Whether a failed backup gets the time of its next attempt. Before, it was listed under that of the first.
   var datesRetriedBackups: Bool { level >= 7 }
+  /// Whether a new schedule stores the log, and keeps the last backup before the data shrank.
+  var keepsBackupHistory: Bool { level >= FeatureLevel.ofStoredLog }
   /// Whether a call can give settings their first values. Before, it was an unknown command.
   var hasFirstSettings: Bool { level >= FeatureLevel.ofFirstSettings }
   /// Whether a change of the data's limit or policy cancels the evictions that were chosen earlier. Before, they ran.

@@ -24,6 +24,7 @@ extension OperatedReplica {
   var verdict: ClusterVerdict {
     var verdict = ClusterVerdict(currentStatus)
     if let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
+    verdict.problems += latestBackups?.problemsOfHistory(at: proposalTime) ?? []
     return verdict
   }
 
@@ -34,6 +35,37 @@ extension OperatedReplica {
 }
 
 extension BackupState {
+  func problemsOfHistory(at now: UInt64) -> [ClusterVerdict.Problem] {
+    guard let history, schedule != nil else { return [] }
+    var problems = history.kept(at: now).map {
+      ClusterVerdict.Problem(
+        "data_shrunk", at: nil, "The data has shrunk by more than half, so \($0.backup.name) is kept.")
+    }
+    if storedSpan != nil, !history.failure.isEmpty, !isFailing {
+      problems.append(.init("log_not_stored", at: nil, "The log is not being stored: \(history.failure)."))
+    }
+    return problems
+  }
+
+  fileprivate var logJSON: JSONValue {
+    guard let span = storedSpan, let history, let schedule else { return .null }
+    func time(_ value: UInt64) -> JSONValue { value == 0 ? .null : value.json }
+    return .object([
+      .init("lag", UInt64(schedule.logSeconds).json), .init("index", span.stored.json),
+      .init("from", time(span.from)), .init("through", time(span.through)),
+      .init("dropped", time(history.droppedAt)),
+      .init("failure", history.failure.isEmpty ? .null : history.failure.json),
+    ])
+  }
+
+  fileprivate func keptJSON(at now: UInt64) -> JSONValue {
+    (history?.kept(at: now) ?? []).map {
+      JSONValue([
+        "name": $0.backup.name, "bytes": $0.backup.bytes, "shrunk_to": $0.shrunk.bytes, "until": $0.until,
+      ])
+    }.json
+  }
+
   /// Returns the problem with the scheduled backups at a time of the log; nil if there is none.
   func problem(at now: UInt64) -> ClusterVerdict.Problem? {
     guard let schedule, !isPaused else { return nil }
@@ -73,6 +105,10 @@ extension JSONWriter {
     write(state.run, on: report.runner)
     write(raw: #","last":"#)
     write(state.success)
+    write(raw: #","log":"#)
+    write(state.logJSON)
+    write(raw: #","kept":"#)
+    write(state.keptJSON(at: report.time))
     write(raw: #","failures":"#)
     write(state.failures)
     write(raw: #","failing":"#)

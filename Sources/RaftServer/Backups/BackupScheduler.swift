@@ -20,6 +20,7 @@ package final class BackupScheduler: @unchecked Sendable {
 
   private weak let replica: (any OperatedReplica)?
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
+  private let uploader: LogUploader
   private var task: PacedTask?
   private var isProposing = false
   /// The attempt that this node is working on.
@@ -38,6 +39,7 @@ package final class BackupScheduler: @unchecked Sendable {
   ) {
     self.replica = replica
     self.tell = tell
+    uploader = LogUploader(of: replica, tell: tell)
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
       task = PacedTask(following: replica, period: Self.period) { [weak self] in self?.look() }
@@ -49,7 +51,9 @@ package final class BackupScheduler: @unchecked Sendable {
       task = nil
       return
     }
-    guard let state = replica.latestBackups, state.schedule != nil || work != nil else { return }
+    guard let state = replica.latestBackups else { return }
+    uploader.look(at: state)
+    guard state.schedule != nil || work != nil else { return }
     task?.runSoon()
     assign(state)
     if let work { return follow(work, as: state.run) }

@@ -7,7 +7,8 @@ import Synchronization
 
 /// An attempt at a backup. It uploads on its own thread, and gets its data through the replica's loop.
 ///
-/// `@unchecked Sendable`: `copy` is confined to the loop. Everything else is constant or atomic.
+/// `@unchecked Sendable`: `copy` is confined to the loop. `history` is confined to the upload's thread.
+/// Everything else is constant or atomic.
 final class BackupWork: @unchecked Sendable {
   let run: BackupState.Run
   let name: BackupName
@@ -18,6 +19,8 @@ final class BackupWork: @unchecked Sendable {
   let loop: EventLoop
   private let schedule: BackupState.Schedule
   private let address: String
+  /// The history when the upload was confirmed.
+  private var history: BackupHistory?
 
   /// The number of times that the node looks for a leader, at intervals of a second, before it gives up on a
   /// complete upload.
@@ -41,9 +44,17 @@ final class BackupWork: @unchecked Sendable {
       let store = try BackupAddress(schedule.place).open()
       var upload = BackupUpload(name, head, keep: Int(schedule.keep))
       upload.obstacleToDeleting = obstacleToDeleting
+      upload.kept = { [self] in
+        (history?.kept(at: run.begin) ?? []).map { ($0.backup.name, $0.backup.index, $0.shrunk.index) }
+      }
       let result = try upload.perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
         confirm: { () throws(BackupError) in try confirm() })
+      if let oldest = result.oldestTime, let span = history?.span.id {
+        _ = ask {
+          $0.changeBackups(BackupChange(.trimmed(span: span, oldest: oldest)), within: 5_000, then: $1)
+        }
+      }
       return .succeed(
         run: run.index,
         .init(
@@ -80,6 +91,7 @@ final class BackupWork: @unchecked Sendable {
         guard state.run?.index == run.index, state.run?.attempt == run.attempt else {
           throw BackupError("another node has taken over")
         }
+        history = state.history
         return
       }
       DispatchQueue.pause(seconds: 1)

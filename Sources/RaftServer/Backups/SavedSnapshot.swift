@@ -4,7 +4,15 @@ import RaftStore
 /// A snapshot in a file, from which a new cluster can start.
 package struct SavedSnapshot {
   private typealias Chunks = () throws -> Bytes?
+  /// Sees a machine after a replayed command, and returns whether to go on.
+  package typealias Observer<Machine: StateMachine> = (
+    Machine, AppliedCommand<Machine.Command, Machine.Outcome>
+  ) -> Bool
 
+  /// The entries to apply after the snapshot.
+  package var replay: LogReplay?
+  /// The options of the cluster, whose limits on sessions decide what an entry does.
+  var options = ReplicaOptions()
   /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
   package let label: SnapshotLabel?
   private let last: EntryID
@@ -56,34 +64,51 @@ package struct SavedSnapshot {
   package func restore<Machine: StateMachine>(
     _ machine: Machine, into folder: String, as identity: NodeIdentity
   ) throws(VolumeRefusal) -> BackupState.Schedule? {
-    let version = label?.version ?? 1
     var paused: BackupState.Schedule?
     guard Machine.self is any StoredStateMachine.Type else {
       var applier: Applier<Machine>
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
-      try RestoredVolume.make(at: folder, last: last, identity, level: applier.level, version: version) {
+      try RestoredVolume.make(
+        at: folder, last: applier.last, identity, level: applier.level, version: applier.version
+      ) {
         draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
       }
       return paused
     }
+    var end = (last: last, version: UInt32(1))
     try RestoredVolume.make(
-      at: folder, last: last, identity, version: version,
+      at: folder, last: end.last, identity, version: end.version,
       open: { options throws(StoreError) in try ReplicaStore.openVolume(options, for: Machine.self) },
       { state throws(StoreError) in
         var applier = try load(machine, in: state)
         paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
         applier.commit()
         if let failure = applier.failure { throw failure }
+        end = (applier.last, applier.version)
         return applier.level
       })
     return paused
   }
 
-  private func load<Machine>(_ machine: Machine, in state: MachineState?) throws(StoreError) -> Applier<
-    Machine
-  > {
-    var applier = Applier(machine, options: ReplicaOptions())
+  /// Loads a machine that stores its state into a temporary folder, and lends it to `body`.
+  package func examine<Machine: StateMachine>(
+    _ machine: Machine, in folder: String, observe: Observer<Machine>?, _ body: (Machine) throws -> Void
+  ) throws {
+    var store = try ReplicaStore.openVolume(VolumeOptions(path: folder), for: Machine.self)
+    defer { withExtendedLifetime(store) {} }
+    guard try store.recover() == nil, let state = try store.newState() else { throw StoreError.notEmpty }
+    try body(try load(machine, in: state, observe: observe).machine)
+    if let failure = state.failure { throw failure }
+  }
+
+  private func load<Machine>(_ machine: Machine, in state: MachineState?, observe: Observer<Machine>? = nil)
+    throws(StoreError) -> Applier<Machine>
+  {
+    var options = options
+    options.machineVersion = UInt32(clamping: Machine.version)
+    var applier = Applier(machine, options: options)
+    applier.version = label?.version ?? 1
     if let state { try applier.keep(in: state) }
     let source = try source(spilling: state)
     var reader = SnapshotReader(source)
@@ -94,6 +119,9 @@ package struct SavedSnapshot {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
     }
     if let failure = source.failure { throw failure }
+    guard let replay else { return applier }
+    applier.commit()
+    try replay.run(on: &applier, observe: observe)
     return applier
   }
 

@@ -51,6 +51,8 @@ struct DiskWork: Sendable {
   /// The messages that wait for entries from the store, in order, and whether the store is reading some.
   var appends: [WaitingAppend] = []
   var isFetching = false
+  /// The last entry that is stored with the backups; nil if the log isn't stored there.
+  var backedUp: LogIndex?
   /// The situation in which the last plans were made.
   var plannedIn: DiskSituation?
   /// Whether the log may only be compacted up to a saved snapshot.
@@ -87,6 +89,7 @@ struct DiskSituation: Hashable, Sendable {
   var held: LogIndex
   var snapshot: LogIndex
   var flushed: LogIndex?
+  var backedUp: LogIndex?
 }
 
 extension DriverCore {
@@ -100,7 +103,7 @@ extension DriverCore {
     let situation = DiskSituation(
       base: node.baseIndex, applied: lastApplied.index, held: node.compactableIndex,
       snapshot: disk.newest?.last.index ?? .zero,
-      flushed: disk.flushed)
+      flushed: disk.flushed, backedUp: disk.backedUp)
     if situation != disk.plannedIn || node.wantsSnapshot || hasSpaceToReturn {
       disk.plannedIn = situation
       planSnapshot()
@@ -332,6 +335,20 @@ extension DriverCore {
   /// The size of the longest log that a joining node replays from its start.
   private static var replayedBytesMax: UInt64 { 256 << 10 }
 
+  /// Returns the last entry that neither a member nor the backups need.
+  ///
+  /// Backups hold back a limited part of the log, and less if it is all in memory. Counter-example to treating them
+  /// like a member: the bucket is unreachable, and every node grows by a gigabyte.
+  private mutating func lastUnneededIndex() -> LogIndex {
+    guard let backedUp = disk.backedUp else { return node.compactableIndex }
+    let start = max(backedUp, node.baseIndex)
+    let (bytesMax, entriesMax): (UInt64, Int) = disk.flushed == nil ? (40 << 20, 100_000) : (.max, 300_000)
+    let isWithin =
+      start >= node.compactionIndex(keepingAppliedBytes: min(bytesMax, options.logBytesMax))
+      && start.distance(to: node.appliedIndex) <= entriesMax
+    return isWithin ? min(start, node.compactableIndex) : node.compactableIndex
+  }
+
   /// Compacts the log as far as possible, if it is worthwhile.
   ///
   /// Up to a size limit, the log keeps all entries that a member still lacks, because sending entries costs
@@ -339,7 +356,7 @@ extension DriverCore {
   private mutating func planCompaction() {
     let (base, applied) = (node.baseIndex, node.appliedIndex)
     let kept = UInt64(options.retainedEntries)
-    let limit = node.compactableIndex.rawValue
+    let limit = lastUnneededIndex().rawValue
     var target = LogIndex(limit > kept ? limit - kept : 0)
     var isWorthwhile = base.distance(to: target) >= max(options.retainedEntries, 1)
     // Without its first entry, the log can't be replayed by a joining node, which gets a snapshot instead. That
@@ -351,7 +368,7 @@ extension DriverCore {
     if node.appliedBytes > options.retainedBytesMax {
       target = max(
         target,
-        min(node.compactableIndex, node.compactionIndex(keepingAppliedBytes: options.retainedBytesMax / 2)))
+        min(LogIndex(limit), node.compactionIndex(keepingAppliedBytes: options.retainedBytesMax / 2)))
       isWorthwhile = true
     }
     if node.appliedBytes > options.logBytesMax {

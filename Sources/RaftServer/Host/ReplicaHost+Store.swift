@@ -91,6 +91,7 @@ extension ReplicaHost {
     }
     first = nil
     resumeChecks(in: cluster)
+    retainEntries(for: opened.applier)
     let applied = opened.applier.last.index
     let through = max(recovered.commitIndex, applied)
     replay = Replay(

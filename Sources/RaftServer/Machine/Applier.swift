@@ -120,6 +120,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
     return (operation.stamp, effect)
   }
 
+  /// Ends the current entry without its remaining operations. Only a restore to a moment may do so.
+  mutating func skipRestOfEntry() { (last, batch) = (underway, nil) }
+
   /// Queries the current state.
   package func read(_ query: Machine.Query) -> Machine.Answer {
     machine.read(query, at: LogIndex(revision.number))

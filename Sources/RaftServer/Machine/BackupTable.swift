@@ -24,7 +24,9 @@ struct BackupTable: Sendable {
   mutating func apply(_ change: BackupChange, as revision: Revision, at time: UInt64, in state: MachineState?)
   {
     var backups = current ?? BackupState()
-    if backups.make(change, at: revision.number, time, datesRetries: true) { set(backups, in: state) }
+    if backups.make(change, at: revision.number, time, datesRetries: true, keepsHistory: true) {
+      set(backups, in: state)
+    }
   }
 
   /// Pauses the schedule, and returns it.

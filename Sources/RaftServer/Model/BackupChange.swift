@@ -16,7 +16,15 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
   case fail(run: UInt64, attempt: UInt32, BackupState.Failure)
 
   public func encode(into writer: inout ByteWriter) {
+    if let note {
+      writer.write(9 as UInt8)
+      return note.encode(into: &writer)
+    }
     switch self {
+    case .schedule(let schedule?) where !schedule.hasStandardLog:
+      writer.write(8 as UInt8)
+      schedule.encode(into: &writer)
+      writer.write(schedule.logSeconds)
     case .schedule(let schedule):
       writer.write(schedule == nil ? 2 : 1 as UInt8)
       schedule?.encode(into: &writer)
@@ -57,6 +65,11 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
       self = .fail(
         run: try reader.readUInt64(), attempt: try reader.readUInt32(),
         try BackupState.Failure(from: &reader))
+    case 8:
+      var schedule = try BackupState.Schedule(from: &reader)
+      schedule.logSeconds = try reader.readUInt32()
+      self = .schedule(schedule)
+    case 9: self.init(try BackupNote(from: &reader))
     default: throw MalformedBytes("unknown change of backups \(kind)", offset: reader.offset - 1)
     }
   }
@@ -65,7 +78,7 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
   package var isOfOperator: Bool {
     switch self {
     case .schedule, .now: true
-    case .assign, .progress, .succeed, .fail: false
+    case .assign, .progress, .succeed, .fail: note == .dismiss
     }
   }
 }
@@ -74,10 +87,16 @@ extension BackupState {
   /// Applies a change at a revision and a time. All replicas get the same result.
   ///
   /// - Parameter datesRetries: Whether a backup that has failed gets the time of its next attempt.
+  /// - Parameter keepsHistory: Whether a new schedule stores the log, and keeps good backups.
   /// - Returns: Whether the change was applied. Reports on replaced runs are ignored.
-  package mutating func make(_ change: BackupChange, at index: UInt64, _ time: UInt64, datesRetries: Bool)
+  package mutating func make(
+    _ change: BackupChange, at index: UInt64, _ time: UInt64, datesRetries: Bool, keepsHistory: Bool
+  )
     -> Bool
   {
+    // A note leaves the revision alone. Otherwise, a busy log would outdate every assignment.
+    if let note = change.note { return apply(note, at: index, time) }
+    if keepsHistory, case .schedule(let new?) = change { prepareHistory(for: new, at: index) }
     guard apply(change, at: index, time, datesRetries: datesRetries) else { return false }
     revision = index
     return true
@@ -118,6 +137,9 @@ extension BackupState {
       success.time = time
       self.success = success
       run = nil
+      let count = schedule?.keep ?? 0
+      history?.add(success, keeping: count)
+      requireBackupOfSpan(at: time)
     case .fail(let number, let attempt, var failure):
       guard run?.index == number, run?.attempt == attempt, run?.hasFailed == false else { return false }
       failure.time = time
@@ -144,6 +166,7 @@ extension BackupState {
   package mutating func pause() -> Schedule? {
     guard let schedule else { return nil }
     (next, run, failure) = (.max, nil, nil)
+    if history != nil { history = BackupHistory(place: schedule.place, span: .init(id: 0)) }
     return schedule
   }
 }

@@ -14,6 +14,14 @@ public struct BackupState: Hashable, Sendable {
     public var seconds: UInt64
     /// The number of backups to keep.
     public var keep: UInt32
+    /// The time by which the stored log may lag behind, in seconds, up to an hour. With 0, no log is stored. That is
+    /// also so if the schedule was set below ``FeatureLevel`` 7.
+    public var logSeconds: UInt32 = Self.standardLogSeconds
+
+    package static let logSecondsAllowed: ClosedRange<UInt64> = 0...3_600
+    static let standardLogSeconds: UInt32 = 60
+    /// Whether the schedule fits its own encoding, which is older than ``logSeconds``.
+    var hasStandardLog: Bool { logSeconds == Self.standardLogSeconds }
 
     /// Creates a schedule.
     public init(place: String, seconds: UInt64, keep: UInt32) {
@@ -65,6 +73,7 @@ public struct BackupState: Hashable, Sendable {
     public var time: UInt64
     /// The reason.
     public var reason: String
+    var note: BackupNote?
 
     package init(node: String, time: UInt64, reason: String) {
       (self.node, self.time, self.reason) = (node, time, reason)
@@ -85,6 +94,7 @@ public struct BackupState: Hashable, Sendable {
   public var failures: UInt64 = 0
   /// The revision of the last change.
   public var revision: UInt64 = 0
+  var history: BackupHistory?
 
   /// The time after a failure until another node tries, in milliseconds.
   package static let retryMilliseconds: UInt64 = 300_000
@@ -102,21 +112,21 @@ public struct BackupState: Hashable, Sendable {
 
 extension ByteWriter {
   /// Appends a text, cut to the length that ``ByteReader`` accepts, because every log entry must be readable.
-  fileprivate mutating func write(text: String) {
+  mutating func write(text: String) {
     var bytes = Bytes(text.utf8.prefix(BackupState.textBytesMax))
     // The cut may have split a character.
     while String(validating: bytes, as: UTF8.self) == nil { bytes.removeLast() }
     write(bytes)
   }
 
-  fileprivate mutating func write(optional value: (some ByteCodable)?) {
+  mutating func write(optional value: (some ByteCodable)?) {
     write(value != nil)
     value?.encode(into: &self)
   }
 }
 
 extension ByteReader {
-  fileprivate mutating func readText() throws(MalformedBytes) -> String {
+  mutating func readBackupText() throws(MalformedBytes) -> String {
     let bytes = try readBytes()
     guard bytes.count <= BackupState.textBytesMax, let text = String(validating: bytes, as: UTF8.self) else {
       throw MalformedBytes("a text of a backup is too long, or none", offset: offset)
@@ -124,16 +134,17 @@ extension ByteReader {
     return text
   }
 
-  fileprivate mutating func readOptional<Value: ByteCodable>(_: Value.Type) throws(MalformedBytes) -> Value? {
+  mutating func readOptional<Value: ByteCodable>(_: Value.Type) throws(MalformedBytes) -> Value? {
     try readBool() ? try Value(from: &self) : nil
   }
 }
 
 extension BackupState: ByteCodable {
-  private static let format: UInt8 = 1
+  /// The format with a history. Without one, the state keeps format 1.
+  private static let format: UInt8 = 2
 
   public func encode(into writer: inout ByteWriter) {
-    writer.write(Self.format)
+    writer.write(history == nil ? 1 : Self.format)
     writer.write(revision)
     writer.write(failures)
     writer.write(next ?? 0)
@@ -141,11 +152,14 @@ extension BackupState: ByteCodable {
     writer.write(optional: run)
     writer.write(optional: success)
     writer.write(optional: failure)
+    guard let history else { return }
+    writer.write(schedule?.logSeconds ?? 0)
+    history.encode(into: &writer)
   }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
     let format = try reader.readUInt8()
-    guard format == Self.format else {
+    guard (1...Self.format).contains(format) else {
       throw MalformedBytes("backups of format \(format), this version reads \(Self.format)", offset: 0)
     }
     revision = try reader.readUInt64()
@@ -156,6 +170,10 @@ extension BackupState: ByteCodable {
     success = try reader.readOptional(Success.self)
     failure = try reader.readOptional(Failure.self)
     self.next = schedule == nil ? nil : next
+    guard format == Self.format else { return }
+    let logSeconds = try reader.readUInt32()
+    schedule?.logSeconds = logSeconds
+    history = try BackupHistory(from: &reader)
   }
 }
 
@@ -167,7 +185,7 @@ extension BackupState.Schedule {
   }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
-    place = try reader.readText()
+    place = try reader.readBackupText()
     seconds = try reader.readUInt64()
     keep = try reader.readUInt32()
   }
@@ -199,11 +217,11 @@ extension BackupState.Success {
   }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
-    name = try reader.readText()
+    name = try reader.readBackupText()
     index = try reader.readUInt64()
     time = try reader.readUInt64()
     bytes = try reader.readUInt64()
-    complaint = try reader.readText()
+    complaint = try reader.readBackupText()
   }
 }
 
@@ -215,8 +233,8 @@ extension BackupState.Failure {
   }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
-    node = try reader.readText()
+    node = try reader.readBackupText()
     time = try reader.readUInt64()
-    reason = try reader.readText()
+    reason = try reader.readBackupText()
   }
 }

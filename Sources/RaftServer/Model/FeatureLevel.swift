@@ -32,6 +32,8 @@ extension FeatureLevel {
   package static var ofAbsentKeys: UInt8 { 6 }
   /// The level from which a replica keeps a schedule of backups beside any state machine.
   static var ofReplicaBackups: UInt8 { 7 }
+  /// The level from which a new schedule of backups stores the log.
+  package static var ofStoredLog: UInt8 { 7 }
   /// The level from which options can give settings their first values.
   package static var ofFirstSettings: UInt8 { 7 }
 }

@@ -1,3 +1,4 @@
+import RaftCore
 import RaftStore
 
 /// The access to a ``BackupState`` that a machine keeps in its own state. The key-value machine does so, because its
@@ -8,12 +9,16 @@ package struct OwnBackups<Machine: StateMachine>: Sendable {
   let state: @Sendable (Machine.Answer) -> BackupState
   /// Pauses the schedule in a stored state, and returns it.
   let pause: @Sendable (MachineState) -> BackupState.Schedule?
+  /// Returns whether an encoded command is one that even an idle cluster proposes.
+  let isHousekeeping: @Sendable (ByteReader) -> Bool
 
   package init(
     command: @escaping @Sendable (BackupChange) -> Machine.Command, query: Machine.Query,
     state: @escaping @Sendable (Machine.Answer) -> BackupState,
-    pause: @escaping @Sendable (MachineState) -> BackupState.Schedule?
+    pause: @escaping @Sendable (MachineState) -> BackupState.Schedule?,
+    isHousekeeping: @escaping @Sendable (ByteReader) -> Bool
   ) {
+    self.isHousekeeping = isHousekeeping
     (self.command, self.query, self.state, self.pause) = (command, query, state, pause)
   }
 }

@@ -37,6 +37,7 @@ package protocol OperatedReplica: AnyObject, Sendable {
 
   /// The backup schedule and results, as far as this node has applied them.
   var appliedBackups: Result<BackupState, ReplicaError> { get }
+  var appliedLog: any AppliedLog { get }
   /// Whether this node is testing whether it can write backups. Only one test runs at a time.
   var isTestingBackups: Bool { get set }
   func changeBackups(

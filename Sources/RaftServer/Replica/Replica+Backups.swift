@@ -2,6 +2,7 @@ import Dispatch
 import RaftBackup
 import RaftCore
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 extension Replica {
@@ -58,13 +59,46 @@ extension Replica {
       let bare = SavedSnapshot(chunks: path)
       // This detects a damaged file before there is a folder.
       if bare == nil { _ = try SnapshotFile.verify(path) }
-      let saved = try bare ?? SavedSnapshot(file: path)
-      if let version = saved.label?.version, version > Machine.version {
-        throw StoreError.tooNew(
-          "\(path) is of version \(version) of the machine, and this program runs \(Machine.version)")
-      }
-      _ = try saved.restore(machine, into: folder, as: identity)
+      try (bare ?? SavedSnapshot(file: path)).restore(machine, named: path, into: folder, as: identity)
     }
+  }
+
+  /// Does the same with the state at a moment, from the backups and the log that a schedule has stored.
+  ///
+  /// - Parameters:
+  ///   - machine: The state machine in its initial state.
+  ///   - place: The place of the schedule, or the folder of one cluster in it.
+  ///   - point: The moment.
+  ///   - folder: The folder, which must be empty or missing. A backup is downloaded next to it.
+  ///   - address: The address of the new replica, as `host:port`.
+  ///   - options: The options of the cluster, if it has its own limits on sessions.
+  /// - Throws: `EndpointError`, or `StoreError`, which names a missing or damaged piece of the log.
+  public static func restore(
+    _ machine: Machine, from place: String, to point: RestorePoint, into folder: String, at address: String,
+    options: ReplicaOptions = ReplicaOptions()
+  ) async throws {
+    let identity = NodeIdentity(foundingAt: try Endpoint(address).description)
+    try await onFileThread {
+      let log = try StoredLog(at: BackupAddress(place))
+      let replay = try LogReplay(log, to: point)
+      let copy = try WrittenFile(draft: RestoredVolume.downloadPath(beside: folder))
+      defer { unlink(copy.path) }
+      try log.store.read(replay.base.name) { bytes, _ throws(BackupError) in
+        try BackupError.wrapping { () throws(StoreError) in try copy.append(bytes[...]) }
+      }
+      var saved = try SavedSnapshot(file: copy.path)
+      (saved.replay, saved.options) = (replay, options)
+      try saved.restore(machine, named: replay.base.name, into: folder, as: identity)
+    }
+  }
+
+  /// Creates the folder of the only voter of a new cluster with the state that a ``CodableStateMachine`` had at a moment.
+  public static func restore<State>(
+    _ state: State, from place: String, to point: RestorePoint, into folder: String, at address: String,
+    options: ReplicaOptions = ReplicaOptions()
+  ) async throws where Machine == CodableMachine<State> {
+    try await restore(
+      CodableMachine(state), from: place, to: point, into: folder, at: address, options: options)
   }
 
   /// Creates the folder of the only voter of a new cluster from a snapshot of a ``CodableStateMachine``.
@@ -88,6 +122,18 @@ extension Replica {
   }
 }
 
+extension SavedSnapshot {
+  fileprivate func restore<Machine: StateMachine>(
+    _ machine: Machine, named name: String, into folder: String, as identity: NodeIdentity
+  ) throws {
+    if let version = label?.version, version > Machine.version {
+      throw StoreError.tooNew(
+        "\(name) is of version \(version) of the machine, and this program runs \(Machine.version)")
+    }
+    _ = try restore(machine, into: folder, as: identity)
+  }
+}
+
 /// `@unchecked Sendable`: one task awaits each use of the writer before the next.
 private struct SharedWriter: @unchecked Sendable {
   let writer: SnapshotFileWriter
@@ -101,6 +147,8 @@ private func onFileThread<Value: Sendable>(_ work: @escaping @Sendable () throws
     return try await withCheckedThrowingContinuation { done in
       DispatchQueue(label: "raftnode.snapshot").async { done.resume(with: Result { try work() }) }
     }
+  } catch let error as BackupError {
+    throw StoreError.failed("\(error)")
   } catch let refusal as VolumeRefusal {
     throw StoreError.failed("\(refusal)")
   }
@@ -114,6 +162,7 @@ extension BackupState.Schedule {
     }
     for (name, value, allowed) in [
       ("seconds", seconds, Self.secondsAllowed), ("keep", UInt64(keep), Self.keepAllowed),
+      ("logSeconds", UInt64(logSeconds), Self.logSecondsAllowed),
     ]
     where !allowed.contains(value) {
       faults.append("\(name) is \(value) and must be \(allowed.lowerBound) to \(allowed.upperBound)")

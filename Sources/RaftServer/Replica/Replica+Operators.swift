@@ -18,6 +18,7 @@ extension Replica: OperatedReplica {
 
   package var isStopped: Bool { host.isStopped }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups }
+  package var appliedLog: any AppliedLog { host }
 
   package var isTestingBackups: Bool {
     get { host.isTestingBackups }

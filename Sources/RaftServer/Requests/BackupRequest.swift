@@ -34,11 +34,16 @@ extension RequestFields {
       let seconds = try number("every", in: BackupState.Schedule.secondsAllowed)
       // The field isn't named `keep`, because in all requests that keeps the connection open.
       let keep = try number("copies", in: BackupState.Schedule.keepAllowed)
-      return .change(.schedule(.init(place: place, seconds: seconds, keep: UInt32(keep))))
+      var schedule = BackupState.Schedule(place: place, seconds: seconds, keep: UInt32(keep))
+      if value(named: "lag") != nil {
+        schedule.logSeconds = UInt32(try number("lag", in: BackupState.Schedule.logSecondsAllowed))
+      }
+      return .change(.schedule(schedule))
+    case #""dismiss""#: return .change(BackupChange(.dismiss))
     case #""off""#: return .change(.schedule(nil))
     case #""now""#: return .change(.now)
     case #""test""#: return .test(place: try place())
-    default: throw refusal(.badBackup, "the 'action' is schedule, off, now or test")
+    default: throw refusal(.badBackup, "the 'action' is schedule, off, now, dismiss or test")
     }
   }
 

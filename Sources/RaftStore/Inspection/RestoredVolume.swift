@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// Creates a folder for the only voter of a new cluster that starts with an existing state.
 package enum RestoredVolume {
@@ -10,7 +11,7 @@ package enum RestoredVolume {
   ///
   /// - Parameters:
   ///   - path: The folder.
-  ///   - last: The last entry reflected in the state.
+  ///   - last: The last entry reflected in the state. Like the version, it is evaluated after `fill`.
   ///   - identity: The node's identity in the new cluster.
   ///   - version: The version of the state machine.
   ///   - open: Opens the folder, if the machine needs that done in its own way.
@@ -18,7 +19,8 @@ package enum RestoredVolume {
   ///     rises only after a check of all data, and until then the node refuses most commands.
   /// - Throws: ``VolumeRefusal``.
   package static func make(
-    at path: String, last: EntryID, _ identity: NodeIdentity, version: UInt32 = 1,
+    at path: String, last: @autoclosure () -> EntryID, _ identity: NodeIdentity,
+    version: @autoclosure () -> UInt32 = 1,
     open: ((VolumeOptions) throws(StoreError) -> DurableStore<RocksBackend>)? = nil,
     _ fill: (MachineState) throws(StoreError) -> UInt8
   ) throws(VolumeRefusal) {
@@ -26,10 +28,11 @@ package enum RestoredVolume {
       let options = VolumeOptions(path: path)
       var store = if let open { try open(options) } else { try Volume.open(options, keepsState: true) }
       guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
-      let configuration = try configuration(of: identity, at: last, level: try fill(state), version: version)
+      let level = try fill(state)
+      let configuration = try configuration(of: identity, at: last(), level: level, version: version())
       try state.flush()
       try store.setIdentity(identity)
-      try store.found(emptyLog(after: last, configuration))
+      try store.found(emptyLog(after: last(), configuration))
     }
   }
 
@@ -48,6 +51,14 @@ package enum RestoredVolume {
       try store.save(try write(draft, configuration), draft)
       try store.setIdentity(identity)
     }
+  }
+
+  /// Returns the path for a download: next to the folder, or inside it if only that is writable, as at a mount point.
+  package static func downloadPath(beside volume: String) -> String {
+    var folder = volume[...]
+    while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
+    let isInside = access("\(folder)", W_OK) == 0 && access("\(folder)/..", W_OK) != 0
+    return isInside ? "\(folder)/\(VolumeFolder.download)" : "\(folder).fetched"
   }
 
   private static func inEmptyFolder(_ path: String, _ write: () throws(StoreError) -> Void)

@@ -50,6 +50,8 @@ package struct BackupUpload {
     package var bytes: UInt64
     /// The reason why old backups could not be deleted, or nil if there was no error.
     package var complaint: String?
+    /// The time of the oldest backup in the rotation, if older ones were deleted.
+    package var oldestTime: UInt64?
   }
 
   package var name: BackupName
@@ -58,6 +60,8 @@ package struct BackupUpload {
   package var keep: Int
   /// Returns the reason to keep all old backups, once the new one is complete; nil if there is none.
   package var obstacleToDeleting: () -> String? = { nil }
+  /// Returns the backups that outlast the rotation, each with the entries that stay with it.
+  package var kept: () -> [(name: String, after: UInt64, through: UInt64)] = { [] }
 
   package init(_ name: BackupName, _ head: SnapshotFile.Head, keep: Int) {
     (self.name, self.head, self.keep) = (name, head, keep)
@@ -104,21 +108,37 @@ package struct BackupUpload {
       throw BackupError(
         "\(name) has \(found.map { "\($0)" } ?? "no") bytes after the upload, and should have \(length)")
     }
-    return Result(bytes: length, complaint: tidy(store))
+    var oldestTime: UInt64?
+    let complaint = tidy(store, &oldestTime)
+    return Result(bytes: length, complaint: complaint, oldestTime: oldestTime)
   }
 
   private static func end(of encoder: inout SnapshotFileEncoder) throws(BackupError) -> Bytes {
     do throws(VolumeRefusal) { return try encoder.finish() } catch { throw BackupError("\(error)") }
   }
 
-  /// Deletes backups beyond the number to keep. If that fails, the new backup is still valid.
-  private func tidy(_ store: any BackupStore) -> String? {
+  /// Deletes the backups beyond the number to keep, and the pieces of the log that only they need.
+  private func rotate(_ store: any BackupStore) throws(BackupError) -> BackupPosition? {
+    let (names, kept) = (try store.names(below: name.cluster), kept())
+    let surplus = BackupName.surplus(of: names, after: name, keeping: keep)
+    guard let last = surplus.last else { return nil }
+    for old in surplus.map(\.description) where !kept.contains(where: { $0.name == old }) {
+      try store.delete(old)
+    }
+    let rest = names.compactMap { BackupName($0) }.filter { BackupName.isOlder(last, $0) }
+    let oldest = try BackupPosition(of: (rest.min(by: BackupName.isOlder) ?? name).description, in: store)
+    for piece in names.compactMap({ LogPiece($0, in: name.cluster + "/") }) where piece.last <= oldest.index {
+      if kept.contains(where: { piece.last > $0.after && piece.first <= $0.through }) { continue }
+      try store.delete(piece.description)
+    }
+    return oldest
+  }
+
+  /// Deletes what is no longer needed. If that fails, the new backup is still valid.
+  private func tidy(_ store: any BackupStore, _ oldestTime: inout UInt64?) -> String? {
     if let obstacle = obstacleToDeleting() { return "old backups are not deleted: \(obstacle)" }
     do throws(BackupError) {
-      let names = try store.names(below: name.cluster)
-      for old in BackupName.surplus(of: names, after: name, keeping: keep) {
-        try store.delete(old.description)
-      }
+      oldestTime = try rotate(store)?.time
     } catch {
       return "old backups are not deleted: \(error)"
     }

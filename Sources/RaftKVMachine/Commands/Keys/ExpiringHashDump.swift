@@ -1,4 +1,5 @@
 import RaftCore
+import RaftRDB
 
 /// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
 /// each field with its value and its expiry (0 for none), and a checksum.
@@ -26,6 +27,18 @@ enum ExpiringHashDump {
     try store.meter.charge(2 * bytes.count)
     bytes.append(littleEndian: ByteHash.hash(bytes, seed: 0))
     return .bulk(bytes)
+  }
+
+  /// Returns the fields in a dump that this process has made, or nil if it has another format.
+  static func fields(in dump: Bytes) -> [RDBItem]? {
+    guard dump.starts(with: mark) else { return nil }
+    var (fields, reader) = ([RDBItem](), ByteReader(dump, in: mark.count..<dump.count - 8))
+    while let field = try? reader.readBytes(), let value = try? reader.readBytes(),
+      let time = try? reader.readUInt64()
+    {
+      fields.append(.field(field, value, expiry: time == 0 ? nil : time))
+    }
+    return fields
   }
 
   /// Stores the dump of RESTORE, or returns false if it has another format.

@@ -57,6 +57,20 @@ package struct CalendarTime: Hashable, Sendable {
       + Self.padded(date.tm_sec, 2) + "Z"
   }
 
+  /// The time, such as `2026-01-31T08:00:00Z`.
+  var text: String {
+    let date = date
+    let parts = [date.tm_mon + 1, date.tm_mday, date.tm_hour, date.tm_min, date.tm_sec].map {
+      Self.padded($0, 2)
+    }
+    return "\(date.tm_year + 1_900)-\(parts[0])-\(parts[1])T\(parts[2...].joined(separator: ":"))Z"
+  }
+
+  /// Returns a time of the log, such as `2026-01-31T08:00:00.042Z`.
+  package static func text(milliseconds: UInt64) -> String {
+    "\(CalendarTime(seconds: milliseconds / 1_000).text.dropLast()).\(padded(Int32(milliseconds % 1_000), 3))Z"
+  }
+
   private static func padded(_ number: Int32, _ width: Int) -> String {
     let digits = String(number)
     return String(repeating: "0", count: max(0, width - digits.count)) + digits

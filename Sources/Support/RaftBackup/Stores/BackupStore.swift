@@ -43,6 +43,20 @@ extension BackupAddress {
     return found.sorted { BackupName.isOlder($0.backup, $1.backup) }
   }
 
+  /// Returns the same list, if it has backups of exactly one cluster.
+  package func backupsOfOneCluster() throws(BackupError) -> [(name: String, backup: BackupName)] {
+    let found = try backups()
+    guard !found.isEmpty else { throw BackupError("there is no backup") }
+    let clusters = Dictionary(grouping: found.map(\.backup), by: \.cluster).values.compactMap(\.last)
+    guard clusters.count == 1 else {
+      let lines = clusters.sorted(by: BackupName.isOlder).map {
+        "\n  \(self)/\($0.cluster)  last backup \(CalendarTime(seconds: $0.seconds).text)"
+      }
+      throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
+    }
+    return found
+  }
+
   /// Opens the location.
   ///
   /// - Throws: ``BackupError`` if settings are missing or invalid.

@@ -64,7 +64,7 @@ final class FolderStore: BackupStore {
     let folders = folder.isEmpty ? root : root.filter { $0 == folder }
     var names: [String] = []
     for folder in folders {
-      if folder.hasSuffix(BackupName.suffix) {
+      if folder.hasSuffix(BackupName.suffix) || folder.hasSuffix(LogPiece.suffix) {
         names.append(folder)
       } else if folder.hasPrefix("c") {
         names += ((try? entries(of: file(folder))) ?? []).map { "\(folder)/\($0)" }

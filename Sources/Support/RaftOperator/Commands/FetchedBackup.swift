@@ -40,15 +40,13 @@ struct FetchedBackup {
   /// The code of an error of this machine's disk.
   private static let localFailure = "local"
 
-  private static func path(beside volume: String?) -> String {
-    guard var folder = volume?[...] else {
+  static func path(beside volume: String?) -> String {
+    guard let volume else {
       // `/tmp` is often in memory.
       let folder = Environment.value(of: "TMPDIR") ?? (access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp")
       return "\(folder)/raftnode-\(String(UInt64.random(in: 0 ... .max), radix: 36)).fetched"
     }
-    while folder.count > 1, folder.hasSuffix("/") { folder.removeLast() }
-    let isInside = access("\(folder)", W_OK) == 0 && access("\(folder)/..", W_OK) != 0
-    return isInside ? "\(folder)/\(VolumeFolder.download)" : "\(folder).fetched"
+    return RestoredVolume.downloadPath(beside: volume)
   }
 
   /// Removes the downloaded file.
@@ -57,16 +55,7 @@ struct FetchedBackup {
   }
 
   private static func newest(in place: BackupAddress) throws(BackupError) -> String {
-    let found = try place.backups()
-    guard let newest = found.last else { throw BackupError("there is no backup") }
-    let clusters = Dictionary(grouping: found.map(\.backup), by: \.cluster).values.compactMap(\.last)
-    guard clusters.count == 1 else {
-      let lines = clusters.sorted { ($0.seconds, $0.index) < ($1.seconds, $1.index) }.map {
-        "\n  \(place)/\($0.cluster)  last backup \($0.time)"
-      }
-      throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
-    }
-    return newest.name
+    try place.backupsOfOneCluster().last?.name ?? ""
   }
 
   private static func fetch(

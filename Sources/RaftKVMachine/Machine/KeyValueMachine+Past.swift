@@ -1,0 +1,54 @@
+import RaftCore
+import RaftRDB
+import RaftServer
+
+// What operators read from a machine that was rebuilt from a backup, outside of any cluster.
+
+/// A key with its whole value.
+package struct SavedKey {
+  package let namespace: Bytes
+  package let name: Bytes
+  package let expiry: UInt64?
+  /// The argument for RESTORE.
+  package let dump: Bytes
+
+  /// The fields, if the value is a hash whose fields expire. Redis can't read such a dump.
+  package var expiringFields: [RDBItem]? { ExpiringHashDump.fields(in: dump) }
+}
+
+extension KeyValueMachine {
+  /// Visits the keys that haven't expired, in the order of their namespaces. No limit on work applies.
+  package func visitKeys(in only: Bytes?, matching pattern: GlobPattern?, _ visit: (SavedKey) throws -> Void)
+    throws
+  {
+    let prefix =
+      only.map { KeyLayout.storedKey(namespace: $0, key: pattern?.prefix ?? []) } ?? StoredTable.values.prefix
+    var (lower, view) = (prefix, keyspace)
+    view.rules = keyspace.rules.forReads
+    while true {
+      var page: [(stored: Bytes, expiry: UInt64?)] = []
+      keyspace.backend.scan(from: lower, to: prefix.afterAllWithPrefix, upTo: StoredValue.headRange.count) {
+        page.append(($0, StoredValue.Header($1.bytes)?.expiry))
+        return page.count < 1_024
+      }
+      guard let last = page.last else { return }
+      lower = last.stored + [0]
+      for (stored, expiry) in page {
+        guard let (namespace, key) = KeyLayout.split(stored), pattern?.matches(key) ?? true else { continue }
+        view.meter = .unlimited
+        switch CommandInterpreter.execute([Bytes("DUMP".utf8), key], namespace: namespace, on: &view) {
+        case .bulk(let dump): try visit(SavedKey(namespace: namespace, name: key, expiry: expiry, dump: dump))
+        case .null: break
+        case let reply: throw CommandError("\(RDBKey(key, in: 0).quoted) cannot be read: \(reply)")
+        }
+      }
+    }
+  }
+}
+
+extension KeyValueCall {
+  /// The settings that the call changes.
+  package var changedSettings: [ClusterSetting] {
+    if case .set(let changes) = ReservedCall(self) { changes.map(\.setting) } else { [] }
+  }
+}

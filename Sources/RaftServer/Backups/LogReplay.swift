@@ -1,0 +1,103 @@
+import RaftBackup
+import RaftCore
+import RaftStore
+
+/// Brings the state of a backup forward to a moment, with the entries of the stored log.
+package final class LogReplay {
+  /// The size of the changes that may wait in memory, in bytes.
+  private static var unwrittenBytesMax: Int { 32 << 20 }
+
+  package let base: BackupPosition
+  private let log: StoredLog
+  private let point: RestorePoint
+  /// The last entry, and the time and revision of the last command, that were applied.
+  package private(set) var reached: (index: UInt64, time: UInt64, revision: UInt64)
+  /// The error of the place that has ended the replay.
+  package private(set) var failure: BackupError?
+  /// Whether the log may end before the moment.
+  package var mayEndEarly = false
+  /// Receives the time that was reached, after each piece.
+  package var progress: (UInt64) -> Void = { _ in }
+
+  /// Plans a replay, by default from the newest backup before the moment.
+  package init(_ log: StoredLog, from base: BackupPosition? = nil, to point: RestorePoint) throws(BackupError)
+  {
+    var base = base
+    if base == nil { base = try log.newestBackup(where: point.includes) }
+    guard let base else {
+      let oldest = try log.oldestBackup()
+      throw BackupError(
+        "that is before the oldest backup, which is of \(Self.text(oldest.time, oldest.revision))")
+    }
+    (self.log, self.base, self.point) = (log, base, point)
+    reached = (base.index, base.time, base.revision)
+  }
+
+  /// The moment that was reached, in words.
+  package var reachedText: String { Self.text(reached.time, reached.revision) }
+
+  private static func text(_ time: UInt64, _ revision: UInt64) -> String {
+    "\(CalendarTime.text(milliseconds: time)), revision \(revision)"
+  }
+
+  /// Applies the entries to the backup's state. The applier must not get further ones, because the moment may lie
+  /// within an entry.
+  ///
+  /// - Parameter observe: Sees the machine after each command, and returns whether to go on.
+  func run<Machine>(on applier: inout Applier<Machine>, observe: SavedSnapshot.Observer<Machine>?)
+    throws(StoreError)
+  {
+    guard applier.last.index.rawValue == base.index else {
+      throw .failed("\(base.name) was replaced; try again")
+    }
+    while case let entries = try nextEntries(), !entries.isEmpty {
+      for entry in entries {
+        let goesOn: Bool
+        do throws(MalformedBytes) { goesOn = try apply(entry, to: &applier, observe) } catch {
+          throw .corrupt("entry \(entry.id) of the stored log cannot be applied: \(error)")
+        }
+        if let failure = applier.failure { throw failure }
+        reached = (applier.last.index.rawValue, applier.time, applier.revision.number)
+        guard goesOn else { return }
+        guard applier.state?.recentBytes ?? 0 >= Self.unwrittenBytesMax else { continue }
+        applier.commit()
+        try applier.state?.flush()
+      }
+      progress(reached.time)
+    }
+  }
+
+  private func nextEntries() throws(StoreError) -> [Entry<Bytes>] {
+    do throws(BackupError) {
+      let entries = try log.entries(after: reached.index, of: base.cluster)
+      if !entries.isEmpty || mayEndEarly || point.isReached(revision: reached.revision, time: reached.time) {
+        return entries
+      }
+    } catch {
+      let isGap = error.code == StoredLog.gapCode
+      // The error below names this moment, so it must be possible to restore it.
+      if isGap, point != .latest, point.isReached(revision: reached.revision, time: reached.time) {
+        return []
+      }
+      failure = error
+      throw isGap ? .corrupt("the stored log breaks off at \(reachedText): \(error)") : .failed("\(error)")
+    }
+    throw .corrupt("the stored log ends earlier, at \(reachedText); to get that state, ask for 'latest'")
+  }
+
+  /// Applies the commands of an entry that come before the moment. Returns whether later ones may do so too.
+  private func apply<Machine>(
+    _ entry: Entry<Bytes>, to applier: inout Applier<Machine>, _ observe: SavedSnapshot.Observer<Machine>?
+  ) throws(MalformedBytes) -> Bool {
+    let time = max(applier.time, entry.batchTime ?? 0)
+    guard point.includes(revision: applier.revision.next(at: time).number, time: time) else { return false }
+    try applier.begin(entry)
+    defer { applier.skipRestOfEntry() }
+    while point.includes(revision: applier.revision.next(at: time).number, time: time) {
+      if observe != nil { applier.record = [] }
+      guard try applier.next() != nil else { return true }
+      if let command = applier.record?.first, observe?(applier.machine, command) == false { break }
+    }
+    return false
+  }
+}

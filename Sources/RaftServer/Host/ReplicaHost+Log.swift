@@ -1,0 +1,84 @@
+import RaftCore
+import RaftStore
+
+/// The applied entries of a replica, for storing them with its backups. Use it on the replica's loop.
+package protocol AppliedLog: AnyObject {
+  /// The entries after which the log can be read, up to the last applied one; nil unless the replica runs.
+  var readableRange: ClosedRange<LogIndex>? { get }
+  /// Keeps the entries after an index from being compacted, within limits.
+  func retainEntries(after index: LogIndex?)
+  /// Returns the time of the first entry after an index that isn't the cluster's own housekeeping; 0 if that entry
+  /// shouldn't wait.
+  func timeOfChange(after index: LogIndex) -> UInt64?
+  /// Returns the last entry of the piece that begins after an index, and whether that piece is large enough.
+  func endOfPiece(after index: LogIndex) -> (last: LogIndex, isFull: Bool)
+  /// Reads entries. The handler gets none if the log no longer has all of them.
+  func readEntries(
+    after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void)
+}
+
+extension ReplicaHost: AppliedLog {
+  /// The size from which a piece is full. It may have twice as much.
+  private static var pieceBytes: UInt64 { 4 << 20 }
+  /// The number of entries in a full piece. The clock of an idle cluster needs over two hours for them.
+  private static var pieceEntries: Int { 16_384 }
+
+  var readableRange: ClosedRange<LogIndex>? {
+    guard let running else { return nil }
+    let (base, applied) = (running.driver.core.node.baseIndex, running.driver.core.node.appliedIndex)
+    return base <= applied ? base...applied : nil
+  }
+
+  func retainEntries(after index: LogIndex?) { running?.driver.core.disk.backedUp = index }
+
+  /// Retains entries from the start. Counter-example to waiting for the schedule: a restarted node compacts while it
+  /// reapplies its log.
+  func retainEntries(for applier: Applier<Machine>) {
+    let state = ownBackups.map { $0.state(applier.read($0.query)) } ?? applier.backups.current
+    retainEntries(after: state?.storedSpan.map { LogIndex($0.stored) })
+  }
+
+  func timeOfChange(after index: LogIndex) -> UInt64? {
+    guard let running, let applied = readableRange?.upperBound, index < applied else { return nil }
+    // A new member may start from a snapshot, and be the only one left a few seconds later.
+    if running.driver.core.node.configuration(at: applied)?.index ?? .zero > index { return 0 }
+    guard let entries = running.driver.core.node.entries(after: index, through: applied) else { return 0 }
+    for entry in entries {
+      guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
+        continue
+      }
+      while let operation = try? batch.next() {
+        if operation.kind == .part { return batch.time }
+        if operation.kind == .command, ownBackups?.isHousekeeping(operation.command) != true {
+          return batch.time
+        }
+      }
+    }
+    return nil
+  }
+
+  func endOfPiece(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
+    guard let running, var last = readableRange?.upperBound else { return (index, false) }
+    var (kept, earlier) = (Self.pieceBytes, last)
+    while case let next = running.driver.core.node.compactionIndex(keepingAppliedBytes: kept), next > index {
+      (last, earlier, kept) = (earlier, next, kept + Self.pieceBytes)
+    }
+    let limit = index.advanced(by: Self.pieceEntries)
+    return (min(last, limit), kept > Self.pieceBytes || last >= limit)
+  }
+
+  func readEntries(
+    after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void
+  ) {
+    guard let running, !isDraining else { return handler([]) }
+    let border = min(max(after, running.driver.core.node.loadedBase), through)
+    let loaded = Array(running.driver.core.node.entries(after: border, through: through) ?? [])
+    guard after < border else { return handler(loaded) }
+    disk.use { store throws(StoreError) in
+      try store.entries(after: after, through: border).map { Array($0) + loaded } ?? []
+    } then: { [weak self] result in
+      handler((try? result.get()) ?? [])
+      if case .failure(let error) = result, let self, !isStopped { fail(error) }
+    }
+  }
+}

@@ -1,0 +1,142 @@
+import RaftCore
+
+/// The replicated facts about one place that help to undo an accident: how far the log is stored there, and which
+/// backups outlast their rotation. It exists once a schedule has been set at feature level 7.
+struct BackupHistory: Hashable, Sendable {
+  /// A part of the log that is stored without a gap.
+  struct Span: Hashable, Sendable {
+    /// The revision at which it began. A report about another span is ignored.
+    var id: UInt64
+    /// The cluster whose folder has the pieces; 0 until a leader has begun the span.
+    var cluster: UInt64 = 0
+    /// The entries `(start, stored]` are in the place, unless they were deleted with old backups.
+    var start: UInt64 = 0
+    var stored: UInt64 = 0
+    /// The times of its first backup and of its last command; 0 if there is none.
+    var from: UInt64 = 0
+    var through: UInt64 = 0
+  }
+
+  /// The last backup before the data shrank, and the one that showed it.
+  struct Kept: Hashable, Sendable {
+    var backup: BackupState.Success
+    var shrunk: BackupState.Success
+
+    var until: UInt64 { shrunk.time &+ 7 * 86_400_000 }
+  }
+
+  private static var keptMax: Int { 8 }
+
+  var place: String
+  var span: Span
+  /// The reason why the leader can't store the log; empty if it can.
+  var failure = ""
+  /// The last time at which entries were dropped before they were stored; 0 if none were.
+  var droppedAt: UInt64 = 0
+  /// The backup that later ones are compared with, and the number of those.
+  var reference: BackupState.Success?
+  var referenceAge: UInt32 = 0
+  var kept: [Kept] = []
+
+  func kept(at time: UInt64) -> [Kept] { kept.filter { $0.until > time } }
+
+  /// Records a complete backup.
+  ///
+  /// While backups get smaller, the reference stays until it would rotate away. Counter-example to comparing only
+  /// neighbors: a script deletes a third of the keys in each interval, and no backup is kept.
+  mutating func add(_ backup: BackupState.Success, keeping count: UInt32) {
+    if span.from == 0, span.cluster != 0, backup.index >= span.start { span.from = backup.time }
+    kept = kept(at: backup.time)
+    referenceAge &+= 1
+    if let reference, backup.bytes < reference.bytes / 2 {
+      if kept.count >= Self.keptMax, let least = kept.min(by: { $0.backup.bytes < $1.backup.bytes }) {
+        kept.removeAll { $0 == least }
+      }
+      kept.append(Kept(backup: reference, shrunk: backup))
+    } else if let reference, backup.bytes < reference.bytes / 20 * 19, referenceAge &+ 1 < count {
+      return
+    }
+    (reference, referenceAge) = (backup, 0)
+  }
+}
+
+extension BackupState {
+  /// The span that is being stored; nil if the schedule stores no log.
+  var storedSpan: BackupHistory.Span? { schedule?.logSeconds ?? 0 > 0 && !isPaused ? history?.span : nil }
+
+  /// Prepares the history for a schedule that is about to replace the current one.
+  mutating func prepareHistory(for new: Schedule, at revision: UInt64) {
+    if history?.place != new.place {
+      let isSamePlace = schedule?.place == new.place && !isPaused && run == nil
+      history = BackupHistory(
+        place: new.place, span: .init(id: revision), reference: isSamePlace ? success : nil)
+    } else if storedSpan == nil {
+      history?.span = .init(id: revision)
+      history?.failure = ""
+    }
+  }
+
+  /// Applies a note. Returns false if it is outdated.
+  mutating func apply(_ note: BackupNote, at revision: UInt64, _ time: UInt64) -> Bool {
+    guard var history else { return false }
+    switch note {
+    case .dismiss: history.kept = []
+    case .begin(let span, let cluster, let start):
+      guard span == storedSpan?.id else { return false }
+      if history.span.cluster == cluster { history.droppedAt = time }
+      history.span = .init(id: revision, cluster: cluster, start: start, stored: start)
+      if let backup = history.reference, backup.index >= start { history.span.from = backup.time }
+    case .stored(let span, let index, let through):
+      guard span == storedSpan?.id, index > history.span.stored else { return false }
+      // The place works again, so a backup that has failed there needn't wait.
+      if !history.failure.isEmpty, history.span.from == 0, run?.hasFailed == true { run?.reported = 0 }
+      (history.span.stored, history.failure) = (index, "")
+      history.span.through = max(history.span.through, through)
+    case .failed(let span, let reason):
+      guard span == storedSpan?.id else { return false }
+      history.failure = reason
+    case .trimmed(let span, let oldest):
+      guard span == storedSpan?.id, history.span.from > 0 else { return false }
+      history.span.from = max(history.span.from, oldest)
+    }
+    self.history = history
+    requireBackupOfSpan(at: time)
+    return true
+  }
+
+  /// Makes a backup due if the span has none, because entries alone restore nothing.
+  mutating func requireBackupOfSpan(at time: UInt64) {
+    if let span = storedSpan, span.cluster != 0, span.from == 0, run == nil { next = time }
+  }
+}
+
+extension BackupHistory: ByteCodable {
+  func encode(into writer: inout ByteWriter) {
+    writer.write(text: place)
+    for number in [span.id, span.cluster, span.start, span.stored, span.from, span.through, droppedAt] {
+      writer.write(number)
+    }
+    writer.write(text: failure)
+    writer.write(optional: reference)
+    writer.write(referenceAge)
+    writer.write(UInt8(clamping: kept.count))
+    for pair in kept {
+      pair.backup.encode(into: &writer)
+      pair.shrunk.encode(into: &writer)
+    }
+  }
+
+  init(from reader: inout ByteReader) throws(MalformedBytes) {
+    place = try reader.readBackupText()
+    span = try Span(
+      id: reader.readUInt64(), cluster: reader.readUInt64(), start: reader.readUInt64(),
+      stored: reader.readUInt64(), from: reader.readUInt64(), through: reader.readUInt64())
+    droppedAt = try reader.readUInt64()
+    failure = try reader.readBackupText()
+    reference = try reader.readOptional(BackupState.Success.self)
+    referenceAge = try reader.readUInt32()
+    for _ in 0..<(try reader.readUInt8()) {
+      kept.append(try Kept(backup: .init(from: &reader), shrunk: .init(from: &reader)))
+    }
+  }
+}

@@ -1,0 +1,96 @@
+import RaftCore
+
+/// The backups of one cluster in a place, and the pieces of its log. Every call blocks.
+package struct StoredLog {
+  /// The code of an error that names a missing or damaged piece.
+  package static let gapCode = "gap"
+
+  package let store: any BackupStore
+  /// The backups, oldest first.
+  private let backups: [(name: String, backup: BackupName)]
+  /// The pieces, in the order of their last entries.
+  private let pieces: [LogPiece]
+  /// The piece that was stored last; nil if nothing tells.
+  private let end: LogPiece?
+  private let folder: String
+
+  /// Lists a place.
+  ///
+  /// - Throws: ``BackupError`` unless it has backups of exactly one cluster.
+  package init(at place: BackupAddress) throws(BackupError) {
+    let store = try place.open()
+    backups = try place.backupsOfOneCluster()
+    let cluster = backups[0].name.split(separator: "/").dropLast().joined()
+    let folder = cluster.isEmpty ? "" : cluster + "/"
+    // This comes before the list, which would otherwise lack a piece that the cluster has stored in between.
+    let endName = folder + LogPiece.endName
+    let text = try store.length(of: endName) == nil ? [] : try store.content(of: endName)
+    end = LogPiece(folder + String(decoding: text, as: UTF8.self), in: folder)
+    pieces = try store.names(below: cluster).compactMap { LogPiece($0, in: folder) }.sorted {
+      $0.last < $1.last
+    }
+    (self.store, self.folder) = (store, folder)
+  }
+
+  package var hasPieces: Bool { end != nil || !pieces.isEmpty }
+
+  /// Returns the newest backup whose last command satisfies a condition, which must also hold for all earlier ones.
+  package func newestBackup(where isEarly: (_ revision: UInt64, _ time: UInt64) -> Bool) throws(BackupError)
+    -> BackupPosition?
+  {
+    for (name, backup) in backups.reversed() where isEarly(backup.index, backup.seconds * 1_000) {
+      let position = try BackupPosition(of: name, in: store)
+      if isEarly(position.revision, position.time) { return position }
+    }
+    return nil
+  }
+
+  package func oldestBackup() throws(BackupError) -> BackupPosition {
+    try BackupPosition(of: backups[0].name, in: store)
+  }
+
+  /// Returns the oldest backup beyond an entry that a piece continues.
+  package func continuedBackup(after index: UInt64) throws(BackupError) -> BackupPosition? {
+    for (name, _) in backups {
+      let position = try BackupPosition(of: name, in: store)
+      if position.index > index, !pieces(after: position.index).isEmpty { return position }
+    }
+    return nil
+  }
+
+  private func pieces(after index: UInt64) -> [LogPiece] {
+    pieces.filter { $0.first - 1 <= index && index < $0.last }
+  }
+
+  /// Returns some entries that directly follow an index; none only at the end of the stored log.
+  ///
+  /// - Throws: ``BackupError``, with ``gapCode`` if those entries are missing or damaged.
+  package func entries(after index: UInt64, of cluster: ClusterID) throws(BackupError) -> [Entry<Bytes>] {
+    let candidates = pieces(after: index)
+    for piece in candidates.reversed() {
+      guard let entries = piece.entries(in: try store.content(of: piece.description), of: cluster) else {
+        continue
+      }
+      return Array(entries.drop { $0.id.index.rawValue <= index })
+    }
+    func gap(_ text: String) -> BackupError { BackupError(text, code: Self.gapCode) }
+    if let piece = candidates.last { throw gap("\(piece) is damaged") }
+    let next = pieces.filter { $0.last > index }.map(\.first).min()
+    if let last = next.map({ $0 - 1 }) ?? end?.last, last > index {
+      let missing = LogPiece(folder: folder, first: index + 1, last: last)
+      throw gap("the entries \(missing.first) to \(last) are missing (\(missing))")
+    }
+    guard end != nil || pieces.isEmpty else {
+      throw gap("\(folder)\(LogPiece.endName) is missing or damaged, so later pieces may be lost")
+    }
+    return []
+  }
+}
+
+extension BackupStore {
+  fileprivate func content(of name: String) throws(BackupError) -> Bytes {
+    var content = Bytes()
+    try read(name) { bytes, _ throws(BackupError) in content += bytes }
+    return content
+  }
+}
