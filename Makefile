@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test-fresh test-sqlite test test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test-fresh test-sqlite test test-history test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -70,6 +70,10 @@ test-long: ## Run the other tests: real clusters, soaks, simulations, release bu
 test-sanitized: ## Run code with pointers under the address sanitizer, and nodes under the thread sanitizer; WHAT is address or thread; OPTIMIZED=1
 	@Scripts/prerequisites.sh python3
 	@OPTIMIZED=$(OPTIMIZED) Scripts/test-sanitized.sh $(or $(WHAT),address thread)
+
+test-history: release ## Restore a hundred moments of a cluster, undo an accident, and damage the stored log
+	@Scripts/prerequisites.sh python3
+	@Scripts/test-history.py .build/release/raftnode
 
 test-upgrade: ## Upgrade clusters under load from earlier releases, which it builds once, and take them back; OLD=PATH names the executable of one
 	@Scripts/prerequisites.sh python3

@@ -53,6 +53,7 @@ case $name in
     Scripts/prerequisites.sh python3
     build raftnode
     "Scripts/bench-$name.py" "$@"
+    if [ "$name" = backup ]; then Scripts/bench-log.py "$@"; fi
     ;;
   import | large | eviction | collections)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools

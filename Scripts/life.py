@@ -41,6 +41,7 @@ SCENES: list[Callable[[Trial], None]] = [
     space.writes,
     space.removals,
     space.backups,
+    space.stored_log,
     memory.memory,
     disks.full_disks,
     disks.full_cache,

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from harness.clients import RedisClient
 from harness.cluster import Cluster, NeverHappened, Node, eventually
+from harness.place import Place
 from recording.level5 import back_up
 
 from . import accounts
@@ -16,6 +17,8 @@ from .accounts import MEBIBYTE, Trial
 # A quiet node flushes after 16,384 entries. To turn days into seconds, one write stands for many entries.
 FLUSH_ENTRIES = 256
 ENTRIES_PER_WRITE = 16_384 // FLUSH_ENTRIES
+# The number of entries in a full piece of the stored log.
+PIECE_ENTRIES = 16_384
 
 
 def await_quiet(node: Node) -> None:
@@ -120,3 +123,18 @@ def backups(trial: Trial) -> None:
         with node.json() as operator:
             back_up(node, operator, seconds=60 + trial.mebibytes / 4)
         await_at_most(trial, "the folder after a backup", lambda: accounts.stored_mebibytes(node), before + 4)
+
+
+def stored_log(trial: Trial) -> None:
+    """An idle cluster stores next to nothing, although its clock makes entries."""
+    with Cluster(trial.executable, 1) as cluster, cluster.nodes[0].redis() as client:
+        node, place = cluster.nodes[0], Place(cluster)
+        place.schedule("--log-lag", "1s")
+        client.insist("SET", "session", 1, "EX", 86_400)
+        place.await_stored()
+        pieces, index, seconds = place.pieces(), node.status()["commit"], trial.scaled(60, 6)
+        time.sleep(seconds)
+        trial.at_most(f"new pieces in {seconds} times the lag", len(place.pieces()) - len(pieces), 0)
+        # Such entries are stored once they fill a piece.
+        hourly = (node.status()["commit"] - index) * 3_600 / seconds
+        trial.at_most("new objects in an hour, at this rate of entries", hourly / PIECE_ENTRIES, 1)

@@ -47,7 +47,7 @@ extension EndToEnd {
           let made = try operate(["backup", "now", "--ip", cluster.nodes[number % 3].address])
           #expect(made.end == .exited(0) && made.output.contains("is complete"), "\(made)")
         }
-        let objects = try store.objects()
+        let objects = try store.objects().filter { !$0.key.hasSuffix(".log") }
         let listed = try operate(["backup", "list", place], environment: store.environment)
         #expect(listed.output.split(separator: "\n").count == 3, "\(listed)")
         let oldest = try #require(listed.output.split(separator: "\n").first)

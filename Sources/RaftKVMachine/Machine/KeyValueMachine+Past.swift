@@ -8,15 +8,24 @@ import RaftServer
 package struct SavedKey {
   package let namespace: Bytes
   package let name: Bytes
-  package let expiry: UInt64?
+  fileprivate let header: StoredValue.Header?
   /// The argument for RESTORE.
   package let dump: Bytes
+
+  package var expiry: UInt64? { header?.expiry }
+  /// Whether ordinary commands of Redis can create the value.
+  package var isDivisible: Bool { header?.kind != .json && header?.kind != .bloomFilter }
 
   /// The fields, if the value is a hash whose fields expire. Redis can't read such a dump.
   package var expiringFields: [RDBItem]? { ExpiringHashDump.fields(in: dump) }
 }
 
 extension KeyValueMachine {
+  /// Returns a key's value as JSON text, whatever the users may read.
+  package func json(of key: SavedKey) -> Bytes? {
+    if case .value(let text) = answer(.get(namespace: key.namespace, key: key.name)) { text } else { nil }
+  }
+
   /// Visits the keys that haven't expired, in the order of their namespaces. No limit on work applies.
   package func visitKeys(in only: Bytes?, matching pattern: GlobPattern?, _ visit: (SavedKey) throws -> Void)
     throws
@@ -26,18 +35,18 @@ extension KeyValueMachine {
     var (lower, view) = (prefix, keyspace)
     view.rules = keyspace.rules.forReads
     while true {
-      var page: [(stored: Bytes, expiry: UInt64?)] = []
+      var page: [(stored: Bytes, header: StoredValue.Header?)] = []
       keyspace.backend.scan(from: lower, to: prefix.afterAllWithPrefix, upTo: StoredValue.headRange.count) {
-        page.append(($0, StoredValue.Header($1.bytes)?.expiry))
+        page.append(($0, StoredValue.Header($1.bytes)))
         return page.count < 1_024
       }
       guard let last = page.last else { return }
       lower = last.stored + [0]
-      for (stored, expiry) in page {
+      for (stored, header) in page {
         guard let (namespace, key) = KeyLayout.split(stored), pattern?.matches(key) ?? true else { continue }
-        view.meter = .unlimited
+        view.meter = .offline
         switch CommandInterpreter.execute([Bytes("DUMP".utf8), key], namespace: namespace, on: &view) {
-        case .bulk(let dump): try visit(SavedKey(namespace: namespace, name: key, expiry: expiry, dump: dump))
+        case .bulk(let dump): try visit(SavedKey(namespace: namespace, name: key, header: header, dump: dump))
         case .null: break
         case let reply: throw CommandError("\(RDBKey(key, in: 0).quoted) cannot be read: \(reply)")
         }

@@ -62,6 +62,10 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// A meter that counts and rejects nothing, for entries that were written without this limit.
   static var unlimited: WorkMeter { WorkMeter(limits: .none) }
+  /// A meter for an operator's own process, which reads values of any size.
+  static var offline: WorkMeter {
+    WorkMeter(limits: Limits(countsWork: false, units: 1 << 60, replyBytes: 1 << 60, answerBytes: .max))
+  }
 
   let limits: Limits
   private(set) var units = 0

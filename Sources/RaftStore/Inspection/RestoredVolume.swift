@@ -28,7 +28,14 @@ package enum RestoredVolume {
       let options = VolumeOptions(path: path)
       var store = if let open { try open(options) } else { try Volume.open(options, keepsState: true) }
       guard try store.recover() == nil, let state = try store.newState() else { throw .notEmpty }
-      let level = try fill(state)
+      let level: UInt8
+      do throws(StoreError) { level = try fill(state) } catch {
+        // The folder was empty, and is still locked. This lets the operator try another moment in it.
+        for name in (try? VolumeFolder.names(in: path)) ?? [] where name != "lost+found" {
+          VolumeFolder.removeTree("\(path)/\(name)")
+        }
+        throw error
+      }
       let configuration = try configuration(of: identity, at: last(), level: level, version: version())
       try state.flush()
       try store.setIdentity(identity)

@@ -213,7 +213,7 @@ package final class VolumeFolder: @unchecked Sendable {
   }
 
   /// Returns the names of the items in a folder, sorted.
-  package static func names(in path: String) throws(StoreError) -> [String] {
+  static func names(in path: String) throws(StoreError) -> [String] {
     guard let folder = opendir(path) else { throw .failed("the folder \(path) cannot be read: \(reason)") }
     defer { closedir(folder) }
     var names: [String] = []
@@ -232,6 +232,13 @@ package final class VolumeFolder: @unchecked Sendable {
       throw .failed("the file \(path)/\(name) cannot be removed: \(reason)")
     }
     guard rmdir(path) == 0 else { throw .failed("the folder \(path) cannot be removed: \(reason)") }
+  }
+
+  /// Removes a file, or a folder with all that it holds, as far as possible.
+  package static func removeTree(_ path: String) {
+    guard unlink(path) != 0 else { return }
+    for name in (try? names(in: path)) ?? [] { removeTree("\(path)/\(name)") }
+    rmdir(path)
   }
 
   /// Makes the names in a folder durable.

@@ -40,6 +40,9 @@ struct BackupView: Sendable, Hashable {
   var running: Running?
   /// Whether the schedule waits for `backup now`, as after a restore.
   var isPaused: Bool
+  /// The stored log, and the backups that outlast their rotation, as the reply has them.
+  var log: JSONValue
+  var kept: [JSONValue]
 
   /// Parses an answer; nil if it isn't that of a node.
   init?(_ reply: NodeReply) {
@@ -50,6 +53,8 @@ struct BackupView: Sendable, Hashable {
     guard let now = number("now") else { return nil }
     self.now = now
     place = text("to")
+    log = reply.fields["data"]?["log"] ?? .null
+    kept = reply.fields["data"]?["kept"]?.elements ?? []
     interval = (number("every") ?? 0) * 1_000
     copies = number("copies") ?? 0
     next = number("next")
@@ -99,7 +104,7 @@ struct BackupView: Sendable, Hashable {
       let time = isFailing ? min(next, (failure?.time ?? 0) + BackupState.retryMilliseconds) : next
       lines.append("next       \(time > now ? "in \(Words.time(time - now))" : "now")")
     }
-    return lines.joined(separator: "\n")
+    return (lines + linesOfLog).joined(separator: "\n")
   }
 }
 

@@ -6,7 +6,7 @@ extension ClusterReport {
   /// The problems that these checks found.
   var troublesOfChecks: [Trouble] {
     views.compactMap(troubleOfDisk) + views.compactMap(troubleOfData) + views.compactMap(troubleOfLag)
-      + troublesOfClocks + troublesOfStores + troublesOfVersions + troublesOfBackups
+      + troublesOfClocks + troublesOfStores + troublesOfVersions + troublesOfBackups + troublesOfStoredLog
   }
 
   /// The checks that couldn't run, with the reason.

@@ -11,7 +11,7 @@ extension DescribedProgram {
     [
       StatusCommand.self, MemberCommand.self, TransferCommand.self, GetCommand.self, PutCommand.self,
       DeleteCommand.self, ScanCommand.self, UserCommand.self, SnapshotCommand.self, BackupCommand.self,
-      ImportCommand.self, ExportCommand.self,
+      HistoryCommand.self, ImportCommand.self, ExportCommand.self,
       ConfigCommand.self, VerifyCommand.self, CheckCommand.self, RecoverCommand.self, ClusterKeyCommand.self,
       BenchCommand.self,
       ManualCommand<Self>.self, CompletionsCommand<Self>.self,

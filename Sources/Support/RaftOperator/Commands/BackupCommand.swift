@@ -17,7 +17,8 @@ struct BackupCommand: ParsableCommand {
       The nodes read credentials for buckets from their environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_PROFILE, \
       AWS_REGION. To use a server other than Amazon's, set AWS_ENDPOINT_URL_S3.
       """,
-    subcommands: [Show.self, Schedule.self, Now.self, List.self, Test.self], defaultSubcommand: Show.self)
+    subcommands: [Show.self, Schedule.self, Now.self, List.self, Dismiss.self, Test.self],
+    defaultSubcommand: Show.self)
 
   struct Show: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "Show the schedule and its results.")
@@ -46,12 +47,18 @@ struct BackupCommand: ParsableCommand {
     var every = "1h"
     @Option("The number of backups to keep; 3 to 10000.", valueName: "count", read: Quantity.count)
     var keep = 48
+    @Option(
+      help: ArgumentHelp(
+        "How far the stored log may lag behind: 1s to 1h, or off to store none. (default: 1m)",
+        valueName: "time"))
+    var logLag: String?
     @Argument(help: "s3://BUCKET/PREFIX, file:///FOLDER for a folder that all nodes share, or off.")
     var place: String
 
     func validate() throws {
       guard TypedText.word(place) != "off" else { return }
       do { _ = try BackupAddress(place) } catch { throw ValidationError("\(error)") }
+      _ = try lagSeconds()
       let allowed = BackupState.Schedule.keepAllowed
       guard let count = UInt64(exactly: keep), allowed.contains(count) else {
         throw ValidationError(
@@ -61,6 +68,15 @@ struct BackupCommand: ParsableCommand {
         throw ValidationError(
           "--every is '\(every)'; it must be 1m to 366d, with a unit, as in 90min or 1h30m")
       }
+    }
+
+    private func lagSeconds() throws(UsageError) -> UInt64? {
+      guard let logLag else { return nil }
+      if TypedText.word(logLag) == "off" { return 0 }
+      guard let time = try? Quantity.milliseconds(logLag, plain: nil), time >= 1_000,
+        BackupState.Schedule.logSecondsAllowed.contains(UInt64(time / 1_000))
+      else { throw UsageError("--log-lag is '\(logLag)'; it must be 1s to 1h, with a unit, or off") }
+      return UInt64(time / 1_000)
     }
 
     /// Reads a time with a unit. A plain number could mean seconds as well as minutes or hours.
@@ -78,6 +94,7 @@ struct BackupCommand: ParsableCommand {
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", Self.seconds(every) ?? 0)
       request.add("copies", UInt64(keep))
+      if let lag = try lagSeconds() { request.add("lag", lag) }
       node.show(
         try node.ask(request),
         "backing up to \(place) now, and every \(every), keeping the last \(keep); see raftnode backup")
@@ -132,6 +149,23 @@ struct BackupCommand: ParsableCommand {
     }
   }
 
+  struct Dismiss: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Stop keeping the backups from before the data shrank.")
+
+    @OptionGroup var node: NodeOptions
+
+    func perform() throws {
+      let state = try node.ask(NodeRequest("backup"))
+      guard BackupView(state)?.kept.isEmpty == false else {
+        return node.show(state, "no backup is being kept")
+      }
+      node.show(
+        try node.ask(NodeRequest("backup", [("action", "dismiss")])),
+        "the kept backups now rotate like the others")
+    }
+  }
+
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(
       abstract: "List the backups in a bucket or folder, newest last.",
@@ -143,15 +177,25 @@ struct BackupCommand: ParsableCommand {
     @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER.") var place: String
     @Flag(help: "Print a JSON object.") var json = false
     @Flag(help: "Print the time of each backup before its address.") var times = false
+    @Flag(help: "Print the size of each backup before its address. On a terminal, this is the default.")
+    var sizes = false
 
     func perform() throws {
       do throws(BackupError) {
         let address = try BackupAddress(place)
-        let backups = try address.backups().map { (address: "\(address)/\($0.name)", time: $0.backup.time) }
+        let (found, store) = (try address.backups(), try address.open())
+        let (addresses, dates) = (found.map { "\(address)/\($0.name)" }, found.map(\.backup.time))
+        // Scripts read one address from each line.
+        let hasSizes = sizes || json || isatty(STDOUT_FILENO) == 1
+        var bytes: [UInt64] = []
+        for backup in found where hasSizes { bytes.append(try store.length(of: backup.name) ?? 0) }
         guard !json else {
-          return print(JSONLine.text(["backups": backups.map(\.address), "times": backups.map(\.time)]))
+          return print(JSONLine.text(["backups": addresses, "times": dates, "bytes": bytes]))
         }
-        for backup in backups { print(times ? "\(backup.time)  \(backup.address)" : backup.address) }
+        for place in found.indices {
+          let size = hasSizes ? Words.bytes(bytes[place]).padded(to: 11) : ""
+          print("\(times ? dates[place] + "  " : "")\(size)\(addresses[place])")
+        }
       } catch {
         throw NodeError(error, at: place)
       }

@@ -49,19 +49,24 @@ struct SnapshotCommand: ParsableCommand {
     @Option(help: ArgumentHelp("The address of the new node.", valueName: "host:port"))
     var ip: String
 
+    @OptionGroup var moment: MomentOptions
+
     @Flag(help: "Print the result as a JSON object.")
     var json = false
 
     func perform() throws {
       let address = try NodeAddresses.endpoint(ip, of: "--ip").description
-      let copy = try FetchedBackup(source, beside: volume)
-      defer { copy.remove() }
-      let file = copy.file
+      let past = try PastState(source, at: moment, beside: volume)
+      defer { past.copy.remove() }
+      let file = past.copy.file
       let identity = NodeIdentity(foundingAt: address)
       // This detects a damaged file before there is a directory.
       let head = try SnapshotCommand.verified(file)
       let saved = try SavedSnapshot(file: file)
-      if let place = try fill(from: saved, identity) {
+      let paused = try past.withSnapshot { try fill(from: $0, identity) }
+      past.tellMoment()
+      let index = past.replay?.reached.index
+      if let place = paused {
         let resume = Words.command("raftnode", "backup", "now", "--ip", address)
         StandardError.write("raftnode: backups to \(place) are paused; to resume them: \(resume)")
       }
@@ -74,7 +79,8 @@ struct SnapshotCommand: ParsableCommand {
       guard !json else {
         return print(
           JSONLine.text([
-            "volume": volume, "index": head.last.index.rawValue, "keys": report.stateKeys, "addr": address,
+            "volume": volume, "index": index ?? head.last.index.rawValue, "keys": report.stateKeys,
+            "addr": address,
             "id": "\(identity.node)", "cluster": identity.cluster.map { "\($0)" } ?? "",
           ]))
       }
@@ -82,7 +88,7 @@ struct SnapshotCommand: ParsableCommand {
         saved.label == nil ? "\(report.stateKeys) records" : "the state of a program's own machine"
       print(
         """
-        done: \(volume) holds \(content), up to entry \(head.last), for cluster \
+        done: \(volume) holds \(content), up to entry \(index.map { "\($0)" } ?? "\(head.last)"), for cluster \
         \(identity.cluster.map { "\($0)" } ?? "")
         \(StartAdvice.text(address: address, for: report))
         """)
@@ -92,6 +98,11 @@ struct SnapshotCommand: ParsableCommand {
     private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeRefusal) -> String? {
       guard let label = saved.label else {
         return try saved.restore(KeyValueMachine(), into: volume, as: identity)?.place
+      }
+      guard saved.replay == nil else {
+        throw .unfit(
+          "\(source) is of a program's own machine, so only that program can replay its log; "
+            + "let it call Replica.restore with the place and the moment")
       }
       guard !label.keepsState else {
         throw .unfit(

@@ -7,7 +7,7 @@ import RaftSystem
 
 struct ImportCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
-    commandName: "import", abstract: "Copy the data of Redis or Valkey, from a file or a running server.",
+    commandName: "import", abstract: "Copy keys from a backup, or from a file or server of Redis or Valkey.",
     discussion: """
       Each key replaces one of the same name, so you can repeat an import that was interrupted. \
       The command names the keys that it can't take, and then ends with status 1.
@@ -15,7 +15,7 @@ struct ImportCommand: OperatorCommand {
 
   @Argument(
     help: ArgumentHelp(
-      "An RDB file, - for standard input, or redis://[[USER]:PASSWORD@]HOST[:PORT]; rediss:// for TLS. "
+      "A snapshot file, a backup place, an RDB file, - for standard input, or redis://[[USER]:PASSWORD@]HOST[:PORT]; rediss:// for TLS. "
         + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
     transform: TypedText.path)
   var source: String
@@ -39,9 +39,12 @@ struct ImportCommand: OperatorCommand {
     completion: .file(), transform: TypedText.path)
   var sourceCertificate: String?
 
+  @OptionGroup var backup: BackupImport
   @OptionGroup var node: NodeOptions
 
   func validate() throws {
+    let hasRedisOptions = follow || flush || sourceAuthority ?? sourceCertificate != nil
+    if try backup.check(source, hasRedisOptions: hasRedisOptions) { return }
     let server = try RedisSource(source)
     guard server != nil || !follow else { throw UsageError("--follow needs a server: redis://HOST:PORT") }
     guard server?.isEncrypted == true || sourceAuthority ?? sourceCertificate == nil else {
@@ -50,6 +53,7 @@ struct ImportCommand: OperatorCommand {
   }
 
   func perform() throws {
+    if BackupImport.takes(source) { return try backup.perform(from: source, into: node) }
     let line = ProgressLine()
     defer { line.end() }
     var server = try RedisSource(source)

@@ -76,6 +76,9 @@ final class ImportTarget {
     throw errors.count == 1 ? errors[0] : NodeError.nobody(errors)
   }
 
+  /// A connection for a caller that sends nothing through the target itself.
+  var firstLink: RedisLink { lanes[0].link }
+
   /// Returns the leader's address, if it answers. A follower would have to forward all data to it.
   ///
   /// The node must have been reached at its own address. Counter-example: it is behind a tunnel, and its leader's

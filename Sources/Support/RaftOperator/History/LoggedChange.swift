@@ -1,0 +1,116 @@
+import RaftBackup
+import RaftCore
+import RaftKV
+import RaftRDB
+import RaftServer
+
+/// A line of `raftnode history`.
+struct LoggedChange {
+  enum Subject {
+    case key(Bytes, namespace: Bytes)
+    /// All keys of a namespace, or of all namespaces.
+    case keys(namespace: Bytes?)
+    /// A user or a setting.
+    case other(Bytes)
+  }
+
+  let context: ApplyContext
+  let user: Bytes?
+  let command: String
+  /// The command of the script that made the change, if one did.
+  var script: String?
+  let subject: Subject
+
+  /// Returns the changes that a command has just made. They come from the machine, so they include those of scripts,
+  /// and none of a command that failed.
+  static func all(of applied: AppliedCommand<KeyValueCommand, KeyValueOutcome>, in machine: KeyValueMachine)
+    -> [Self]
+  {
+    var (command, user) = (applied.command, Bytes?.none)
+    if case .by(let login, let inner) = command { (command, user) = (inner, login.user) }
+    func other(_ name: String, _ subject: Bytes) -> Self {
+      Self(context: applied.context, user: user, command: name, subject: .other(subject))
+    }
+    var (changes, infos) = ([Self](), [CommandInfo]())
+    switch (command, applied.outcome) {
+    case (.users(let list), .made):
+      changes = list.map { other($0.user == nil ? "deluser" : "setuser", $0.name) }
+    case (.run(let calls, _), .replies(let replies)):
+      infos = calls.compactMap(\.info)
+      // The marks of a transaction come first, and have no reply.
+      for (call, reply) in zip(calls.suffix(replies.count), replies) where call.isReserved && reply == .ok {
+        changes += call.changedSettings.map { other("config", Bytes($0.name.utf8)) }
+      }
+    default: break
+    }
+    guard case .changed(let events?, _) = machine.read(.changed(from: applied.revision)) else {
+      return changes
+    }
+    let script = infos.first(where: \.isScript)?.name
+    let names = script == nil ? [] : Set(infos.map(\.name))
+    for event in events {
+      let (name, isExpiry) = (name(of: event), event.content == .expired)
+      let subject: Subject =
+        event.content == .cleared
+        ? .keys(namespace: event.namespace) : .key(event.key, namespace: event.namespace ?? [])
+      changes.append(
+        Self(
+          context: applied.context, user: isExpiry ? nil : user, command: name,
+          script: isExpiry || names.contains(name) ? nil : script, subject: subject))
+    }
+    return changes
+  }
+
+  private static func name(of event: KeyEvent) -> String {
+    if event.content == .expired { return "expired" }
+    if event.command.isEmpty { return event.content == .deleted ? "delete" : "put" }
+    return String(event.command.prefix { $0 != "|" })
+  }
+
+  private var time: String { CalendarTime.text(milliseconds: context.time) }
+
+  /// Returns a name as one word that a terminal can't take for anything else.
+  static func word(_ name: Bytes) -> String {
+    let isPlain = !name.isEmpty && name.allSatisfy { (0x21..<0x7F).contains($0) && $0 != 0x22 }
+    return isPlain ? String(decoding: name, as: UTF8.self) : RDBKey(name, in: 0).quoted
+  }
+
+  static let heading = row(["TIME", "REVISION", "USER", "COMMAND", "NAMESPACE", "KEY"])
+
+  private static func row(_ cells: [String]) -> String {
+    zip(cells, [24, 14, 8, 10, 9, 0]).map { $0 + String(repeating: " ", count: max($1 - $0.count, 0)) }
+      .joined(separator: "  ")
+  }
+
+  var text: String {
+    let place: [String] =
+      switch subject {
+      case .key(let key, let namespace): [Self.word(namespace), Self.word(key)]
+      case .keys(let namespace): [namespace.map(Self.word) ?? "(all)", "(all keys)"]
+      case .other(let name): ["-", Self.word(name)]
+      }
+    let name = script.map { "\($0):\(command)" } ?? command
+    return Self.row([time, "\(context.revision)", user.map(Self.word) ?? "-", name] + place)
+  }
+
+  /// Returns a name in JSON. One that isn't text is in base64, as in scans.
+  static func json(_ name: Bytes?) -> JSONValue {
+    guard let name else { return .null }
+    return String(validating: name, as: UTF8.self)?.json
+      ?? JSONValue(["base64": String(decoding: name.base64, as: UTF8.self)])
+  }
+
+  var json: String {
+    var fields: [String: any JSONConvertible] = [
+      "time": time, "revision": context.revision, "user": Self.json(user), "command": command,
+      "script": script.json,
+    ]
+    switch subject {
+    case .key(let key, let namespace):
+      (fields["namespace"], fields["key"]) = (Self.json(namespace), Self.json(key))
+    case .keys(let namespace): (fields["namespace"], fields["key"]) = (Self.json(namespace), JSONValue.null)
+    case .other(let name): fields["name"] = Self.json(name)
+    }
+    return JSONLine.text(fields)
+  }
+}

@@ -1,0 +1,25 @@
+import Testing
+
+@testable import RaftOperator
+
+@Suite("Moments as people type them")
+struct TypedTimeTests {
+  @Test("a time has one meaning, or is refused")
+  func times() {
+    // 2026-03-01T12:00:00Z
+    let now = 1_772_366_400_000
+    let cases: [(String, Int?)] = [
+      ("2026-03-01T12:00:00.042Z", 42), ("2026-03-01 13:00+01:00", 0), ("2026-3-1 6:30 -0530", 0),
+      ("11:59:30 UTC", -30_000), ("13:00z", -82_800_000), ("Yesterday 12pm utc", -86_400_000),
+      ("today 1:00 pm UTC+2", -3_600_000), ("10m ago", -600_000), ("2 hours ago", -7_200_000),
+      ("1772366401", 1_000),
+      ("", nil), ("14", nil), ("24:00", nil), ("12:60", nil), ("2026-02-30 12:00Z", nil), ("12:00 CET", nil),
+      ("12:00+", nil), ("10 ago", nil), ("1960-01-01", nil), ("2026-99999999999-1", nil),
+      ("62604800000000", nil),
+    ]
+    for (text, offset) in cases {
+      let time = try? TypedTime.milliseconds(text, of: "--at", now: UInt64(now))
+      #expect(time.map { Int($0) - now } == offset, "\(text)")
+    }
+  }
+}
