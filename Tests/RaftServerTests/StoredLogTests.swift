@@ -65,10 +65,10 @@ struct StoredLogTests {
   }
 
   @Test("a Codable machine returns to the state that it had")
-  func moments() async throws { try await restore(moments: 2, at: "127.0.0.1:27871") }
+  func moments() async throws { try await restore(moments: 2, at: "127.0.0.1:27941") }
 
   @Test("a Codable machine returns to each of a hundred states")
-  func momentsLongTest() async throws { try await restore(moments: 100, at: "127.0.0.1:27872") }
+  func momentsLongTest() async throws { try await restore(moments: 100, at: "127.0.0.1:27942") }
 
   @Test("the last backup before the data shrank by half is kept for a week")
   func kept() throws {

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftRDB
 import RaftServer
+import RaftStore
 
 // What operators read from a machine that was rebuilt from a backup, outside of any cluster.
 

@@ -49,7 +49,7 @@ struct LoggedChange {
     let script = infos.first(where: \.isScript)?.name
     let names = script == nil ? [] : Set(infos.map(\.name))
     for event in events {
-      let (name, isExpiry) = (name(of: event), event.content == .expired)
+      let (name, isExpiry) = (Self.name(of: event), event.content == .expired)
       let subject: Subject =
         event.content == .cleared
         ? .keys(namespace: event.namespace) : .key(event.key, namespace: event.namespace ?? [])
