@@ -185,10 +185,10 @@ def damage(options: argparse.Namespace) -> None:
 
 def outage(options: argparse.Namespace) -> None:
     """A short outage of the place leaves no gap. After a long one, a new span begins."""
-    with Cluster(options.executable, 1, store="memory", arguments=["--log-bytes-max", "4MB"]) as cluster:
+    with Cluster(options.executable, 1, store="memory", arguments=["--log-bytes-max", "16MB"]) as cluster:
         place = Place(cluster)
         place.schedule("--log-lag", "1s")
-        for count in (1, 60):
+        for count in (1, 200):
             away = place.folder.rename(cluster.folder / "away")
             with cluster.nodes[0].redis() as client:
                 for _ in range(count):
@@ -211,6 +211,7 @@ def rotation(options: argparse.Namespace) -> None:
         place = Place(cluster)
         client.insist("SET", "early", bytes(100_000))
         place.schedule("--keep", "3", "--log-lag", "1s")
+        place.run("snapshot", "save", cluster.folder / "saved")
         client.insist("SET", "late", 1)
         client.insist("FLUSHALL")
         place.await_stored()
@@ -220,7 +221,8 @@ def rotation(options: argparse.Namespace) -> None:
         expect(len(sizes) == 4 and sizes[0] > 100_000, sizes)
         expect("the data shrank" in place.run("status", status=1).stdout, "status misses the kept backup")
         flush = json.loads(place.run("history", place.address, "late", "--command", "FLUSHALL", "--json").stdout)
-        place.run("import", place.address, "--before", flush["revision"])
+        place.run("import", cluster.folder / "saved")
+        place.run("import", place.address, "--before", flush["revision"], "--namespace", 0, "--match", "la*")
         expect(client.insist("EXISTS", "early", "late").text == b"2", "the keys are not back")
         first = place.pieces()[0]
         place.run("backup", "dismiss")

@@ -55,7 +55,8 @@ extension EndToEnd {
         }
 
         let facts = try BackupFacts(of: node)
-        #expect(try store.objects() == [name: facts.last?["bytes"] as? Int ?? 0])
+        let backups = try store.objects().filter { !$0.key.hasSuffix(".log") }
+        #expect(backups == [name: facts.last?["bytes"] as? Int ?? 0])
         #expect(facts.failures == 0, "\(facts.failure ?? "")")
         let values = try BackupTests.restore("s3://default", keys: Self.keys, environment: store.environment)
         for (key, value) in zip(Self.keys, values) { #expect(value == Self.value(of: key), "\(key) differs") }

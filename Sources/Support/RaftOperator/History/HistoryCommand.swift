@@ -65,7 +65,8 @@ struct HistoryCommand: OperatorCommand {
       do {
         try past.examine(observe: observe) { _ in }
         fflush(nil)
-        StandardError.write("raftnode: \(count) changes; searched from \(first) to \(replay.reachedText)")
+        let span = start > replay.reached.time ? "the stored log ends at" : "searched from \(first) to"
+        StandardError.write("raftnode: \(count) changes; \(span) \(replay.reachedText)")
       } catch  where replay.failure?.code == StoredLog.gapCode {
         fflush(nil)
         StandardError.write("raftnode: \(error)")
