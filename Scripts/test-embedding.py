@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from harness.cluster import eventually, free_ports
+from harness.operating import operate
 
 ROOT = Path(__file__).resolve().parent.parent
 VERSION = "0.4.0"
@@ -97,14 +98,6 @@ def fetch(place: str, data: bytes | None = None) -> str:
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with direct.open(f"http://{place}", data, timeout=30) as response:
         return str(response.read(), "utf-8")
-
-
-def operate(*words: object) -> subprocess.CompletedProcess[str]:
-    """Runs a command of the debug build, which must succeed."""
-    command = [str(word) for word in (ROOT / ".build/debug/raftnode", *words)]
-    result = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
-    expect(result.returncode == 0, f"{' '.join(command)}: status {result.returncode}\n{result.stdout}{result.stderr}")
-    return result
 
 
 class Server:
@@ -183,7 +176,7 @@ def await_health(servers: list[Server]) -> None:
 
 def check_monitoring(servers: list[Server]) -> None:
     expect("<title>raftnode</title>" in fetch(f"{servers[0].address}/"), "there is no status page")
-    shown = set(re.findall(r"raftnode_\w+", (ROOT / "Docs/operating/grafana.json").read_text()))
+    shown = set(re.findall(r"(?:raftnode|process)_\w+", (ROOT / "Docs/operating/grafana.json").read_text()))
     wanted = {name for name in shown if not ABSENT_METRICS.fullmatch(name)}
 
     def served() -> set[str]:
@@ -199,6 +192,7 @@ def check_operations(servers: list[Server], texts: list[str], backups: Path) -> 
     backups.mkdir()
     operate("backup", "schedule", backups.as_uri(), *ip)
     eventually("the first backup is complete", lambda: first.health()["backup"]["last"])
+    eventually("a server logs it", lambda: any("is complete, with" in server.log.read_text() for server in servers))
 
     last.lose_disk()
     last.start()
@@ -264,6 +258,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     os.environ.pop("CI", None)
     os.environ.pop("RAFT_STRICT", None)
+    os.environ["WHOLE_MODULES"] = "1"
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
         folder = Path(name)

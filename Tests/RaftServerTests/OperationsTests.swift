@@ -59,13 +59,15 @@ final class OperationsTests: Sendable {
     var replica = try await start(machine, at: address, in: "old")
     _ = try await replica.propose(true)
     try await replica.scheduleBackups(schedule)
-    while try await replica.backups().success == nil { try await Task.sleep(for: .milliseconds(20)) }
+    _ = await replica.checkNotices.first { $0.kind == .backup && $0.description.contains("is complete") }
     let before = try await replica.backups()
     await replica.stop()
 
     replica = try await start(machine, at: address, in: "old")
     let (after, count) = (try await replica.backups(), try await replica.propose(true))
-    #expect(after == before && count == 2, "the schedule survives, and never reaches the machine")
+    #expect(
+      after.schedule == before.schedule && after.success == before.success && count == 2,
+      "the schedule survives, and never reaches the machine")
     try await replica.saveSnapshot(to: "\(folder)/saved")
     await replica.stop()
     #expect(try SavedSnapshot(file: "\(folder)/saved").label?.version == 2)
@@ -77,17 +79,50 @@ final class OperationsTests: Sendable {
       #expect(found == count && backups.isPaused && backups.schedule == schedule)
       await replica.stop()
     }
+
+    // `raftnode snapshot restore` lacks the machine's code. The second start must not go back to the snapshot.
+    _ = try SavedSnapshot(file: "\(folder)/saved").restore(
+      UnknownMachine(), into: "\(folder)/blind", as: NodeIdentity(foundingAt: address))
+    for count in 3...4 {
+      replica = try await start(machine, at: address, in: "blind")
+      let (backups, found) = (try await replica.backups(), try await replica.propose(true))
+      #expect(found == count && backups.isPaused)
+      await replica.stop()
+    }
   }
 
   @Test("a machine that starts from snapshots is backed up and restored")
-  func snapshots() async throws { try await backUpAndRestore(Tally<Void>(), at: "127.0.0.1:27841") }
+  func snapshots() async throws { try await backUpAndRestore(Tally<Void>(), at: "127.0.0.1:27871") }
 
   @Test("a machine that stores its state is backed up and restored")
-  func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: "127.0.0.1:27842") }
+  func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: "127.0.0.1:27872") }
+
+  @Test("a machine that stores its state replays the stored log")
+  func replay() async throws {
+    let (machine, address) = (Tally<MachineState>(), "127.0.0.1:27943")
+    var (replica, schedule) = (try await start(machine, at: address, in: "old"), self.schedule)
+    schedule.logSeconds = 1
+    try await replica.scheduleBackups(schedule)
+    while try await replica.backups().storedSpan?.from ?? 0 == 0 {
+      try await Task.sleep(for: .milliseconds(20))
+    }
+    _ = try await replica.propose(true)
+    let end = await replica.status().commitIndex.rawValue
+    // This makes a piece due, also if the entry at the end is only a report.
+    _ = try await replica.propose(true)
+    while try await replica.backups().storedSpan?.stored ?? 0 < end {
+      try await Task.sleep(for: .milliseconds(20))
+    }
+    await replica.stop()
+    try await Replica.restore(machine, from: schedule.place, to: .latest, into: "\(folder)/new", at: address)
+    replica = try await start(machine, at: address, in: "new")
+    #expect(try await replica.read(()) >= 1, "the backup alone has no command")
+    await replica.stop()
+  }
 
   @Test("a cluster at level 6 refuses a schedule, and the chunks of its held snapshot can be restored")
   func heldLevel() async throws {
-    let (machine, address) = (Tally<Void>(), "127.0.0.1:27843")
+    let (machine, address) = (Tally<Void>(), "127.0.0.1:27873")
     let replica = try await start(machine, at: address, heldLevel: 6)
     await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) {
       try await replica.scheduleBackups(self.schedule)
@@ -115,7 +150,7 @@ final class OperationsTests: Sendable {
 
   @Test("each request needs its rights, and a wrong one gets its reason")
   func requests() async throws {
-    let replica = try await start(Tally<Void>(), at: "127.0.0.1:27844")
+    let replica = try await start(Tally<Void>(), at: "127.0.0.1:27874")
     let cases: [(fields: String, needs: OperatorRights, reply: String)] = [
       (#""status""#, .watching, #""role":"leader""#), (#""backup""#, .watching, #""to":null"#),
       (#""backup","action":"now""#, .managing, "there is no schedule"),

@@ -45,9 +45,9 @@ struct StoredLogTests {
         for try await digest in group { digests.append(digest) }
       }
     }
+    let end = await replica.status().commitIndex.rawValue
     await replica.stop()
     replica = try await start("old")
-    let end = await replica.status().commitIndex.rawValue
     try await replica.scheduleBackups(schedule)
     while try await replica.backups().storedSpan?.stored ?? 0 < end {
       try await Task.sleep(for: .milliseconds(20))

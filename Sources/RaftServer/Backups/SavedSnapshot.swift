@@ -64,22 +64,41 @@ package struct SavedSnapshot {
   package func restore<Machine: StateMachine>(
     _ machine: Machine, into folder: String, as identity: NodeIdentity
   ) throws(VolumeRefusal) -> BackupState.Schedule? {
+    let version =
+      label?.version ?? (Machine.version > 1 && hasMachineVersions ? UInt32(clamping: Machine.version) : 1)
     var paused: BackupState.Schedule?
-    guard Machine.self is any StoredStateMachine.Type else {
-      var applier: Applier<Machine>
+    func save<Other: StateMachine>(_ machine: Other, isPacked: Bool) throws(VolumeRefusal) {
+      var applier: Applier<Other>
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
       try RestoredVolume.make(
-        at: folder, last: applier.last, identity, level: applier.level, version: applier.version
+        at: folder, last: applier.last, identity, level: applier.level,
+        version: max(version, applier.version), isPacked: isPacked
       ) {
         draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
       }
+    }
+    guard Machine.self is any StoredStateMachine.Type else {
+      try save(machine, isPacked: label?.keepsState == true)
+      return paused
+    }
+    // Only the machine itself can replay entries.
+    guard Machine.knownBackups != nil || replay != nil else {
+      // Counter-example to filling the state directly: the machine fails and rolls back, and the folder starts as a new,
+      // empty node.
+      try save(UnknownMachine(), isPacked: true)
+      do throws(StoreError) {
+        _ = try ReplicaStore.openVolume(
+          VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))
+      } catch { throw .unfit("\(error)") }
       return paused
     }
     var end = (last: last, version: UInt32(1))
     try RestoredVolume.make(
       at: folder, last: end.last, identity, version: end.version,
-      open: { options throws(StoreError) in try ReplicaStore.openVolume(options, for: Machine.self) },
+      open: { options throws(StoreError) in
+        try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
+      },
       { state throws(StoreError) in
         var applier = try load(machine, in: state)
         paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
@@ -95,11 +114,17 @@ package struct SavedSnapshot {
   package func examine<Machine: StateMachine>(
     _ machine: Machine, in folder: String, observe: Observer<Machine>?, _ body: (Machine) throws -> Void
   ) throws {
-    var store = try ReplicaStore.openVolume(VolumeOptions(path: folder), for: Machine.self)
+    var store = try ReplicaStore.openVolume(
+      VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))
     defer { withExtendedLifetime(store) {} }
     guard try store.recover() == nil, let state = try store.newState() else { throw StoreError.notEmpty }
     try body(try load(machine, in: state, observe: observe).machine)
     if let failure = state.failure { throw failure }
+  }
+
+  /// Whether the feature level, with which a snapshot without a label begins, knows versions of machines.
+  private var hasMachineVersions: Bool {
+    ((try? open()()?.first) ?? 0) & 0x3F >= FeatureLevel.ofMachineVersions
   }
 
   private func load<Machine>(_ machine: Machine, in state: MachineState?, observe: Observer<Machine>? = nil)
