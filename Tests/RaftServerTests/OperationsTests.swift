@@ -65,7 +65,9 @@ final class OperationsTests: Sendable {
 
     replica = try await start(machine, at: address, in: "old")
     let (after, count) = (try await replica.backups(), try await replica.propose(true))
-    #expect(after == before && count == 2, "the schedule survives, and never reaches the machine")
+    #expect(
+      after.schedule == before.schedule && after.success == before.success && count == 2,
+      "the schedule survives, and never reaches the machine")
     try await replica.saveSnapshot(to: "\(folder)/saved")
     await replica.stop()
     #expect(try SavedSnapshot(file: "\(folder)/saved").label?.version == 2)
@@ -94,6 +96,29 @@ final class OperationsTests: Sendable {
 
   @Test("a machine that stores its state is backed up and restored")
   func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: "127.0.0.1:27872") }
+
+  @Test("a machine that stores its state replays the stored log")
+  func replay() async throws {
+    let (machine, address) = (Tally<MachineState>(), "127.0.0.1:27943")
+    var (replica, schedule) = (try await start(machine, at: address, in: "old"), self.schedule)
+    schedule.logSeconds = 1
+    try await replica.scheduleBackups(schedule)
+    while try await replica.backups().storedSpan?.from ?? 0 == 0 {
+      try await Task.sleep(for: .milliseconds(20))
+    }
+    _ = try await replica.propose(true)
+    let end = await replica.status().commitIndex.rawValue
+    // This makes a piece due, also if the entry at the end is only a report.
+    _ = try await replica.propose(true)
+    while try await replica.backups().storedSpan?.stored ?? 0 < end {
+      try await Task.sleep(for: .milliseconds(20))
+    }
+    await replica.stop()
+    try await Replica.restore(machine, from: schedule.place, to: .latest, into: "\(folder)/new", at: address)
+    replica = try await start(machine, at: address, in: "new")
+    #expect(try await replica.read(()) >= 1, "the backup alone has no command")
+    await replica.stop()
+  }
 
   @Test("a cluster at level 6 refuses a schedule, and the chunks of its held snapshot can be restored")
   func heldLevel() async throws {

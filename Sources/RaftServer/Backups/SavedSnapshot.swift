@@ -4,7 +4,15 @@ import RaftStore
 /// A snapshot in a file, from which a new cluster can start.
 package struct SavedSnapshot {
   private typealias Chunks = () throws -> Bytes?
+  /// Sees a machine after a replayed command, and returns whether to go on.
+  package typealias Observer<Machine: StateMachine> = (
+    Machine, AppliedCommand<Machine.Command, Machine.Outcome>
+  ) -> Bool
 
+  /// The entries to apply after the snapshot.
+  package var replay: LogReplay?
+  /// The options of the cluster, whose limits on sessions decide what an entry does.
+  var options = ReplicaOptions()
   /// The label; nil for the key-value machine, and for a state that a program or a repair has copied as it is.
   package let label: SnapshotLabel?
   private let last: EntryID
@@ -64,7 +72,8 @@ package struct SavedSnapshot {
       do throws(StoreError) { applier = try load(machine, in: nil) } catch { throw .unfit("\(error)") }
       paused = applier.backups.pause(in: nil)
       try RestoredVolume.make(
-        at: folder, last: last, identity, level: applier.level, version: version, isPacked: isPacked
+        at: folder, last: applier.last, identity, level: applier.level,
+        version: max(version, applier.version), isPacked: isPacked
       ) {
         draft, configuration throws(StoreError) in try applier.write(to: draft, configuration, reading: nil)
       }
@@ -73,7 +82,8 @@ package struct SavedSnapshot {
       try save(machine, isPacked: label?.keepsState == true)
       return paused
     }
-    guard let ownBackups = Machine.knownBackups else {
+    // Only the machine itself can replay entries.
+    guard Machine.knownBackups != nil || replay != nil else {
       // Counter-example to filling the state directly: the machine fails and rolls back, and the folder starts as a new,
       // empty node.
       try save(UnknownMachine(), isPacked: true)
@@ -83,14 +93,33 @@ package struct SavedSnapshot {
       } catch { throw .unfit("\(error)") }
       return paused
     }
-    try RestoredVolume.make(at: folder, last: last, identity) { state throws(StoreError) in
-      var applier = try load(machine, in: state)
-      paused = ownBackups.pause(state)
-      applier.commit()
-      if let failure = applier.failure { throw failure }
-      return applier.level
-    }
+    var end = (last: last, version: UInt32(1))
+    try RestoredVolume.make(
+      at: folder, last: end.last, identity, version: end.version,
+      open: { options throws(StoreError) in
+        try ReplicaStore.openVolume(options, for: Applier(machine, options: ReplicaOptions()))
+      },
+      { state throws(StoreError) in
+        var applier = try load(machine, in: state)
+        paused = Machine.knownBackups?.pause(state) ?? applier.backups.pause(in: state)
+        applier.commit()
+        if let failure = applier.failure { throw failure }
+        end = (applier.last, applier.version)
+        return applier.level
+      })
     return paused
+  }
+
+  /// Loads a machine that stores its state into a temporary folder, and lends it to `body`.
+  package func examine<Machine: StateMachine>(
+    _ machine: Machine, in folder: String, observe: Observer<Machine>?, _ body: (Machine) throws -> Void
+  ) throws {
+    var store = try ReplicaStore.openVolume(
+      VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))
+    defer { withExtendedLifetime(store) {} }
+    guard try store.recover() == nil, let state = try store.newState() else { throw StoreError.notEmpty }
+    try body(try load(machine, in: state, observe: observe).machine)
+    if let failure = state.failure { throw failure }
   }
 
   /// Whether the feature level, with which a snapshot without a label begins, knows versions of machines.
@@ -98,10 +127,13 @@ package struct SavedSnapshot {
     ((try? open()()?.first) ?? 0) & 0x3F >= FeatureLevel.ofMachineVersions
   }
 
-  private func load<Machine>(_ machine: Machine, in state: MachineState?) throws(StoreError) -> Applier<
-    Machine
-  > {
-    var applier = Applier(machine, options: ReplicaOptions())
+  private func load<Machine>(_ machine: Machine, in state: MachineState?, observe: Observer<Machine>? = nil)
+    throws(StoreError) -> Applier<Machine>
+  {
+    var options = options
+    options.machineVersion = UInt32(clamping: Machine.version)
+    var applier = Applier(machine, options: options)
+    applier.version = label?.version ?? 1
     if let state { try applier.keep(in: state) }
     let source = try source(spilling: state)
     var reader = SnapshotReader(source)
@@ -112,6 +144,9 @@ package struct SavedSnapshot {
       throw source.failure ?? applier.failure ?? .corrupt("the snapshot cannot be read: \(error)")
     }
     if let failure = source.failure { throw failure }
+    guard let replay else { return applier }
+    applier.commit()
+    try replay.run(on: &applier, observe: observe)
     return applier
   }
 

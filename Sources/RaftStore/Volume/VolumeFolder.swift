@@ -234,6 +234,13 @@ package final class VolumeFolder: @unchecked Sendable {
     guard rmdir(path) == 0 else { throw .failed("the folder \(path) cannot be removed: \(reason)") }
   }
 
+  /// Removes a file, or a folder with all that it holds, as far as possible.
+  package static func removeTree(_ path: String) {
+    guard unlink(path) != 0 else { return }
+    for name in (try? names(in: path)) ?? [] { removeTree("\(path)/\(name)") }
+    rmdir(path)
+  }
+
   /// Makes the names in a folder durable.
   package static func syncFolder(_ path: String) throws(StoreError) {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
