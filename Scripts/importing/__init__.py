@@ -1,0 +1,1 @@
+"""The judges of `raftnode import`, which `test-importing.py` runs."""

@@ -1,0 +1,186 @@
+"""Running servers of each kind, and their troubles."""
+
+import signal
+
+from harness.clients import RedisClient
+from harness.cluster import eventually, free_ports
+from harness.redis_server import FAR_FUTURE, LIBRARY, insist_all
+
+from .stage import Stage, await_info, same
+
+# The rule that the manual gives.
+RIGHTS = "~* +@read +psync +replconf +info +ping +time +select +multi +exec +command +function|list +cluster|nodes"
+
+
+def replica(stage: Stage) -> None:
+    """A replica passes on changes without saying again which database they are for."""
+    (primary, redis), node = stage.redis("--repl-ping-replica-period", 1), stage.node()
+    server, copy = stage.redis("--replicaof", "127.0.0.1", primary.port)
+    await_info(copy, "master_link_status:up")
+    insist_all(redis, [["SELECT", 3], ["SET", "balance", 10], ["WAIT", 1, 0]])
+    follower = stage.follow(server.url)
+    redis.insist("INCRBY", "balance", 5)
+    follower.await_verdict(redis)
+    same(redis, node)
+    follower.stop()
+    assert "copied again" not in follower.errors, follower.errors
+
+
+def lost_primary(stage: Stage) -> None:
+    """A replica is not safe while it hears nothing from its primary, whether it has noticed that or not."""
+    (primary, redis), node = stage.redis("--repl-ping-replica-period", 3_600), stage.node()
+    relay = stage.relay(primary.port)
+    redis.insist("SET", "counter", 41)
+    server, copy = stage.redis("--replicaof", "127.0.0.1", relay.port)
+    await_info(copy, "master_link_status:up")
+    relay.on_reply = lambda _: b""
+    redis.insist("SET", "counter", 100)
+    follower = stage.start(server.url)
+    assert follower.await_state("waiting", "safe") == "waiting", "safe at 41"
+    count, relay.is_refusing = len(follower.states), True
+    relay.cut()
+    assert follower.await_state("waiting", "safe", after=count) == "waiting"
+    relay.on_reply, relay.is_refusing = lambda piece: piece, False
+    redis.insist("CONFIG", "SET", "repl-ping-replica-period", 1)
+    follower.await_verdict(redis)
+    same(redis, node)
+
+
+def shards(stage: Stage) -> None:
+    """One address of a Redis Cluster stands for all shards, also if a slot moves, or one shard is flushed."""
+    buses, node = free_ports(2), stage.node()
+    (first, one), (second, two) = (stage.redis("--cluster-enabled", "yes", "--cluster-port", bus) for bus in buses)
+    for epoch, (client, start) in enumerate(((one, 0), (two, 8_192)), 1):
+        client.insist("CLUSTER", "SET-CONFIG-EPOCH", epoch)
+        client.insist("CLUSTER", "ADDSLOTSRANGE", start, start + 8_191)
+    one.insist("CLUSTER", "MEET", "127.0.0.1", second.port, buses[1])
+
+    def count_up() -> None:
+        for client in (one, two):
+            await_info(client, "cluster_state:ok", "CLUSTER", "INFO")
+            client.pipeline([["INCR", f"key{number}"] for number in range(1_000)])
+
+    def strings(client: RedisClient) -> dict[bytes, bytes]:
+        keys = [key.text for key in client.insist("KEYS", "*").items]
+        return dict(zip(keys, (reply.text for reply in client.pipeline(["GET", key] for key in keys)), strict=True))
+
+    count_up()
+    stage.run("import", first.url)
+    assert len(strings(node)) == 1_000, f"{len(strings(node))} of 1,000 keys"
+    follower = stage.follow(second.url, "--flush")
+    slot = one.insist("CLUSTER", "KEYSLOT", min(strings(one))).text
+    giver, taker = (client.insist("CLUSTER", "MYID").text for client in (one, two))
+    two.insist("CLUSTER", "SETSLOT", slot, "IMPORTING", giver)
+    one.insist("CLUSTER", "SETSLOT", slot, "MIGRATING", taker)
+    for key in one.insist("CLUSTER", "GETKEYSINSLOT", slot, 100).items:
+        one.insist("MIGRATE", "127.0.0.1", second.port, key.text, 0, 60_000)
+    for client in (two, one):
+        client.insist("CLUSTER", "SETSLOT", slot, "NODE", taker)
+    count_up()
+    one.insist("FLUSHALL")
+    follower.await_verdict(two if one.call("GET", "mark").is_error else one)
+    assert strings(node) == strings(two)
+    follower.stop()
+    stage.run("import", first.url, "--compare")
+
+
+def busy(stage: Stage) -> None:
+    """The source runs a long script, and then refuses connections. The copy doesn't start again."""
+    (server, redis), node = stage.redis("--busy-reply-threshold", 1), stage.node()
+    relay = stage.relay(server.port)
+    follower, replies = stage.follow(relay.url), bytearray()
+
+    def note(piece: bytes) -> bytes:
+        replies.extend(piece)
+        return piece
+
+    relay.on_reply = note
+    with server.client() as looping:
+        looping.socket.sendall(b'EVAL "while true do end" 0\r\n')
+        eventually("the source is busy", lambda: b"-BUSY" in replies)
+        redis.insist("SCRIPT", "KILL")
+        looping.read()
+    relay.is_refusing = True
+    relay.cut()
+    redis.insist("INCR", "counter")
+    eventually("the command tries again", lambda: relay.refusals > 3 or follower.process.poll())
+    relay.is_refusing = False
+    follower.await_verdict(redis)
+    same(redis, node)
+    assert b"sync_full:1\r" in redis.insist("INFO", "stats").text
+
+
+def full_buffer(stage: Stage) -> None:
+    """A single copy doesn't make the source collect changes for it."""
+    server, redis = stage.redis("--repl-backlog-size", 16_384, "--rdb-key-save-delay", 300_000)
+    insist_all(redis, [["CONFIG", "SET", "client-output-buffer-limit", "replica 64kb 0 0"], ["SET", "key", 1]])
+    node, relay = stage.node(), stage.relay(server.port)
+
+    def flood(piece: bytes) -> bytes:
+        if b"FULLRESYNC" in piece:
+            insist_all(redis, [["SET", "key", "x" * 50_000]] * 10)
+        return piece
+
+    relay.on_reply = flood
+    stage.run("import", relay.url)
+    assert node.insist("GET", "key").text == b"1"
+
+
+def crash(stage: Stage) -> None:
+    """A source that comes back empty takes no key from the cluster, and its backlog isn't blamed."""
+    (server, redis), (empty, _), node = stage.redis(), stage.redis(), stage.node()
+    redis.insist("SET", "kept", 1)
+    relay = stage.relay(server.port)
+    follower = stage.follow(relay.url)
+    relay.target = empty.port
+    server.process.send_signal(signal.SIGKILL)
+    assert follower.process.wait(120) == 75
+    assert "restarted" in follower.errors and "backlog" not in follower.errors, follower.errors
+    assert node.insist("GET", "kept").text == b"1"
+
+
+def functions(stage: Stage) -> None:
+    """A library is left from an earlier import. The user of the source has only the rights that the manual lists."""
+    (server, redis), node = stage.redis(), stage.node()
+    redis.insist("ACL", "SETUSER", "mover", "on", ">word", *RIGHTS.split())
+    node.insist("FUNCTION", "LOAD", LIBRARY + " -- earlier")
+    follower = stage.follow(server.url.replace("//", "//mover:word@"), "--flush")
+    redis.insist("FUNCTION", "LOAD", LIBRARY)
+    follower.await_verdict(redis)
+    same(redis, node)
+    insist_all(redis, [["FUNCTION", "FLUSH"], ["SET", "swapped", 1], ["SWAPDB", 0, 4]])
+    follower.stop()
+    same(redis, node)
+
+
+def expiring_field(stage: Stage) -> None:
+    """Valkey sends such a field only to a replica that tells its version."""
+    (server, redis), node = stage.redis(), stage.node()
+    insist_all(redis, [["HSET", "hash", "a", 1], ["HPEXPIREAT", "hash", FAR_FUTURE, "FIELDS", 1, "a"]])
+    stage.run("import", server.url)
+    same(redis, node)
+
+
+def sliding_field(stage: Stage) -> None:
+    """A field expires in the cluster, because the change that renews it is late."""
+    (server, redis), node = stage.redis(), stage.node()
+    follower = stage.follow(server.url)
+    redis.transaction([["HSET", "hash", "count", 100, "other", 1], ["HEXPIRE", "hash", 3, "FIELDS", 1, "count"]])
+    eventually("the time arrives", lambda: int(node.insist("HTTL", "hash", "FIELDS", 1, "count").items[0].text) > 0)
+    with follower.paused():
+        redis.transaction([["HINCRBY", "hash", "count", 1], ["HPEXPIREAT", "hash", FAR_FUTURE, "FIELDS", 1, "count"]])
+        eventually("the field expires", lambda: node.insist("HEXISTS", "hash", "count").text == b"0")
+    follower.await_verdict(redis)
+    same(redis, node)
+
+
+def expiries(stage: Stage) -> None:
+    """A source whose keys keep expiring is quiet."""
+    (server, redis), _ = stage.redis("--hz", 100), stage.node()
+    insist_all(redis, [["SET", number, 1, "PX", 100 * number] for number in range(1, 1_500)])
+    stage.follow(server.url).await_verdict(redis)
+
+
+SCENES = [replica, lost_primary, shards, busy, full_buffer, crash, functions, expiries]
+# These need a server whose fields can expire.
+NEWER_SCENES = [expiring_field, sliding_field]
