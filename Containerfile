@@ -11,7 +11,7 @@ ARG BASE=docker.io/library/debian:12-slim
 FROM ${BUILDER} AS build
 
 RUN apt-get update \
-  && apt-get install --yes --no-install-recommends dpkg-dev g++ librocksdb-dev libssl-dev
+  && apt-get install --yes --no-install-recommends dpkg-dev g++ librocksdb-dev libssl-dev zlib1g-dev
 WORKDIR /source
 COPY . .
 # Git's history isn't copied, so the package can't take its date from the last commit.

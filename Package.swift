@@ -133,6 +133,7 @@ let package = Package(
     .systemLibrary(
       name: "RaftCOpenSSL", path: "Sources/Support/RaftCOpenSSL", pkgConfig: "openssl",
       providers: [.apt(["libssl-dev"]), .brew(["openssl@3"])]),
+    .systemLibrary(name: "RaftCZlib", path: "Sources/Support/RaftCZlib", providers: [.apt(["zlib1g-dev"])]),
     library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
     library("Sources/Support/RaftJSON", "RaftCore"),
@@ -145,7 +146,7 @@ let package = Package(
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftLogging Logging"),
     library(
       "Sources/Support/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftRDB RaftCZlib RaftBench RaftProcess ArgumentParser"
     ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer RaftExplorer"),

@@ -18,6 +18,7 @@ compgen -G '/usr/include/stdio.h' >/dev/null || missing+=(libc6-dev)
 compgen -G '/usr/include/c++/*/cstdlib' >/dev/null || missing+=(g++)
 compgen -G '/usr/include/rocksdb/c.h' >/dev/null || missing+=(librocksdb-dev)
 compgen -G '/usr/include/openssl/ssl.h' >/dev/null || missing+=(libssl-dev)
+compgen -G '/usr/include/zlib.h' >/dev/null || missing+=(zlib1g-dev)
 
 if [ ${#missing[@]} -gt 0 ]; then
   echo "installing: ${missing[*]}"

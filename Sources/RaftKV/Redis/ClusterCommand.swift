@@ -1,7 +1,7 @@
 import RaftCore
 
 /// CLUSTER. The nodes are one shard with all slots. Its master is the leader, and no node ever redirects.
-struct ClusterCommand {
+package struct ClusterCommand {
   let topology: Topology
   /// Whether the client uses TLS.
   var isEncrypted = false
@@ -88,7 +88,7 @@ struct ClusterCommand {
   }
 
   /// Returns the slot of a key, which is the CRC-16 of the key, or of its first part in braces.
-  static func slot(of key: ArraySlice<UInt8>) -> Int {
+  package static func slot(of key: ArraySlice<UInt8>) -> Int {
     var hashed = key
     if let open = key.firstIndex(of: UInt8(ascii: "{")),
       let close = key[open...].firstIndex(of: UInt8(ascii: "}")), close > open + 1

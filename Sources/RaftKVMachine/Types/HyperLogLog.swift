@@ -58,6 +58,12 @@ package struct HyperLogLog: Hashable, Sendable {
     guard index == Self.registerCount else { return nil }
   }
 
+  /// Returns the registers of a count in either format; nil for any other string.
+  package static func registers(in bytes: Bytes) -> ArraySlice<UInt8>? {
+    if isSparse(bytes) { return HyperLogLog(sparse: bytes)?.bytes[headerLength...] }
+    return bytes.count == length && bytes.starts(with: "HYLL\0".utf8) ? bytes[headerLength...] : nil
+  }
+
   /// Whether any register is above 51. Checks eight registers at a time, which take six bytes.
   private static func hasTooLongRun(_ bytes: Bytes) -> Bool {
     let lowest: UInt64 = 0b000001_000001_000001_000001_000001_000001_000001_000001

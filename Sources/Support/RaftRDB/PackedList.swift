@@ -1,8 +1,8 @@
 import RaftCore
 
-/// Reads the elements of a string that packs several: a listpack, its predecessor the ziplist, or a set of integers.
+/// Reads the elements of a string that packs several: a listpack, its predecessors, or a set of integers.
 struct PackedList {
-  enum Layout { case listpack, ziplist, intset }
+  enum Layout { case listpack, ziplist, zipmap, intset }
 
   private enum Element {
     case text(Range<Int>)
@@ -17,16 +17,19 @@ struct PackedList {
   private var end: Int
   /// The size of each integer of a set, in bytes.
   private var width = 0
+  /// Whether the next element of a zipmap is a value.
+  private var isAtValue = false
 
   private static var damaged: RDBError { .damaged("a packed collection contradicts its own lengths") }
 
-  /// Reads the next string of the input. If the input has skipped it, the list is empty.
-  init(_ layout: Layout, from input: RDBInput) throws {
-    (self.input, self.layout, bytes) = (input, layout, try input.string())
-    end = input.omission == nil ? bytes.count : 0
-    guard input.omission == nil else { return }
-    let first = try littleEndian(4)
-    if layout == .intset {
+  /// - Parameter input: The input that the bytes came from, which counts the work.
+  init(_ layout: Layout, _ bytes: Bytes, from input: RDBInput) throws {
+    (self.input, self.layout, self.bytes, end) = (input, layout, bytes, bytes.count)
+    let first = try littleEndian(layout == .zipmap ? 1 : 4)
+    if layout == .zipmap {
+      end -= 1
+      guard bytes.last == 0xFF else { throw Self.damaged }
+    } else if layout == .intset {
       let count = try littleEndian(4)
       guard [2, 4, 8].contains(first), first * count == end - position else { throw Self.damaged }
       width = Int(first)
@@ -57,6 +60,7 @@ struct PackedList {
     switch layout {
     case .intset: return try signed(width)
     case .ziplist: return try ziplistElement()
+    case .zipmap: return try zipmapElement()
     case .listpack:
       let start = position
       let element = try listpackElement()
@@ -98,6 +102,15 @@ struct PackedList {
     case 0xF1...0xFD: return .integer(Int64(first - 0xF1))
     default: throw Self.damaged
     }
+  }
+
+  private mutating func zipmapElement() throws(RDBError) -> Element {
+    var count = try littleEndian(1)
+    if count == 0xFE { count = try littleEndian(4) }
+    // A value may have unused bytes after it.
+    let spare = isAtValue ? try littleEndian(1) : 0
+    isAtValue.toggle()
+    return .text(try range(Int(count + spare)).prefix(Int(count)))
   }
 
   private mutating func range(_ count: Int) throws(RDBError) -> Range<Int> {

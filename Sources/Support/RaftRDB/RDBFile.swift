@@ -2,26 +2,56 @@ import RaftCore
 
 /// Reads the files in which Redis and Valkey save their data.
 package enum RDBFile {
+  /// What a file says about its origin.
+  package struct Notes {
+    /// The database of the changes that follow the file, until one of them selects another.
+    package var streamDatabase: UInt64 = 0
+    /// Whether the file is the first part of an `appendonlydir`.
+    package var isBase = false
+    /// Whether the file is from one shard of a Redis Cluster. Only later versions say so.
+    package var isShard = false
+
+    package init() {}
+
+    fileprivate mutating func take(_ name: Bytes, _ text: Bytes) {
+      let number = UInt64(String(decoding: text, as: UTF8.self))
+      switch String(decoding: name, as: UTF8.self) {
+      case "repl-stream-db": streamDatabase = number ?? 0
+      case "aof-base": isBase = number == 1
+      case "slot-info": isShard = true
+      default: break
+      }
+    }
+  }
+
   /// Reads a whole file, and passes on its parts. The checksum comes last, so a caller that must not act on a damaged
   /// file reads it twice.
   ///
+  /// - Parameter mayContinue: Whether commands may follow, as in an append-only file. The input then stops before them.
   /// - Throws: ``RDBError``, or the error of the input or of `take`.
-  package static func read(_ input: RDBInput, _ take: @escaping (RDBEvent) throws -> Void) throws {
+  @discardableResult
+  package static func read(
+    _ input: RDBInput, mayContinue: Bool = false, _ take: @escaping (RDBEvent) throws -> Void
+  ) throws -> Notes {
     let (version, isValkey) = try header(input)
-    let values = ValueReader(input: input) { try take(.item($0)) }
-    var (database, expiry) = (UInt64(0), UInt64?.none)
+    let values = ValueReader(input: input, isLenient: true) { try take(.item($0)) }
+    var (database, expiry, notes) = (UInt64(0), UInt64?.none, Notes())
     while true {
       let code = try input.byte()
       switch RDBOpcode(rawValue: code) {
-      case .end: return try end(input, hasChecksum: version >= 5)
+      case .end:
+        try end(input, hasChecksum: version >= 5, mayContinue: mayContinue)
+        return notes
       case .database: database = try input.length()
       case .expiry: expiry = try input.time()
       case .expiryInSeconds: expiry = try input.littleEndian(4) * 1_000
       case .databaseSize: try input.skipLengths(2)
-      case .slotSizes: try input.skipLengths(3)
+      case .slotSizes:
+        try input.skipLengths(3)
+        notes.isShard = true
       case .idleTime: try input.skipLengths(1)
       case .frequency: try input.pass(1)
-      case .note: _ = (try input.string(), try input.string())
+      case .note: notes.take(try input.string(), try input.string())
       case .library: try take(.library(try input.string()))
       case .earlyLibrary: throw RDBError.unsupported("it has functions of a release candidate of Redis 7")
       case .moduleData:
@@ -41,15 +71,12 @@ package enum RDBFile {
   private static func header(_ input: RDBInput) throws -> (version: Int, isValkey: Bool) {
     var start = Bytes()
     while start.count < 9, try input.hasMore() { start.append(try input.byte()) }
-    if start.starts(with: [0x1F, 0x8B]) {
-      throw RDBError.unsupported("it is compressed; unpack it with gunzip")
-    }
     for name in ["REDIS", "VALKEY"] where zip(start, name.utf8).allSatisfy(==) {
       guard start.count == 9 else { throw RDBError.truncated }
       let digits = String(decoding: start.dropFirst(name.count), as: UTF8.self)
       if let version = Int(digits), version > 0 { return (version, name == "VALKEY") }
     }
-    throw RDBError.unsupported("it is not an RDB file of Redis or Valkey")
+    throw RDBError.unsupported("it is not an RDB file or an append-only file of Redis or Valkey")
   }
 
   private static func unknown(_ code: UInt8, _ input: RDBInput, _ database: UInt64) -> RDBError {
@@ -61,18 +88,18 @@ package enum RDBFile {
         + "unless the file is damaged, remove such keys and save it again")
   }
 
-  private static func end(_ input: RDBInput, hasChecksum: Bool) throws {
+  private static func end(_ input: RDBInput, hasChecksum: Bool, mayContinue: Bool) throws {
     let expected = input.checksum
     // With `rdbchecksum no`, the checksum is 0.
     guard try !hasChecksum || [0, expected].contains(try input.littleEndian(8)) else {
       throw RDBError.damaged("its checksum is wrong")
     }
+    if mayContinue, let next = try input.peek(), "*#".utf8.contains(next) { return }
     // `redis-cli --rdb -` can't take back the 40 bytes that mark the end of the transfer.
     var rest = 0
     while rest <= 40, try input.hasMore() { (_, rest) = (try input.byte(), rest + 1) }
     guard rest == 0 || rest == 40 else {
-      throw RDBError.unsupported(
-        "more bytes follow its end, as in an append-only file; make a file with SAVE")
+      throw RDBError.damaged("more bytes follow its end")
     }
   }
 }
@@ -87,16 +114,20 @@ package struct RDBDump {
 
   private let type: RDBType?
   private let input: RDBInput
+  private let isLenient: Bool
 
   /// Returns nil if the version or the checksum is wrong.
-  package init?(_ bytes: Bytes, workMax: Int = .max) {
+  ///
+  /// - Parameter isLenient: Whether to read the value like one in a file.
+  package init?(_ bytes: Bytes, workMax: Int = .max, isLenient: Bool = false) {
+    self.isLenient = isLenient
     guard bytes.count >= 11 else { return nil }
     let footer = RDBInput(Bytes(bytes.suffix(10)), workMax: .max)
     guard let version = try? footer.littleEndian(2), version < 100,
       (try? footer.littleEndian(8)) == CRC64.extend(0, by: bytes.dropLast(8))
     else { return nil }
-    // Valkey counts its own versions from 80.
-    type = RDBType(bytes[0], isValkey: version >= 80)
+    // Valkey counts its own versions from 80. Zipmaps are older than DUMP.
+    type = bytes[0] == RDBType.hashZipmap.rawValue ? nil : RDBType(bytes[0], isValkey: version >= 80)
     input = RDBInput(Bytes(bytes.dropFirst().dropLast(10)), workMax: workMax)
   }
 
@@ -113,7 +144,9 @@ package struct RDBDump {
   @discardableResult
   package func read(_ take: (RDBItem) throws -> Void) throws -> UInt8? {
     guard let type else { throw RDBError.unsupported("its type is unknown") }
-    try withoutActuallyEscaping(take) { try ValueReader(input: input, take: $0).read(type) }
+    try withoutActuallyEscaping(take) {
+      try ValueReader(input: input, isLenient: isLenient, take: $0).read(type)
+    }
     return try input.hasMore() ? try input.byte() : nil
   }
 }

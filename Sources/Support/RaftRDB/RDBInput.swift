@@ -12,6 +12,9 @@ package final class RDBInput {
   private(set) var isOverBudget = false
   /// The reason why a part of the current value was skipped.
   var omission: String?
+  /// Whether the current value is read for an import, which takes what Redis takes, and gets past a damaged value if
+  /// it can. RESTORE doesn't, because its results are part of the log.
+  var isLenient = false
 
   private let next: () throws -> Bytes
   private let workMax: Int
@@ -45,6 +48,19 @@ package final class RDBInput {
     work += units
   }
 
+  /// Reports damage that leaves the position in the input intact.
+  func reject(_ error: RDBError) throws(RDBError) {
+    guard isLenient, case .damaged = error else { throw error }
+    omission = omission ?? error.description
+  }
+
+  /// Reads a string, and has `body` interpret it. Damage inside of it affects only the current value.
+  func unpack(_ body: (Bytes) throws -> Void) throws {
+    let bytes = try string()
+    guard omission == nil else { return }
+    do { try body(bytes) } catch let error as RDBError { try reject(error) }
+  }
+
   func hasMore() throws -> Bool {
     guard position == piece.count else { return true }
     earlier = (offset, keepsChecksum ? checksum : 0)
@@ -54,6 +70,8 @@ package final class RDBInput {
   }
 
   // MARK: - Bytes and numbers
+
+  func peek() throws -> UInt8? { try hasMore() ? piece[position] : nil }
 
   func byte() throws -> UInt8 {
     guard try hasMore() else { throw RDBError.truncated }
@@ -128,7 +146,8 @@ package final class RDBInput {
       let input = try bytes(Int(stored))
       try spend(Int(count) + 8 * input.count)
       guard let output = LZF.expand(input, to: Int(count)) else {
-        throw RDBError.damaged("a compressed string can't be expanded")
+        try reject(.damaged("a compressed string can't be expanded"))
+        return []
       }
       return output
     default:

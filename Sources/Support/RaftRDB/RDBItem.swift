@@ -41,7 +41,7 @@ package struct RDBStreamID: Hashable, Comparable, Sendable {
     (one.time, one.number) < (other.time, other.number)
   }
 
-  var text: Bytes { Bytes("\(time)-\(number)".utf8) }
+  package var text: Bytes { Bytes("\(time)-\(number)".utf8) }
 }
 
 /// A part of a value. A collection may be larger than memory, so it is read one member at a time. All times are in
@@ -104,6 +104,7 @@ enum RDBType: UInt8 {
   case hash = 4
   case sortedSet = 5
   case module = 7
+  case hashZipmap = 9
   case listZiplist = 10
   case intset = 11
   case sortedSetZiplist = 12
@@ -135,7 +136,8 @@ enum RDBType: UInt8 {
     case .list, .listZiplist, .listOfZiplists, .listOfListpacks: .list
     case .set, .intset, .setListpack: .set
     case .sortedSetOfTexts, .sortedSet, .sortedSetZiplist, .sortedSetListpack: .sortedSet
-    case .hash, .hashZiplist, .hashListpack, .valkeyHash, .expiringHash, .expiringHashListpack: .hash
+    case .hash, .hashZipmap, .hashZiplist, .hashListpack, .valkeyHash, .expiringHash, .expiringHashListpack:
+      .hash
     case .stream, .streamWithCounts, .streamWithActivity, .streamWithProducers, .streamWithReleases: .stream
     case .module: .module
     }

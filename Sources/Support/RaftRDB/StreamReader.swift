@@ -12,6 +12,12 @@ struct StreamReader {
   let type: RDBType
   let emit: (RDBItem) throws -> Void
 
+  /// The entries so far.
+  private struct Entries {
+    var (first, top) = (RDBStreamID.zero, RDBStreamID.zero)
+    var count: UInt64 = 0
+  }
+
   private struct Delivery {
     let id: RDBStreamID
     let time: UInt64
@@ -28,25 +34,36 @@ struct StreamReader {
   private func rawID() throws -> RDBStreamID { RDBStreamID(try input.bigEndian(8), try input.bigEndian(8)) }
 
   func read() throws {
-    var (top, count) = (RDBStreamID.zero, UInt64(0))
-    for _ in 0..<(try input.length()) { try readNode(&top, &count) }
+    var entries = Entries()
+    for _ in 0..<(try input.length()) {
+      let key = RDBInput(try input.string(), workMax: .max)
+      try input.unpack { try readNode(key, $0, &entries) }
+    }
     let (length, last) = (try input.length(), try id())
     var (deleted, added) = (RDBStreamID.zero, length)
     if has(.streamWithCounts) {
       _ = try id()
       (deleted, added) = (try id(), try input.length())
     }
-    guard input.omission != nil || length == count && top <= last && count <= added && added <= Int64.max
-    else { throw Self.damaged }
+    // Early versions miscounted the length, and Redis loads their files.
+    if input.isLenient { added = max(added, entries.count) }
+    let isCounted = (length == entries.count || input.isLenient) && entries.count <= added
+    if input.omission == nil, !isCounted || entries.top > last || added > Int64.max {
+      try input.reject(Self.damaged)
+    }
     try emit(.streamState(last: last, deleted: deleted, added: added))
-    for _ in 0..<(try input.length()) { try readGroup() }
+    for _ in 0..<(try input.length()) {
+      try readGroup { position in
+        // Before 7.0, groups didn't count what they had read. The number is certain only at either end.
+        if added == 0 || position == last { return added }
+        return position > entries.first ? nil : position == entries.first ? 1 : 0
+      }
+    }
     if has(.streamWithProducers) { try skipProducers() }
   }
 
-  private func readNode(_ top: inout RDBStreamID, _ count: inout UInt64) throws {
-    let key = RDBInput(try input.string(), workMax: .max)
-    var list = try PackedList(.listpack, from: input)
-    guard input.omission == nil else { return }
+  private func readNode(_ key: RDBInput, _ bytes: Bytes, _ entries: inout Entries) throws {
+    var list = try PackedList(.listpack, bytes, from: input)
     guard let time = try? key.bigEndian(8), let number = try? key.bigEndian(8) else { throw Self.damaged }
     func texts(_ count: Int64, each: Int64 = 1) throws -> [Bytes] {
       guard (0...Self.fieldsMax).contains(count) else { throw Self.damaged }
@@ -68,20 +85,21 @@ struct StreamReader {
         : zip(shared, try texts(Int64(shared.count))).flatMap { [$0, $1] }
       _ = try list.integer()
       guard flags & 1 == 0 else { continue }
-      guard id > top, !words.isEmpty else { throw Self.damaged }
-      (top, count) = (id, count + 1)
+      guard id > entries.top, !words.isEmpty else { throw Self.damaged }
+      if entries.count == 0 { entries.first = id }
+      (entries.top, entries.count) = (id, entries.count + 1)
       try emit(.entry(id, words))
     }
   }
 
-  private func readGroup() throws {
+  private func readGroup(estimate: (RDBStreamID) -> UInt64?) throws {
     let (name, last) = (try input.string(), try id())
-    let read = has(.streamWithCounts) ? try input.length() : .max
+    let read = has(.streamWithCounts) ? try input.length() : input.isLenient ? estimate(last) ?? .max : .max
     try emit(.group(name, last: last, read: read > Int64.max ? nil : read))
     var deliveries: [Delivery] = []
     for _ in 0..<(try input.length()) {
       let next = Delivery(id: try rawID(), time: try input.time(), count: Int64(clamping: try input.length()))
-      guard next.id > deliveries.last?.id ?? .zero else { throw Self.damaged }
+      if next.id <= deliveries.last?.id ?? .zero { try input.reject(Self.damaged) }
       if deliveries.count < Self.pendingMax {
         deliveries.append(next)
       } else {
@@ -98,7 +116,7 @@ struct StreamReader {
       if index == 0 { try emit(.consumer([], seen: 0)) }
       try claim(try rawID(), among: &deliveries)
     }
-    guard input.omission != nil || deliveries.allSatisfy({ $0.count < 0 }) else { throw Self.damaged }
+    if input.omission == nil, deliveries.contains(where: { $0.count >= 0 }) { try input.reject(Self.damaged) }
   }
 
   private func claim(_ id: RDBStreamID, among deliveries: inout [Delivery]) throws {
@@ -109,7 +127,7 @@ struct StreamReader {
       if deliveries[middle].id < id { low = middle + 1 } else { high = middle }
     }
     guard low < deliveries.count, deliveries[low].id == id, deliveries[low].count >= 0 else {
-      throw Self.damaged
+      return try input.reject(Self.damaged)
     }
     try emit(.pending(id, time: deliveries[low].time, count: UInt64(deliveries[low].count)))
     deliveries[low].count = -1

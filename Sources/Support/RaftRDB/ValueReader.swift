@@ -3,10 +3,12 @@ import RaftCore
 /// Reads one value in any encoding, and passes on its items.
 struct ValueReader {
   let input: RDBInput
+  let isLenient: Bool
   let take: (RDBItem) throws -> Void
 
   func read(_ type: RDBType) throws {
-    input.omission = nil
+    (input.omission, input.isLenient) = (nil, isLenient)
+    defer { input.isLenient = false }
     switch type.kind {
     case .string: try emit(.string(try input.string()))
     case .list, .set: try readElements(type)
@@ -29,8 +31,10 @@ struct ValueReader {
   }
 
   private func unpack(_ layout: PackedList.Layout, _ item: (inout PackedList) throws -> RDBItem) throws {
-    var list = try PackedList(layout, from: input)
-    while !list.isEmpty { try emit(try item(&list)) }
+    try input.unpack { bytes in
+      var list = try PackedList(layout, bytes, from: input)
+      while !list.isEmpty { try emit(try item(&list)) }
+    }
   }
 
   private func readElements(_ type: RDBType) throws {
@@ -54,8 +58,8 @@ struct ValueReader {
 
   private func readScores(_ type: RDBType) throws {
     func scored(_ member: Bytes, _ score: Double?) throws -> RDBItem {
-      guard let score, !score.isNaN else { throw RDBError.damaged("a score is not a number") }
-      return .scored(member, score)
+      if score?.isNaN != false { try input.reject(.damaged("a score is not a number")) }
+      return .scored(member, score ?? 0)
     }
     func number(_ text: Bytes) throws -> Double? {
       try input.spend(16 * text.count)
@@ -102,7 +106,7 @@ struct ValueReader {
         return .field(field, value, expiry: time > 0 ? UInt64(time) : nil)
       }
     default:
-      try unpack(type == .hashZiplist ? .ziplist : .listpack) {
+      try unpack(type == .hashZiplist ? .ziplist : type == .hashZipmap ? .zipmap : .listpack) {
         .field(try $0.text(), try $0.text(), expiry: nil)
       }
     }

@@ -1,8 +1,9 @@
 import RaftCore
+import RaftRDB
 
 /// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
 /// each field with its value and its expiry (0 for none), and a checksum.
-enum ExpiringHashDump {
+package enum ExpiringHashDump {
   private static let mark = Bytes("RNH1".utf8)
 
   /// Returns the reply to DUMP, or nil if the value isn't such a hash.
@@ -26,6 +27,19 @@ enum ExpiringHashDump {
     try store.meter.charge(2 * bytes.count)
     bytes.append(littleEndian: ByteHash.hash(bytes, seed: 0))
     return .bulk(bytes)
+  }
+
+  /// Returns the fields in a node's reply to DUMP; nil if it has another format.
+  package static func items(of dump: Bytes) -> [RDBItem]? {
+    guard dump.starts(with: mark), dump.count > mark.count + 8 else { return nil }
+    var (items, reader) = ([RDBItem](), ByteReader(dump, in: mark.count..<dump.count - 8))
+    while reader.remaining > 0 {
+      guard let field = try? reader.readBytes(), let value = try? reader.readBytes(),
+        let time = try? reader.readUInt64()
+      else { return nil }
+      items.append(.field(field, value, expiry: time == 0 ? nil : time))
+    }
+    return items
   }
 
   /// Stores the dump of RESTORE, or returns false if it has another format.
