@@ -6,30 +6,15 @@ It ends with status 1 if the import is slower, or takes 256 MiB of memory.
 
 import argparse
 import os
-import random
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
-from harness.clients import encoded
 from harness.cluster import Cluster
 from harness.redis_server import RedisServer
-
-
-def commands(size: int) -> Iterator[list[bytes]]:
-    """One command for each key: strings of 1 KiB, and every tenth key a collection of 20 members of 100 bytes."""
-    draw, number = random.Random(1), 0
-    while size > 0:
-        number += 1
-        name = b"SET" if number % 10 else (b"HSET", b"RPUSH", b"SADD", b"ZADD")[number // 10 % 4]
-        words = [draw.randbytes(1_024)] if name == b"SET" else [draw.randbytes(100) for _ in range(20)]
-        if name in (b"HSET", b"ZADD"):
-            words = [word for index, member in enumerate(words) for word in (encoded(index), member)]
-        size -= sum(map(len, words))
-        yield [name, b"key:%d" % number, *words]
+from importing.bulk import commands
 
 
 def processor_seconds(cluster: Cluster) -> float:

@@ -54,13 +54,13 @@ case $name in
     build raftnode
     "Scripts/bench-$name.py" "$@"
     ;;
-  import | large | eviction | collections)
+  import | follow | large | eviction | collections)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
     build raftnode
     "Scripts/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, core, store, codable, sketches, backup, verify, import, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
     exit 64
     ;;
 esac

@@ -31,12 +31,12 @@ class Follower:
     def states(self) -> list[str]:
         return [json.loads(line).get("state", "") for line in self.output.read_text().split("\n")[:-1]]
 
-    def await_state(self, *wanted: str, after: int = 0) -> str:
+    def await_state(self, *wanted: str, after: int = 0, seconds: float = 120) -> str:
         def found() -> str | None:
             assert self.process.poll() is None, f"the command has ended: {self.errors}"
             return next((state for state in self.states[after:] if state in wanted), None)
 
-        return eventually(f"the command says one of {wanted}", found, 120)
+        return eventually(f"the command says one of {wanted}", found, seconds)
 
     def await_verdict(self, source: RedisClient, expected: str = "safe") -> None:
         """Makes a write that leaves no trace, so that an earlier verdict doesn't count."""

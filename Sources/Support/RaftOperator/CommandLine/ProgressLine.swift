@@ -30,6 +30,12 @@ final class ProgressLine {
     width = 0
   }
 
+  /// Writes a message that stays.
+  func warn(_ text: String) {
+    end()
+    StandardError.write("raftnode: \(text)")
+  }
+
   private func write(_ text: String) {
     put("\r" + text + String(repeating: " ", count: max(0, width - text.count)))
     width = text.count

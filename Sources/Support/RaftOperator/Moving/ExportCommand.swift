@@ -14,7 +14,9 @@ struct ExportCommand: OperatorCommand {
       The command names what Redis has no place for, and then ends with status 1.
       """)
 
-  @Argument(help: "The file. It must not exist yet.", completion: .file(), transform: TypedText.path)
+  @Argument(
+    help: "The file, which must not exist yet, or - for standard output.", completion: .file(),
+    transform: TypedText.path)
   var file: String
 
   @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
@@ -27,34 +29,40 @@ struct ExportCommand: OperatorCommand {
   @OptionGroup var node: NodeOptions
 
   func perform() throws {
-    guard access(file, F_OK) != 0 else {
+    let isPiped = file == "-"
+    guard isPiped || access(file, F_OK) != 0 else {
       throw VolumeRefusal.noVolume("\(file) already exists; choose another name")
     }
-    let (line, draft) = (ProgressLine(), try Self.onDisk { try WrittenFile(draft: "\(file).partial") })
+    guard !isPiped || isatty(STDOUT_FILENO) != 1 else {
+      throw UsageError("standard output is a terminal; redirect it, or name a file")
+    }
+    let line = ProgressLine()
+    let draft = isPiped ? nil : try Self.onDisk { try WrittenFile(draft: "\(file).partial") }
     defer {
       line.end()
-      unlink(draft.path)
+      if let draft { unlink(draft.path) }
     }
-    func omit(_ what: String) {
-      line.end()
-      StandardError.write("raftnode: not exported: \(what)")
-    }
+    func omit(_ what: String) { line.warn("not exported: \(what)") }
     var bytes = 0
     let only = namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
     let export = try RDBExport(try download(line), only: only, isForLaterServers: newStreams) {
       key, reason in
-      omit("\(key.quoted) in database \(key.database): \(reason)")
+      omit("\(key.title): \(reason)")
     } output: { piece in
-      try Self.onDisk { try draft.append(piece[...]) }
+      try Self.onDisk { try draft?.append(piece[...]) ?? Self.pipe(piece) }
       bytes += piece.count
       line.tell("writing \(file): \(bytes >> 20) MiB")
     }
-    try Self.onDisk { try draft.finish(as: file) }
+    try Self.onDisk { try draft?.finish(as: file) }
     for (name, keys) in export.otherNamespaces {
       omit(
         "\(keys) keys of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace")
     }
     line.end()
+    try conclude(export, bytes: bytes)
+  }
+
+  private func conclude(_ export: RDBExport, bytes: Int) throws {
     if let key = export.disputedStream {
       let advice =
         newStreams
@@ -65,15 +73,26 @@ struct ExportCommand: OperatorCommand {
           + "in two ways: \(advice) --new-streams")
     }
     let omitted = export.omissions
-    print(
+    let summary =
       node.json
-        ? JSONLine.text([
-          "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
-          "not_exported": omitted,
-        ])
-        : "\(file): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
-    )
+      ? JSONLine.text([
+        "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
+        "not_exported": omitted,
+      ])
+      : "\(file): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
+    if file == "-" { StandardError.write(summary) } else { print(summary) }
     guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  private static func pipe(_ piece: Bytes) throws(VolumeRefusal) {
+    var rest = piece[...]
+    while !rest.isEmpty {
+      let count = rest.withUnsafeBytes { write(STDOUT_FILENO, $0.baseAddress, $0.count) }
+      guard count > 0 || errno == EINTR else {
+        throw .failed("standard output cannot be written: \(String(cString: strerror(errno)))")
+      }
+      rest = rest.dropFirst(max(count, 0))
+    }
   }
 
   private static func onDisk<Value>(_ body: () throws -> Value) throws(VolumeRefusal) -> Value {

@@ -1,11 +1,11 @@
 import RaftCore
 import RaftKV
 import RaftRDB
-import RaftTransport
+import RaftServer
 
 /// The node that receives an import, over several pipelined connections. A node runs one group of a connection's
 /// commands at a time, so with only one it would be idle while it waits for the disks.
-final class ImportTarget {
+final class ImportTarget: KeyServer {
   /// The owner of an answer.
   private enum Purpose {
     case key(RDBKey)
@@ -43,8 +43,18 @@ final class ImportTarget {
   var refused: (RDBKey, String) -> Void = { _, _ in }
   /// Runs regularly while commands are sent.
   var meanwhile: () throws -> Void = {}
+  /// Receives the reason for each wait.
+  var announce: (String) -> Void = { _ in }
+  let isModern = true
+  /// Whether the outcome of any command so far is unknown.
+  private(set) var wasInterrupted = false
 
-  private let lanes: [Lane]
+  private var finder: NodeFinder
+  /// The failure that ends the use of the present connections.
+  private var interruption: NodeError?
+  /// The end of the patience, after an interruption.
+  private var deadline: Int?
+  private var lanes: [Lane]
   private var turn = 0
   private var kept: [RedisAnswer] = []
   /// The strings for the next MSET, and those of a refused one.
@@ -57,53 +67,62 @@ final class ImportTarget {
   /// The answers to SELECT and DBSIZE, for each database so far.
   private var databases: [UInt64: (refusal: String?, wasEmpty: Bool)] = [:]
 
-  /// Connects to the first node that answers, or to its leader, and logs in.
   init(_ node: NodeOptions) throws {
-    var errors: [NodeError] = []
-    for endpoint in try NodeAddresses.endpoints(node.givenIP) {
-      do throws(NodeError) {
-        let first = try Self.open(endpoint, seconds: node.patience)
-        let chosen = Self.leader(knownTo: first, at: endpoint) ?? endpoint
-        lanes = try (0..<Self.laneCount).map { _ throws(NodeError) in
-          Lane(try Self.open(chosen, seconds: node.patience))
-        }
-        return
-      } catch {
-        guard case .unreachable = error else { throw error }
-        errors.append(error)
+    finder = try NodeFinder(node)
+    lanes = try finder.connect(count: Self.laneCount).map(Lane.init)
+  }
+
+  /// A connection for a caller that sends nothing through the target itself.
+  var firstLink: RedisLink { lanes[0].link }
+
+  // MARK: - Interruptions
+
+  /// Runs `body`, and runs it again on new connections if the node fails or has no leader. The outcome of the commands
+  /// that `body` has sent is then unknown, and nothing sends them again by itself.
+  func repeating<Value>(_ body: () throws -> Value) throws -> Value {
+    defer { noteProgress() }
+    while true {
+      do { return try body() } catch let error as NodeError where error == interruption {
+        try reconnect(after: error)
       }
     }
-    throw errors.count == 1 ? errors[0] : NodeError.nobody(errors)
   }
 
-  /// Returns the leader's address, if it answers. A follower would have to forward all data to it.
-  ///
-  /// The node must have been reached at its own address. Counter-example: it is behind a tunnel, and its leader's
-  /// address belongs to another cluster on this side.
-  private static func leader(knownTo link: RedisLink, at endpoint: Endpoint) -> Endpoint? {
-    let shard = (try? link.ask("CLUSTER SLOTS"))?.items.first?.items.dropFirst(2) ?? []
-    let members = shard.map(\.items).map { node -> Endpoint? in
-      guard node.count > 1, let host = node[0].string,
-        let port = node[1].number.flatMap(UInt16.init(exactly:))
-      else { return nil }
-      return try? Endpoint(host: host, port: port)
+  /// Renews the patience.
+  func noteProgress() { deadline = nil }
+
+  private func reconnect(after failure: NodeError) throws {
+    if deadline == nil { announce("\(failure)") }
+    let end = deadline ?? NodeLink.milliseconds + finder.seconds * 1_000
+    (deadline, wasInterrupted, interruption) = (end, true, nil)
+    (lanes, kept, strings, refusedStrings, refusedDumps) = ([], [], [], [], [])
+    while NodeLink.milliseconds < end {
+      RedisLink.wait(for: [])
+      try meanwhile()
+      // A read succeeds only if there is a leader, which has settled the entries of the former one.
+      guard let links = try? finder.connect(count: Self.laneCount), let answer = try? links[0].ask("DBSIZE"),
+        !Self.isPassing(answer.failure ?? "")
+      else { continue }
+      lanes = links.map(Lane.init)
+      return
     }
-    guard members.dropFirst().contains(endpoint), let leader = members[0] else { return nil }
-    let answer = try? open(leader, seconds: 2).ask("CLUSTER MYID")
-    return answer != nil && answer == shard.first?.items.dropFirst(2).first ? leader : nil
+    throw failure
   }
 
-  private static func open(_ endpoint: Endpoint, seconds: Int) throws(NodeError) -> RedisLink {
-    let link = try RedisLink(to: endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
-    let login = Password.login.map { [Bytes("AUTH".utf8), Bytes($0.user.utf8), Bytes($0.password.utf8)] }
-    guard let failure = try link.ask(login ?? [Bytes](command: "PING")).failure else { return link }
-    let advice =
-      failure.hasPrefix("NOAUTH")
-      ? ". Add --user NAME, and set the password in \(Password.variable)"
-      : failure.hasPrefix("ERR") && NodeSecurity.context == nil
-        ? ". If the cluster has a key, add --key FILE" : ""
-    throw .notInTime("\(link.address) refuses the connection: \(failure)\(advice)")
+  private static func isPassing(_ failure: String) -> Bool {
+    ["TRYAGAIN", "UNKNOWN"].contains(where: failure.hasPrefix)
+      && !failure.hasSuffix(ReplicaError.Reason.notSupportedYet.explanation)
   }
+
+  /// Runs `body`, whose failure is that of a connection.
+  private func onLink<Value>(_ body: () throws -> Value) throws -> Value {
+    do { return try body() } catch {
+      interruption = error as? NodeError
+      throw error
+    }
+  }
+
+  // MARK: - Databases
 
   /// Returns the name of a database for SELECT. Nodes have only 16 numbers, but any number of names.
   static func name(of database: UInt64) -> String {
@@ -115,6 +134,11 @@ final class ImportTarget {
     0..<min(max(count ?? 0, UInt64(Databases.count)), 1_024)
   }
 
+  /// Returns those of ``databases(_:)`` and of the ones used so far that the user has the right to.
+  func usableDatabases(_ count: UInt64?) throws -> [UInt64] {
+    try Set(Self.databases(count)).union(databases.keys).sorted().filter { try state(of: $0).refusal == nil }
+  }
+
   /// Returns the reason why a database can't be used, and whether it had no keys when it was first asked for.
   ///
   /// This waits for the answer. Counter-example to a pipeline: a user lacks the right to database 3, so SELECT fails,
@@ -123,7 +147,11 @@ final class ImportTarget {
     if let known = databases[database] { return known }
     try drain()
     let lane = lanes[0]
-    let answers = try lane.link.ask(all: [Self.selection(database), [Bytes](command: "DBSIZE")])
+    let answers = try onLink {
+      let answers = try lane.link.ask(all: [Self.selection(database), [Bytes](command: "DBSIZE")])
+      guard let failure = answers.compactMap(\.failure).first(where: Self.isPassing) else { return answers }
+      throw NodeError.notInTime("\(lane.link.address) answers: \(failure)")
+    }
     if answers[0].failure == nil { lane.database = database }
     databases[database] = (answers[0].failure, answers[1] == .integer(0))
     return try state(of: database)
@@ -174,7 +202,7 @@ final class ImportTarget {
   }
 
   /// Runs commands in order, after all earlier ones, and returns their answers.
-  func run(_ commands: [(database: UInt64, words: [Bytes])]) throws -> [RedisAnswer] {
+  func run(_ commands: [DatabaseCommand]) throws -> [RedisAnswer] {
     for command in commands {
       guard let refusal = try state(of: command.database).refusal else { continue }
       throw NodeError.notInTime("database \(command.database) can't be used: \(refusal)")
@@ -211,19 +239,23 @@ final class ImportTarget {
   }
 
   private func wait(until isDone: () -> Bool) throws {
-    guard !isDone() else { return }
+    guard interruption != nil || !isDone() else { return }
     let start = NodeLink.milliseconds
     while true {
       try exchange()
-      guard !isDone() else { return }
-      for lane in lanes where lane.waitingCount > 0 { try lane.link.checkSilence(since: start) }
+      // A node that still answers gets the time to finish, so that none of its commands comes after a later one.
+      if let interruption, lanes.allSatisfy({ $0.waitingCount == 0 }) { throw interruption }
+      guard interruption != nil || !isDone() else { return }
+      for lane in lanes where lane.waitingCount > 0 {
+        try onLink { try lane.link.checkSilence(since: start) }
+      }
       RedisLink.wait(for: lanes.filter { $0.waitingCount > 0 }.map(\.link))
     }
   }
 
   private func exchange() throws {
     for lane in lanes where lane.waitingCount > 0 {
-      try lane.link.exchange()
+      _ = try onLink { try lane.link.exchange() }
       while lane.waitingCount > 0, let answer = try lane.link.answer() { try take(answer, of: lane) }
       lane.waiting.removeFirst(lane.answered)
       lane.answered = 0
@@ -236,8 +268,14 @@ final class ImportTarget {
     lane.answered += 1
     if case .result = purpose { kept.append(answer) }
     guard let failure = answer.failure else { return }
+    if Self.isPassing(failure) {
+      interruption = .notInTime("\(lane.link.address) answers: \(failure)")
+      return
+    }
+    // After a gap, a command may fail only because an earlier one is missing.
+    guard interruption == nil else { return }
     // These errors are about the cluster, so the following keys would fare no better.
-    switch (purpose, ["TRYAGAIN", "UNKNOWN", "OOM", "NOAUTH"].contains(where: failure.hasPrefix)) {
+    switch (purpose, ["OOM", "NOAUTH"].contains(where: failure.hasPrefix)) {
     case (.selection, _), (_, true):
       throw .notInTime("\(lane.link.address) has stopped the import: \(failure)")
     case (.key(let key), _): refused(key, failure)

@@ -14,6 +14,25 @@ enum RedisAnswer: Hashable {
   var number: Int64? { if case .integer(let number) = self { number } else { nil } }
   var items: [RedisAnswer] { if case .array(let items) = self { items } else { [] } }
   var failure: String? { if case .error(let text) = self { text } else { nil } }
+  /// The number, unless it's negative.
+  var unsigned: UInt64? { number.flatMap { UInt64(exactly: $0) } }
+  /// The approximate number of bytes.
+  var size: Int { items.reduce(bytes?.count ?? 0) { $0 + $1.size + 16 } }
+
+  /// Creates an error. Its text ends up on a terminal, and may quote a key.
+  init(failure: String) { self = .error(String(failure.map { $0.asciiValue ?? 0x20 < 0x20 ? "?" : $0 })) }
+
+  /// Returns a value of an array in which names and values alternate.
+  subscript(name: String) -> RedisAnswer {
+    stride(from: 1, to: items.count, by: 2).first { items[$0 - 1].string == name }.map { items[$0] } ?? .null
+  }
+
+  /// Returns the answer, unless it's an error.
+  @discardableResult
+  func granted(_ request: @autoclosure () -> String) throws(NodeError) -> RedisAnswer {
+    guard let failure else { return self }
+    throw .notInTime("the import needs \(request()), which is refused: \(failure)")
+  }
 
   /// Returns a field of a reply to INFO.
   func field(_ name: String) -> String? {
@@ -38,6 +57,7 @@ struct AnswerBuffer {
   private(set) var takenBytes: UInt64 = 0
 
   var count: Int { bytes.count - position }
+  var first: UInt8? { bytes[position...].first }
 
   mutating func append(_ more: Bytes) {
     if position > 0 { (bytes, position) = (Bytes(bytes[position...]), 0) }
@@ -88,12 +108,12 @@ struct AnswerBuffer {
     if line.first == UInt8(ascii: "+") { return .text(Bytes(line.dropFirst())) }
     let text = String(decoding: line.dropFirst(), as: UTF8.self)
     switch (line.first.map { UnicodeScalar($0) }, Int(text)) {
-    // The text ends up on a terminal, and may quote a key.
-    case ("-", _): return .error(String(text.map { $0.asciiValue ?? 0x20 < 0x20 ? "?" : $0 }))
+    case ("-", _): return RedisAnswer(failure: text)
     case (":", let number?): return .integer(Int64(number))
     case ("$", -1), ("*", -1): return .null
     case ("$", let count?) where (0..<Self.answerBytesMax).contains(count):
       guard count + 2 <= bytes.count - start else { return nil }
+      guard bytes[start + count] == 0x0D, bytes[start + count + 1] == 0x0A else { throw Unreadable() }
       defer { start += count + 2 }
       return .text(Bytes(bytes[start..<start + count]))
     case ("*", let count?) where count >= 0 && depth < Self.depthMax:

@@ -9,7 +9,7 @@ struct RedisSource {
   /// The environment variable with the password, which `redis-cli` reads too.
   static let passwordVariable = "REDISCLI_AUTH"
 
-  let endpoint: Endpoint
+  private(set) var endpoint: Endpoint
   private(set) var user: Bytes?
   private(set) var password: Bytes?
   let isEncrypted: Bool
@@ -78,8 +78,15 @@ struct RedisSource {
     }
   }
 
+  /// Returns another server with the same login and encryption.
+  func at(_ endpoint: Endpoint) -> RedisSource {
+    var other = self
+    other.endpoint = endpoint
+    return other
+  }
+
   /// Connects, and logs in.
-  func open(seconds: Int) throws(NodeError) -> RedisLink {
+  func open(seconds: Int) throws -> RedisLink {
     let session = context.map { TLSSession($0, .dialing(host: endpoint.host)) }
     let login = password.map { [Bytes("AUTH".utf8)] + (user.map { [$0] } ?? []) + [$0] }
     let (link, answer): (RedisLink, RedisAnswer)
@@ -89,11 +96,12 @@ struct RedisSource {
     } catch {
       guard case .unreachable(let address, let obstacle) = error else { throw error }
       // The usual advice is about nodes.
-      throw .unreachable("the source \(address)", .other("\(obstacle)\(advice(on: obstacle))"))
+      throw NodeError.unreachable("the source \(address)", .other("\(obstacle)\(advice(on: obstacle))"))
     }
     guard let failure = answer.failure else { return link }
+    try SourcePatience.Trouble.check(failure, of: self)
     let advice = login == nil ? ". If it has a password, set \(Self.passwordVariable)" : ""
-    throw .notInTime("the source \(endpoint) refuses the connection: \(failure)\(advice)")
+    throw NodeError.notInTime("the source \(endpoint) refuses the connection: \(failure)\(advice)")
   }
 
   private func advice(on obstacle: NodeError.Obstacle) -> String {

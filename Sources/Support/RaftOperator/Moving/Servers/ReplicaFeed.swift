@@ -11,12 +11,12 @@ final class ReplicaFeed {
   var applied: UInt64 = 0
   /// The offset up to which ``next()`` has returned changes.
   var offset: UInt64 { start + changes.takenBytes }
-  private(set) var link: RedisLink
+  private(set) var link: RedisLink?
 
   private let source: RedisSource
-  private let seconds: Int
+  private let patience: SourcePatience
   /// The name of the history that the offsets refer to.
-  private var history = ""
+  private(set) var history = ""
   private var (start, received): (UInt64, UInt64) = (0, 0)
   private let backlog: ScratchFile
   private var backlogOffset: UInt64 = 0
@@ -26,46 +26,66 @@ final class ReplicaFeed {
   /// A Redis pings its replicas every ten seconds by default, and gives up on them after a minute.
   private static let silenceMilliseconds = 60_000
 
-  init(_ source: RedisSource, seconds: Int) throws {
-    (self.source, self.seconds) = (source, seconds)
-    backlog = try ScratchFile()
-    link = try source.open(seconds: seconds)
+  init(_ source: RedisSource, _ patience: SourcePatience) throws {
+    (self.source, self.patience, backlog) = (source, patience, try ScratchFile())
   }
 
-  /// Asks for the changes from an offset on, and returns the words of the answer.
-  private func request(_ position: String) throws(NodeError) -> [Substring] {
-    _ = try link.ask("REPLCONF capa eof capa psync2")
+  var unreadable: NodeError {
+    .notInTime("the source \(source.endpoint) doesn't answer like a Redis to its replica")
+  }
+
+  /// Connects, asks for the changes from an offset on, and returns the words of the answer.
+  private func request(_ position: String, options: [String] = [], meanwhile: () throws -> Void = {}) throws
+    -> (RedisLink, [Substring])
+  {
+    self.link = nil
+    let link = try source.open(seconds: patience.seconds)
+    // A server refuses the options that it doesn't know. Without a version, Valkey 9 sends no expiring fields.
+    _ = try link.ask(
+      all: (["capa eof capa psync2", "version 9.0.0"] + options).map { [Bytes](command: "REPLCONF \($0)") })
     link.queue([Bytes](command: "PSYNC \(position)"))
-    let answer = try nextLine()
+    let answer = try nextLine(of: link, meanwhile)
     guard answer.hasPrefix("+") else {
-      throw .notInTime(
+      try SourcePatience.Trouble.check(String(answer.dropFirst()), of: source)
+      throw NodeError.notInTime(
         "the source \(source.endpoint) accepts no replica: \(answer.dropFirst().prefix(300)). "
           + "Allow PSYNC and REPLCONF, or import a file that it has saved")
     }
-    return answer.split(separator: " ")
+    self.link = link
+    return (link, answer.split(separator: " "))
   }
 
   /// Redis sends empty lines while it prepares the file.
-  private func nextLine() throws(NodeError) -> String {
+  private func nextLine(of link: RedisLink, _ meanwhile: () throws -> Void) throws -> String {
     while true {
       let line = try link.receive { try $0.line() }
       if !line.isEmpty { return line }
+      try meanwhile()
     }
   }
 
-  /// Receives the file with the data.
-  func receiveFile(_ line: ProgressLine) throws -> ScratchFile {
-    let answer = try request("? -1")
+  /// Receives the file with the data. If the connection is lost, it asks for a new one.
+  ///
+  /// - Parameter isAll: Whether no changes are wanted, so that the source needn't keep them.
+  func receiveFile(_ line: ProgressLine, isAll: Bool, meanwhile: () throws -> Void = {}) throws -> InputFile {
+    let file = try patience.outlast { try download(line, options: isAll ? ["rdb-only 1"] : [], meanwhile) }
+    return InputFile(file, named: "the data of \(source.endpoint)")
+  }
+
+  private func download(_ line: ProgressLine, options: [String], _ meanwhile: () throws -> Void) throws
+    -> ScratchFile
+  {
+    let (link, answer) = try request("? -1", options: options, meanwhile: meanwhile)
     guard answer.count == 3, answer[0] == "+FULLRESYNC", let offset = UInt64(answer[2]), offset < 1 << 63
     else {
-      throw link.unreadable
+      throw unreadable
     }
     (history, start, received, applied) = (String(answer[1]), offset, offset, 0)
     // The file has either a length before it, or the same 40 bytes before and after it.
-    let (head, file) = (try nextLine(), try ScratchFile())
+    let (head, file) = (try nextLine(of: link, meanwhile), try ScratchFile())
     let mark = head.hasPrefix("$EOF:") ? Bytes(head.utf8.dropFirst(5)) : nil
     guard let length = mark == nil ? Int(head.dropFirst()) : .max, length >= 0, mark?.count ?? 40 == 40 else {
-      throw link.unreadable
+      throw unreadable
     }
     var tail = Bytes()
     while file.bytes < length, tail != mark {
@@ -73,6 +93,7 @@ final class ReplicaFeed {
       try file.append(piece)
       tail = (tail + piece.suffix(40)).suffix(40)
       line.tell("receiving the data of \(source.endpoint): \(file.bytes >> 20) MiB")
+      try meanwhile()
     }
     return file
   }
@@ -80,6 +101,7 @@ final class ReplicaFeed {
   /// Moves the changes that have arrived to the backlog, without waiting. If the connection is lost, it continues
   /// on a new one.
   func receive() throws {
+    guard let link else { return try reconnect() }
     do {
       if NodeLink.milliseconds - acknowledgedAt >= 1_000 { acknowledge() }
       // A limit lets the import proceed, however fast the changes come.
@@ -91,7 +113,8 @@ final class ReplicaFeed {
       }
       // Acknowledgements count as activity of the link, so only arrivals tell that Redis is there.
       if received > heard.offset { heard = (received, NodeLink.milliseconds) }
-      guard NodeLink.milliseconds - heard.time > max(Self.silenceMilliseconds, seconds * 1_000) else {
+      guard NodeLink.milliseconds - heard.time > max(Self.silenceMilliseconds, patience.seconds * 1_000)
+      else {
         return
       }
     } catch is NodeError {}
@@ -102,36 +125,34 @@ final class ReplicaFeed {
 
   func acknowledge() {
     acknowledgedAt = NodeLink.milliseconds
-    link.queue([Bytes](command: "REPLCONF ACK \(applied)"))
+    link?.queue([Bytes](command: "REPLCONF ACK \(applied)"))
   }
 
-  private func reconnect() throws {
-    let deadline = NodeLink.milliseconds + seconds * 1_000
-    while true {
-      do throws(NodeError) {
-        link = try source.open(seconds: seconds)
-        let answer = try request("\(history) \(received + 1)")
-        guard answer.first == "+CONTINUE" else { break }
-        if answer.count > 1 { history = String(answer[1]) }
-        heard.time = NodeLink.milliseconds
-        return
-      } catch {
-        guard NodeLink.milliseconds < deadline else { throw error }
-        RedisLink.wait(for: [])
-      }
+  /// Continues on a new connection, after the changes that have arrived.
+  func reconnect() throws {
+    let (_, answer) = try patience.outlast { try request("\(history) \(received + 1)") }
+    let named = answer.count > 1 ? String(answer[1]) : history
+    guard answer.first != "+CONTINUE" else {
+      (history, heard.time) = (named, NodeLink.milliseconds)
+      return
     }
+    link = nil
     // A replica would now drop its data and start over. But the source may have restarted without any, and clients
     // may already be using the cluster.
     throw NodeError.notInTime(
-      "the connection to \(source.endpoint) was lost, and it no longer has the changes since then. "
-        + "Raise its repl-backlog-size, and run the import again with --flush")
+      named == history
+        ? "the connection to \(source.endpoint) was lost, and it no longer has the changes since then. "
+          + "Raise its repl-backlog-size, and run the import again with --flush"
+        : "the source \(source.endpoint) has restarted, or got other data. The cluster keeps what it has received, "
+          + "which may be more than the source has now. If the source's data is right, run the import again with --flush"
+    )
   }
 
   /// Returns the next change that has arrived.
   func next() throws -> [Bytes]? {
     while true {
       do { if let change = try changes.answer() { return change.items.compactMap(\.bytes) } } catch {
-        throw link.unreadable
+        throw unreadable
       }
       guard backlogOffset < backlog.bytes else { return nil }
       let piece = try backlog.read(max(1 << 20, changes.count), at: backlogOffset)

@@ -1,0 +1,63 @@
+import RaftCore
+import RaftProcess
+import RaftRDB
+
+/// Reads the digests of keys from either side: small values as dumps, and others in pages.
+struct DigestReader {
+  /// The size of the dumps that are requested together. A larger dump would block the server, and fill the memory.
+  static let bytesMax = 4 << 20
+
+  let server: any KeyServer
+  let terms: ValueDigest.Terms
+
+  /// - Parameter sizes: The approximate sizes of the values.
+  func digests(of keys: [RDBKey], sizes: [Int]) throws -> [ValueDigest] {
+    var digests: [ValueDigest] = []
+    while digests.count < keys.count {
+      let start = digests.count
+      let count = Self.countThatFits(sizes[start...])
+      digests +=
+        count == 0
+        ? [try paged(keys[start], withEntries: terms.readsEntries)] : try dumped(keys[start..<start + count])
+    }
+    return digests
+  }
+
+  /// Returns how many of the first values may be dumped together.
+  static func countThatFits(_ sizes: ArraySlice<Int>) -> Int {
+    var bytes = 0
+    return sizes.prefix { size in
+      bytes += size
+      return bytes <= bytesMax
+    }.count
+  }
+
+  private func dumped(_ keys: ArraySlice<RDBKey>) throws -> [ValueDigest] {
+    // The time comes first. Otherwise, a key that expires in between would seem to have a value, and no expiry.
+    let answers = try server.run(keys.flatMap { [server.expiryRequest(for: $0), $0.command("DUMP")] })
+    let now = Timestamp.now.sinceEpoch
+    return try keys.enumerated().map { index, key in
+      let (time, dump) = (answers[2 * index], answers[2 * index + 1])
+      let value = dump.bytes.flatMap(DumpedValue.init)
+      // DUMP may be forbidden, and below feature level 6, nodes have a format of their own.
+      guard time.failure == nil, value != nil || dump == .null else { return try paged(key) }
+      var digest = ValueDigest(value?.kind, expiry: server.expiry(in: time, now: now), terms)
+      try value?.read { digest.take($0) }
+      return digest
+    }
+  }
+
+  private func paged(_ key: RDBKey, withEntries: Bool = true) throws -> ValueDigest {
+    let time = try server.run([server.expiryRequest(for: key)])[0]
+    var digest = ValueDigest(nil, expiry: server.expiry(in: time, now: Timestamp.now.sinceEpoch), terms)
+    do {
+      if let failure = time.failure { throw RDBError.unsupported(failure) }
+      let pages = PagedValue(key, on: server) { digest.take($0) }
+      digest.kind = try pages.kind()
+      if let kind = digest.kind { try pages.read(kind, withEntries: withEntries) }
+    } catch let error as RDBError {
+      digest.take(.skipped("\(error)"))
+    }
+    return digest
+  }
+}

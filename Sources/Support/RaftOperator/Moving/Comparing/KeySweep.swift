@@ -1,0 +1,41 @@
+import RaftCore
+import RaftRDB
+
+/// Lists all keys of the source, and those that only the cluster has. Like SCAN, it may miss a key that is created or
+/// removed meanwhile, and may repeat one.
+final class KeySweep {
+  private struct Scan {
+    /// The shard of the source; nil for the cluster.
+    let shard: Int?
+    let database: UInt64
+    var cursor = CursorPage.start
+  }
+
+  private let sides: BothSides
+  private var scans: [Scan] = []
+
+  init(_ sides: BothSides) { self.sides = sides }
+
+  var isDone: Bool { scans.isEmpty }
+
+  /// Starts with some databases, or starts them again.
+  func start(where isWanted: (UInt64) -> Bool = { _ in true }) throws {
+    var all = try sides.source.probes.enumerated().flatMap { shard, probe in
+      try probe.keyCounts().map { Scan(shard: shard, database: $0.database) }
+    }
+    all += try sides.target.usableDatabases(sides.source.databaseCount).map { Scan(shard: nil, database: $0) }
+    scans = scans.filter { !isWanted($0.database) } + all.filter { isWanted($0.database) }
+  }
+
+  /// Returns the next keys, which may be none. After an error, it continues at the same place.
+  func next() throws -> [RDBKey] {
+    guard let scan = scans.first else { return [] }
+    let server: any KeyServer = if let shard = scan.shard { sides.source.probes[shard] } else { sides.target }
+    let page = try CursorPage(try server.run([(scan.database, CursorPage.request(from: scan.cursor))])[0])
+    let listed = page.keys(in: scan.database)
+    let keys = scan.shard == nil ? try sides.absent(among: listed) : listed
+    scans[0].cursor = page.cursor
+    if page.cursor == CursorPage.start { scans.removeFirst() }
+    return keys
+  }
+}

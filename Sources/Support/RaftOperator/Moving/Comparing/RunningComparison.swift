@@ -1,0 +1,178 @@
+import RaftCore
+import RaftRDB
+
+/// Compares the cluster with a source that is being followed: all keys once, and each again after it has changed.
+///
+/// The source is ahead of the cluster, so a key that differs is at first only a suspect. The difference is real if the
+/// changes reach the offset at which the key was read, and none of them has named it.
+final class RunningComparison {
+  /// The checks that follow the last write, in order.
+  private enum Closing { case rechecking, counting, done }
+
+  private static let batchCount = 1_000
+  /// The maximum size of the changed keys that wait. Beyond it, all keys are compared again.
+  private static let changedBytesMax = 32 << 20
+  private static let (gatheringMilliseconds, restMilliseconds) = (200, 10_000)
+  private static let (repairsMax, namedMax) = (3, 1_000)
+
+  /// The number of comparisons of keys, and the number of keys that differed and were copied again.
+  private(set) var (count, repaired) = (0, 0)
+
+  private let sides: BothSides
+  private let loader: KeyLoader
+  private let line: ProgressLine
+  private let sweep: KeySweep
+  /// The databases whose sweep must start; nil for all.
+  private var unswept: Set<UInt64>?
+  private var (changed, changedBytes, gatheredAt) = (Set<RDBKey>(), 0, 0)
+  private var queues: [BothSides.LargeValues: [RDBKey]] = [:]
+  /// Large values that have changed, with the time. A busy one would otherwise be read without a pause.
+  private var resting: [RDBKey: Int] = [:]
+  private var suspects: [RDBKey: BothSides.Finding] = [:]
+  /// The number of repairs since the last change, for keys that haven't been found equal since.
+  private var repairs: [RDBKey: Int] = [:]
+  /// The streams with groups. Redis doesn't pass on all their changes, such as a second delivery of an entry.
+  private var streams = Set<RDBKey>()
+  /// The keys of commands whose outcome is unknown. A node that was suspended may still run them.
+  private var unconfirmed = Set<RDBKey>()
+  private var areLibrariesDue = true
+  private var closing = Closing.rechecking
+
+  init(_ sides: BothSides, _ loader: KeyLoader, _ line: ProgressLine) {
+    (self.sides, self.loader, self.line, sweep) = (sides, loader, line, KeySweep(sides))
+  }
+
+  /// Whether more is left than fits into a short pause of the clients.
+  var isFarBehind: Bool { unswept != [] || !sweep.isDone || waitingCount > 20_000 }
+  /// Whether all keys have been found equal or named since they last changed, and the closing checks have passed.
+  var isComplete: Bool { isIdle && closing == .done }
+
+  private var isIdle: Bool { !isFarBehind && waitingCount == 0 && !areLibrariesDue }
+  private var waitingCount: Int {
+    queues.values.reduce(changed.count + resting.count + suspects.count) { $0 + $1.count }
+  }
+
+  // MARK: - What must be compared
+
+  func note(changed key: RDBKey) {
+    repairs[key] = nil
+    note(copied: key)
+  }
+
+  func note(copied key: RDBKey) {
+    (suspects[key], resting[key]) = (nil, nil)
+    guard unswept != nil, changed.insert(key).inserted else { return }
+    changedBytes += key.name.count + 96
+    if changedBytes > Self.changedBytesMax { note(changedDatabases: nil) }
+  }
+
+  /// Notes the removal of what had already expired in the cluster, which leaves equal keys equal.
+  func note(expired key: RDBKey) { if suspects[key] != nil { note(copied: key) } }
+
+  func note(unconfirmed keys: [RDBKey]) { unconfirmed.formUnion(keys) }
+
+  /// - Parameter databases: Nil for all.
+  func note(changedDatabases databases: [UInt64]?) {
+    for key in Array(suspects.keys) { note(copied: key) }
+    repairs = [:]
+    if let databases { return unswept?.formUnion(databases) ?? () }
+    (unswept, changed, changedBytes, queues) = (nil, [], 0, [:])
+  }
+
+  func noteChangedLibraries() { areLibrariesDue = true }
+
+  /// Makes the closing checks due again.
+  func reopen() { closing = .rechecking }
+
+  // MARK: - Comparing
+
+  /// Compares some keys, and has real differences repaired. After an error, it can be called again.
+  ///
+  /// - Parameter isQuiet: Whether the source seems to have had its last write.
+  /// - Returns: Whether there is more to do at once.
+  func advance(_ appliers: [ChangeApplier], isQuiet: Bool) throws -> Bool {
+    for finding in Array(suspects.values) where appliers[finding.shard].offset >= finding.offset {
+      try repair(finding, with: appliers[finding.shard])
+      suspects[finding.key] = nil
+    }
+    let doubtfulCount = appliers.reduce(0) { $0 + $1.doubtfulCount }
+    // Finding differences is faster than repairing them.
+    guard doubtfulCount + suspects.count < 10 * Self.batchCount else { return false }
+    if isQuiet, isIdle, doubtfulCount == 0 { try close() }
+    if areLibrariesDue { try loader.libraries.match(try sides.source.libraries()) }
+    areLibrariesDue = false
+    try fillQueues(isQuiet: isQuiet)
+    for large in BothSides.LargeValues.allCases {
+      guard let batch = queues[large].map({ Array($0.suffix(Self.batchCount)) }) else { continue }
+      // A key that is changed or doubtful comes back by itself.
+      let keys = batch.filter { key in
+        !changed.contains(key) && !loader.lacks(key) && !appliers.contains { $0.doubts(key) }
+      }
+      try compare(keys, large: large)
+      queues[large]?.removeLast(batch.count)
+      if queues[large]?.isEmpty == true { queues[large] = nil }
+    }
+    return !queues.isEmpty || !sweep.isDone
+  }
+
+  private func fillQueues(isQuiet: Bool) throws {
+    if unswept != [] { try sweep.start { [unswept] in unswept?.contains($0) != false } }
+    unswept = []
+    if queues[.read] == nil, !sweep.isDone { queues[.read] = try sweep.next() }
+    let now = NodeLink.milliseconds
+    guard queues[.skipped] == nil, isQuiet || now - gatheredAt >= Self.gatheringMilliseconds else { return }
+    (queues[.skipped], changed, changedBytes, gatheredAt) = (Array(changed), [], 0, now)
+    for (key, time) in resting where isQuiet || now - time >= Self.restMilliseconds {
+      queues[.read, default: []].append(key)
+      resting[key] = nil
+    }
+  }
+
+  private func compare(_ keys: [RDBKey], large: BothSides.LargeValues) throws {
+    let findings = try sides.compare(keys, large: large)
+    count += findings.count
+    if findings.count < keys.count {
+      for key in Set(keys).subtracting(findings.map(\.key)) { resting[key] = NodeLink.milliseconds }
+    }
+    for finding in findings {
+      if finding.original.positions.isEmpty {
+        streams.remove(finding.key)
+      } else {
+        streams.insert(finding.key)
+      }
+      if finding.difference == nil { repairs[finding.key] = nil } else { suspects[finding.key] = finding }
+    }
+  }
+
+  private func repair(_ finding: BothSides.Finding, with applier: ChangeApplier) throws {
+    let (key, earlier) = (finding.key, repairs[finding.key] ?? 0)
+    guard let difference = finding.difference else { return }
+    guard earlier < Self.repairsMax else {
+      repairs[key] = nil
+      return loader.report(unequal: key, "after \(earlier) more copies, \(difference)")
+    }
+    if difference == .positions, earlier == 0 {
+      // This is usual: before 7.4, Redis doesn't tell replicas how many entries a group has read.
+      _ = try sides.target.run(finding.original.positions.map { key.command("XGROUP SETID", $0) })
+      queues[.withoutEntries, default: []].append(key)
+    } else {
+      try applier.doubt([key])
+      repaired += 1
+      if repaired <= Self.namedMax { line.warn("copied again: \(key.title): \(difference)") }
+    }
+    repairs[key] = earlier + 1
+  }
+
+  private func close() throws {
+    switch closing {
+    case .rechecking:
+      queues = [.withoutEntries: Array(streams), .read: Array(unconfirmed)]
+      (areLibrariesDue, closing) = (true, .counting)
+    case .counting:
+      // This finds a key that has come or gone in the cluster, although no change has named it.
+      note(changedDatabases: try sides.miscounted(excused: loader.missingCount(in:)))
+      closing = .done
+    case .done: break
+    }
+  }
+}

@@ -1,0 +1,90 @@
+import RaftCore
+import RaftKVMachine
+import RaftProcess
+import RaftRDB
+import RaftServer
+
+/// A key-value machine in memory, whose clock stands in 1989, so that nothing expires in it. Counter-example to the
+/// real time: a session got one minute yesterday, was then renewed for a week, and is lost.
+final class PastMachine {
+  private static let clock: UInt64 = 600_000_000_000
+  /// A time before Redis existed. Earlier times in the data count from ``clock``.
+  private static let realTimes: UInt64 = 1_200_000_000_000
+
+  private let shift = max(Timestamp.now.sinceEpoch, realTimes) - clock
+  private var machine = KeyValueMachine()
+  private var revision: UInt64 = 0
+
+  /// Runs a command, and returns its error.
+  func run(_ change: SourceChange) -> String? {
+    var words = change.words
+    // XCLAIM takes no time of delivery that is in the machine's future.
+    if change.name == "xclaim",
+      let place = words.indices.dropFirst(6).first(where: { change.option($0) == "time" }),
+      let time = change.number(place + 1)
+    {
+      words[place + 1] = Bytes("\(time - min(time, shift))".utf8)
+    }
+    revision += 1
+    let outcome = machine.apply(
+      .run([Self.call(words, in: change.database)]), at: ApplyContext(revision: revision, time: Self.clock))
+    guard case .replies(let replies) = outcome, let reply = replies.first else { return "it was not run" }
+    return Self.answer(reply).failure
+  }
+
+  var libraries: [Bytes] { Library.all(in: ask(Library.listing, in: 0)).map(\.code) }
+
+  /// Passes on the keys of a database, like those of a file.
+  func read(_ database: UInt64, where isWanted: (RDBKey) -> Bool, _ take: (RDBEvent) throws -> Void) throws {
+    var (cursor, seen) = (CursorPage.start, Set<Int>())
+    repeat {
+      let page = try CursorPage(ask(CursorPage.request(from: cursor), in: database))
+      for key in page.keys(in: database) where isWanted(key) && seen.insert(key.hashValue).inserted {
+        try read(key, take)
+      }
+      cursor = page.cursor
+    } while cursor != CursorPage.start
+  }
+
+  private func read(_ key: RDBKey, _ take: (RDBEvent) throws -> Void) throws {
+    let answer = ask(key.command("DUMP").words, in: key.database)
+    let expiry = ask(key.command("PEXPIRETIME").words, in: key.database).unsigned
+    let value = answer.bytes.flatMap(DumpedValue.init)
+    try take(.key(key, value?.kind ?? .module, expiry: expiry.map(real)))
+    if value == nil { try take(.item(.skipped(answer.failure ?? "its type belongs to a module of Redis"))) }
+    try value?.read { item in
+      switch item {
+      case .field(let field, let value, let time?): try take(.item(.field(field, value, expiry: real(time))))
+      case .pending(let id, let time, let count):
+        try take(.item(.pending(id, time: real(time), count: count)))
+      default: try take(.item(item))
+      }
+    }
+    try take(.end)
+  }
+
+  private func real(_ time: UInt64) -> UInt64 { time < Self.realTimes ? time + shift : time }
+
+  private func ask(_ words: [Bytes], in database: UInt64) -> RedisAnswer {
+    guard case .replies(let replies) = machine.read(.run([Self.call(words, in: database)])),
+      let reply = replies.first
+    else { return .error("it was not read") }
+    return Self.answer(reply)
+  }
+
+  private static func call(_ words: [Bytes], in database: UInt64) -> KeyValueCall {
+    let namespace = database == 0 ? Databases.first : Bytes(ImportTarget.name(of: database).utf8)
+    return KeyValueCall(namespace: namespace, arguments: words)
+  }
+
+  private static func answer(_ reply: Reply) -> RedisAnswer {
+    switch reply {
+    case .error(let text): RedisAnswer(failure: text)
+    case .integer(let number): .integer(number)
+    case .bulk(let bytes): .text(bytes)
+    case .array(let items): .array(items.map(answer))
+    case .map(let pairs): .array(pairs.flatMap { [answer($0.key), answer($0.value)] })
+    default: .null
+    }
+  }
+}

@@ -1,0 +1,119 @@
+import RaftCore
+import RaftRDB
+import RaftStore
+
+/// The keys and libraries in an RDB file, an append-only file, or an `appendonlydir`. Creating it reads and checks all
+/// of them, so that a damaged file changes nothing.
+final class SavedData {
+  /// Receives the number of bytes read from a file.
+  typealias Progress = (UInt64) throws -> Void
+
+  /// The maximum number of pending entries in a file, which take 16 bytes of memory each.
+  private static let pendingMax = 4_000_000
+
+  private(set) var keys = 0
+  /// The IDs of the pending entries of streams, in ascending order.
+  private(set) var pendingIDs: [RDBKey: [RDBStreamID]] = [:]
+  private(set) var notes = RDBFile.Notes()
+  /// Whether the file is known to hold only a part of its server's history.
+  private(set) var isPartial = false
+  /// What the operator should know about the file.
+  private(set) var warnings: [String] = []
+
+  private var base: InputFile?
+  private var baseBytes: UInt64 = 0
+  private var replay: CommandReplay?
+
+  convenience init(path: String, _ line: ProgressLine) throws {
+    let parts = try AppendOnlyFolder.parts(at: path)
+    let files = try (parts ?? [path]).map(InputFile.open)
+    // A new folder has empty files.
+    try self.init(try files.filter { try parts == nil || $0.name.hasSuffix(".rdb") || !$0.read(0).isEmpty }) {
+      line.tell("checking \(path): \($0 >> 20) MiB")
+    }
+    isPartial = parts == nil && (notes.isBase && replay == nil || AppendOnlyFolder.isPart(path))
+    if isPartial {
+      warnings.append(
+        "\(path) is only one part of an appendonlydir, so keys may be old or missing; import the whole folder"
+      )
+    }
+    if notes.isShard {
+      warnings.append("\(path) is from one shard of a Redis Cluster; import the others too")
+    }
+  }
+
+  /// - Parameter files: A base or commands, and then further commands.
+  init(_ files: [InputFile], progress: @escaping Progress) throws {
+    guard let first = files.first else { return }
+    if try first.read(0).first.map("*#".utf8.contains) != true {
+      base = first
+      try survey(first, progress)
+    }
+    let logs = try files.enumerated().compactMap { try CommandFile($1, from: $0 == 0 ? baseBytes : 0) }
+    guard !logs.isEmpty else { return }
+    do { replay = try replayed(logs, progress) } catch let error as RDBError {
+      throw logs[0].file.refusal("\(error)")
+    }
+    try survey(first, progress)
+  }
+
+  /// Passes on all parts of the data, in the same order each time.
+  func read(progress: @escaping Progress, _ take: @escaping (RDBEvent) throws -> Void) throws {
+    guard let replay else { return try readBase(progress, take) }
+    var isCurrent = false
+    try readBase(progress) { event in
+      if case .library = event { return }
+      if case .key(let key, _, _) = event { isCurrent = !replay.replaces(key) }
+      if isCurrent { try take(event) }
+    }
+    try replay.read(take)
+  }
+
+  private func readBase(_ progress: @escaping Progress, _ take: @escaping (RDBEvent) throws -> Void) throws {
+    guard let base else { return }
+    var offset: UInt64 = 0
+    let input = RDBInput {
+      try progress(offset)
+      let piece = try base.read(offset)
+      offset += UInt64(piece.count)
+      return piece
+    }
+    defer { baseBytes = input.offset }
+    notes = try RDBFile.read(input, mayContinue: true, take)
+  }
+
+  private func survey(_ file: InputFile, _ progress: @escaping Progress) throws {
+    var (key, pending) = (RDBKey?.none, 0)
+    (keys, pendingIDs) = (0, [:])
+    do {
+      try read(progress: progress) { [self] event in
+        if case .key(let next, _, _) = event { (key, keys) = (next, keys + 1) }
+        if case .end = event { key = nil }
+        guard case .item(.pending(let id, _, _)) = event, let key else { return }
+        pendingIDs[key, default: []].append(id)
+        pending += 1
+        guard pending > Self.pendingMax else { return }
+        throw RDBError.unsupported("its streams have more than \(Self.pendingMax) pending entries")
+      }
+    } catch let error as RDBError {
+      throw file.refusal("\(error) (at byte \(baseBytes)\(key.map { ", in the key \($0.title)" } ?? ""))")
+    }
+    pendingIDs = pendingIDs.mapValues { $0.sorted() }
+  }
+
+  private func replayed(_ files: [CommandFile], _ progress: @escaping Progress) throws -> CommandReplay {
+    let replay = CommandReplay()
+    var logs = files
+    for index in logs.indices {
+      try logs[index].read(progress: progress) { try replay.plan($0) }
+      guard logs[index].isTruncated else { continue }
+      // As in Redis, only the last file may end early.
+      guard index == logs.count - 1 else { throw logs[index].file.refusal("it is truncated") }
+      warnings.append(
+        "\(logs[index].file.name) ends with an incomplete command or transaction, which is left out")
+    }
+    try readBase(progress) { [pendingIDs] in try replay.load($0, pendingIDs: pendingIDs) }
+    for index in logs.indices { try logs[index].read(progress: progress) { try replay.apply($0) } }
+    return replay
+  }
+}

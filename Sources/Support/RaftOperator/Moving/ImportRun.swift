@@ -1,0 +1,140 @@
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftRDB
+import RaftTransport
+
+/// One import of Redis's data, or one comparison with it. Each way returns whether the cluster has all of that data.
+struct ImportRun {
+  private let command: ImportCommand
+  private let line: ProgressLine
+  private let target: ImportTarget
+  private let loader: KeyLoader
+
+  init(_ command: ImportCommand, _ line: ProgressLine) throws {
+    (self.command, self.line, target) = (command, line, try ImportTarget(command.node))
+    target.announce = { line.warn("waiting: \($0)") }
+    loader = KeyLoader(target, line)
+  }
+
+  func take(_ data: SavedData) throws -> Bool {
+    defer { for warning in data.warnings { line.warn(warning) } }
+    if command.compare { return try compare { try $0.compare(data) } && !data.isPartial }
+    return try load([data], databases: nil, isCluster: data.notes.isShard) && !data.isPartial
+  }
+
+  func take(_ server: RedisSource) throws -> Bool {
+    let source = try SourceShards(
+      server, SourcePatience(seconds: command.node.patience, announce: target.announce))
+    do {
+      if command.compare { return try compare { try $0.compare(source) } }
+      return command.follow ? try follow(source) : try copy(source)
+    } catch is SourceProbe.Redirection {
+      throw NodeError.notInTime("\(SourceShards.slotsMove); run the command again when they have arrived")
+    }
+  }
+
+  private func compare(_ body: (SingleComparison) throws -> Void) throws -> Bool {
+    let comparison = SingleComparison(target, line)
+    try body(comparison)
+    line.end()
+    ImportCommand.say(
+      command.node.json
+        ? JSONLine.text(["compared": comparison.keys, "differences": comparison.differences])
+        : "compared: \(comparison.keys) keys; differences: \(comparison.differences)")
+    return comparison.differences == 0
+  }
+
+  private func copy(_ source: SourceShards) throws -> Bool {
+    if source.probes[0].mode == nil {
+      line.warn("the source refuses INFO. If it's part of a Redis Cluster, only this shard is imported")
+    }
+    let files = try source.probes.map {
+      try ReplicaFeed($0.source, source.patience).receiveFile(line, isAll: true)
+    }
+    try source.checkSlots()
+    return try load(try files.map(check), databases: nil, isCluster: source.isCluster)
+  }
+
+  private func follow(_ source: SourceShards) throws -> Bool {
+    for probe in source.probes { try probe.checkRights() }
+    for database in command.flush
+      ? [] : try target.repeating({ try target.usableDatabases(source.databaseCount) })
+    where try !target.state(of: database).wasEmpty {
+      throw NodeError.senseless(
+        "database \(database) of the cluster has keys, and --follow makes an exact copy. To remove them, add --flush"
+      )
+    }
+    let following = Following(source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
+    return try following.run() && loader.isComplete
+  }
+
+  /// Returns the feed of each shard, with the database of its first changes.
+  private func loadAndKeepFeeds(_ source: SourceShards) throws -> [(ReplicaFeed, UInt64)] {
+    target.meanwhile = { for probe in source.probes { try probe.feed?.receive() } }
+    let shards = try source.probes.map { probe in
+      let feed = try ReplicaFeed(probe.source, source.patience)
+      let file = try feed.receiveFile(line, isAll: false, meanwhile: target.meanwhile)
+      probe.feed = feed
+      return (feed: feed, data: try check(file))
+    }
+    _ = try load(shards.map(\.data), databases: source.databaseCount, isCluster: source.isCluster)
+    return shards.map { ($0.feed, $0.data.notes.streamDatabase) }
+  }
+
+  private func check(_ file: InputFile) throws -> SavedData {
+    try SavedData([file]) { offset in
+      line.tell("checking \(file.name): \(offset >> 20) MiB")
+      try target.meanwhile()
+    }
+  }
+
+  private func load(_ shards: [SavedData], databases count: UInt64?, isCluster: Bool) throws -> Bool {
+    let comparison = SingleComparison(target, line)
+    do {
+      if command.flush { try target.repeating { try flush(databases: count) } }
+      for data in shards { try loader.load(data) }
+      // A node that was given up may have run its last commands late.
+      for data in shards where target.wasInterrupted && !command.follow {
+        try comparison.compare(data, except: loader.lacks)
+      }
+    } catch {
+      line.warn("the import is incomplete; run it again\(command.follow ? " with --flush" : "")")
+      throw error
+    }
+    line.end()
+    let (keys, libraries) = (
+      loader.keys - loader.missingCount - comparison.differences, loader.libraries.count
+    )
+    let failures = loader.failureCount + comparison.differences
+    ImportCommand.say(
+      command.node.json
+        ? JSONLine.text([
+          "keys": keys, "libraries": libraries, "expired": loader.expired, "not_imported": failures,
+        ])
+        : "imported: \(keys) keys, \(libraries) libraries; already expired: \(loader.expired); not imported: \(failures)"
+    )
+    if !command.node.json, !isCluster { try adviseOnMode() }
+    return failures == 0
+  }
+
+  private func flush(databases count: UInt64?) throws {
+    for database in try target.usableDatabases(count) {
+      guard let failure = try target.run([(database, [Bytes](command: "FLUSHDB"))])[0].failure else {
+        continue
+      }
+      throw NodeError.notInTime("database \(database) can't be flushed: \(failure)")
+    }
+  }
+
+  private func adviseOnMode() throws {
+    // Only in the mode `mixed` do both commands succeed.
+    let questions: [DatabaseCommand] = ["CLUSTER MYID", "SENTINEL MYID"].map { (0, [Bytes](command: $0)) }
+    guard try target.repeating({ try target.run(questions) }).allSatisfy({ $0.failure == nil }) else {
+      return
+    }
+    line.warn(
+      "if the source is a single Redis, run `raftnode config set redis-mode standalone`; "
+        + "otherwise, some programs take the nodes for a Redis Cluster, and look for other keys")
+  }
+}

@@ -1,0 +1,109 @@
+import RaftCore
+import RaftKVMachine
+import RaftRDB
+
+typealias DatabaseCommand = (database: UInt64, words: [Bytes])
+
+/// Either side of an import: a Redis, or the cluster.
+protocol KeyServer: AnyObject {
+  /// Whether the server has what came with Redis 7: PEXPIRETIME, functions, and the counters of streams.
+  var isModern: Bool { get }
+
+  /// Runs commands in order, and returns their answers.
+  func run(_ commands: [DatabaseCommand]) throws -> [RedisAnswer]
+}
+
+extension KeyServer {
+  func libraries() throws -> [Library] {
+    isModern ? Library.all(in: try run([(0, Library.listing)])[0].granted("FUNCTION LIST")) : []
+  }
+
+  /// Returns the approximate sizes of values in bytes; nil for an absent key.
+  func sizes(of keys: [RDBKey]) throws -> [Int?] {
+    // Some providers disable the command.
+    try run(keys.map { $0.command("MEMORY USAGE") }).map {
+      $0 == .null ? nil : Int(min($0.unsigned ?? 65_536, 1 << 40))
+    }
+  }
+
+  func expiryRequest(for key: RDBKey) -> DatabaseCommand { key.command(isModern ? "PEXPIRETIME" : "PTTL") }
+
+  /// Returns the time in the answer to ``expiryRequest(for:)``.
+  func expiry(in answer: RedisAnswer, now: UInt64) -> UInt64? {
+    answer.unsigned.map { isModern ? $0 : $0 + now }
+  }
+}
+
+extension RDBKey {
+  /// The key with its database, for messages.
+  var title: String { "\(quoted) in database \(database)" }
+
+  /// Returns a command in which the key follows the words of `start`.
+  func command(_ start: String, _ rest: [Bytes] = []) -> DatabaseCommand {
+    (database, [Bytes](command: start) + [name] + rest)
+  }
+}
+
+/// A library of functions.
+struct Library: Hashable {
+  static let listing = [Bytes](command: "FUNCTION LIST WITHCODE")
+
+  let name: Bytes
+  let code: Bytes
+
+  /// Returns the libraries in the answer to ``listing``.
+  static func all(in answer: RedisAnswer) -> [Library] {
+    answer.items.map { Library(name: $0["library_name"].bytes ?? [], code: $0["library_code"].bytes ?? []) }
+  }
+
+  /// Returns the words for a library in messages. Its first line has its name.
+  static func title(of code: Bytes) -> String {
+    "the library \(RDBKey(Bytes(code.prefix { $0 != 0x0A }), in: 0).quoted)"
+  }
+}
+
+/// The answer to SCAN, or to one of its relatives.
+struct CursorPage {
+  /// The cursor at the start, and at the end.
+  static let start = Bytes("0".utf8)
+
+  let cursor: Bytes
+  let words: [Bytes]
+
+  static func request(from cursor: Bytes) -> [Bytes] {
+    [Bytes("SCAN".utf8), cursor] + [Bytes](command: "COUNT 1000")
+  }
+
+  init(_ answer: RedisAnswer) throws(NodeError) {
+    guard try answer.granted("SCAN").items.count == 2, let cursor = answer.items[0].bytes else {
+      throw .notInTime("the answer to SCAN has no cursor")
+    }
+    (self.cursor, words) = (cursor, answer.items[1].items.compactMap(\.bytes))
+  }
+
+  func keys(in database: UInt64) -> [RDBKey] { words.map { RDBKey($0, in: database) } }
+}
+
+/// The answer of a Redis or a node to DUMP.
+struct DumpedValue {
+  let kind: RDBKind
+  private var dump: RDBDump?
+  private var items: [RDBItem] = []
+
+  /// Returns nil if the format or the type is unknown.
+  init?(_ bytes: Bytes) {
+    if let items = ExpiringHashDump.items(of: bytes) {
+      (kind, self.items) = (.hash, items)
+    } else if let dump = RDBDump(bytes, isLenient: true), let kind = dump.kind {
+      (self.kind, self.dump) = (kind, dump)
+    } else {
+      return nil
+    }
+  }
+
+  /// Passes on the items of the value. Call this once.
+  func read(_ take: (RDBItem) throws -> Void) throws {
+    for item in items { try take(item) }
+    do { try dump?.read(take) } catch let error as RDBError { try take(.skipped("\(error)")) }
+  }
+}

@@ -1,0 +1,120 @@
+import RaftCore
+import RaftKV
+import RaftRDB
+import RaftTransport
+
+/// The servers that hold the source's data: the given one, or all primaries of its Redis Cluster.
+final class SourceShards {
+  /// A line of CLUSTER NODES.
+  private struct Primary {
+    let id: Substring
+    /// The address; nil for the server that was asked.
+    let endpoint: Endpoint?
+    let slots: [ClosedRange<Int>]
+    let isMovingSlots: Bool
+  }
+
+  static let slotsMove = "slots of the Redis Cluster are moving"
+  private static let slotCount = 16_384
+
+  let patience: SourcePatience
+  private(set) var probes: [SourceProbe]
+  private var ids: [Substring] = []
+  /// The shard of each slot; empty for a single server.
+  private var owners: [Int] = []
+  /// Whether a slot was on its way to another shard, at the latest ``refresh()``.
+  private(set) var isMovingSlots = false
+
+  init(_ source: RedisSource, _ patience: SourcePatience) throws {
+    let first = try SourceProbe(source, patience)
+    (self.patience, probes) = (patience, [first])
+    guard first.mode != "sentinel" else {
+      throw NodeError.senseless(
+        "\(source.endpoint) is a sentinel; give the address of its primary, which SENTINEL MASTERS shows")
+    }
+    guard first.mode == "cluster" else { return }
+    let primaries = try Self.primaries(knownTo: first)
+    ids = primaries.map(\.id)
+    probes = try primaries.map { try $0.endpoint.map { try SourceProbe(source.at($0), patience) } ?? first }
+    _ = try refresh()
+  }
+
+  var isCluster: Bool { !ids.isEmpty }
+  var databaseCount: UInt64? { probes[0].databaseCount }
+
+  func shard(of key: RDBKey) -> Int { isCluster ? owners[ClusterCommand.slot(of: key.name[...])] : 0 }
+
+  /// Returns the libraries of all shards.
+  func libraries() throws -> [Library] {
+    var seen = Set<Library>()
+    return try probes.flatMap { try $0.libraries() }.filter { seen.insert($0).inserted }
+  }
+
+  /// Asks each shard for its slots.
+  ///
+  /// - Returns: Whether a slot has another owner than before.
+  func refresh() throws -> Bool {
+    guard isCluster else { return false }
+    var (next, isMoving) = (owners.isEmpty ? [Int](repeating: 0, count: Self.slotCount) : owners, false)
+    for (shard, probe) in probes.enumerated() {
+      for primary in try Self.primaries(knownTo: probe) {
+        guard ids.contains(primary.id) || primary.slots.isEmpty else {
+          throw NodeError.notInTime(
+            "the Redis Cluster has a new primary, \(primary.endpoint ?? probe.source.endpoint). Run the import again with --flush"
+          )
+        }
+        guard primary.id == ids[shard] else { continue }
+        isMoving = isMoving || primary.isMovingSlots
+        for range in primary.slots {
+          next.replaceSubrange(range, with: repeatElement(shard, count: range.count))
+        }
+      }
+    }
+    defer { (owners, isMovingSlots) = (next, isMoving) }
+    return next != owners
+  }
+
+  /// Throws if keys may have moved between shards. Counter-example: a key leaves the second shard for the first, after
+  /// the first was read and before the second is.
+  func checkSlots() throws {
+    if try isMovingSlots || refresh() || isMovingSlots { throw SourceProbe.Redirection() }
+  }
+
+  private static func primaries(knownTo probe: SourceProbe) throws -> [Primary] {
+    let text = try probe.ask([[Bytes](command: "CLUSTER NODES")])[0].granted("CLUSTER NODES").string ?? ""
+    let primaries = try text.split(whereSeparator: \.isNewline).compactMap { line -> Primary? in
+      let words = line.split(separator: " ")
+      guard words.count >= 8 else { return nil }
+      let flags = words[2].split(separator: ",")
+      // A failed primary without slots has been replaced.
+      guard flags.contains("master"),
+        words.count > 8 || Set(flags).isDisjoint(with: ["fail", "fail?", "noaddr"])
+      else { return nil }
+      let slots = words.dropFirst(8).compactMap { word -> ClosedRange<Int>? in
+        let ends = word.hasPrefix("[") ? [] : word.split(separator: "-").compactMap { Int($0) }
+        guard let low = ends.min(), let high = ends.max(), high < slotCount else { return nil }
+        return low...high
+      }
+      return Primary(
+        id: words[0], endpoint: flags.contains("myself") ? nil : try endpoint(words[1], probe.source),
+        slots: slots,
+        isMovingSlots: words.dropFirst(8).contains { $0.hasPrefix("[") })
+    }
+    guard !primaries.isEmpty else {
+      throw NodeError.notInTime("\(probe.source.endpoint) knows no primary of its cluster")
+    }
+    return primaries
+  }
+
+  /// Parses `IP:PORT@BUS[,NAME]`. Certificates are usually for the name.
+  private static func endpoint(_ text: Substring, _ source: RedisSource) throws(NodeError) -> Endpoint {
+    let address = text.prefix { $0 != "@" }
+    let name = source.isEncrypted ? text.drop { $0 != "," }.dropFirst().prefix { $0 != "," } : ""
+    guard let colon = address.lastIndex(of: ":"), let port = UInt16(address[colon...].dropFirst()),
+      let endpoint = try? Endpoint(host: String(name.isEmpty ? address[..<colon] : name), port: port)
+    else {
+      throw .notInTime("\(source.endpoint) knows no address for one shard of its cluster; see CLUSTER NODES")
+    }
+    return endpoint
+  }
+}
