@@ -84,7 +84,6 @@ def planted(stage: Stage) -> None:
     """Changes are falsified on their way to the node, and succeed there. The command notices each."""
     (server, redis), (relay, node) = stage.redis(), stage.relayed_node()
     bugs = {b"INCRBY": b"DECRBY", b"LPUSH": b"RPUSH", b"ZPOPMIN": b"ZPOPMAX", b"PERSIST": b"HGETALL"}
-    bugs[b"APPEND\r\n$4\r\nhere"] = b"APPEND\r\n$4\r\naway"
 
     def falsify(piece: bytes) -> bytes:
         for right, wrong in bugs.items():
@@ -94,18 +93,21 @@ def planted(stage: Stage) -> None:
     relay.on_request = falsify
     insist_all(redis, [["ZADD", "scores", 1, "a", 2, "b"], ["HSET", "hash", 1, 2], ["PEXPIREAT", "hash", FAR_FUTURE]])
     follower = stage.follow(server.url)
-    writes = ["INCRBY counter 5", "LPUSH list a b", "ZPOPMIN scores", "PERSIST hash", "APPEND here a"]
+    writes = ["INCRBY counter 5", "LPUSH list a b", "ZPOPMIN scores", "PERSIST hash"]
     insist_all(redis, [write.split() for write in writes])
     follower.await_verdict(redis)
     same(redis, node)
-    for key in ("counter", "list", "scores", "here", "away"):
+    for key in ("counter", "list", "scores"):
         assert f'copied again: "{key}"' in follower.errors, follower.errors
     # This bug also spoils each further copy.
     bugs[b"precious"] = b"spoiled!"
     redis.insist("SET", "stubborn", "precious")
+    # A key that no change has named may be from a client that has switched, so it stays.
+    node.insist("SET", "foreign", 1)
     follower.await_verdict(redis, "incomplete")
     follower.stop(1)
-    assert 'not imported: "stubborn"' in follower.errors, follower.errors
+    assert all(f'not imported: "{key}"' in follower.errors for key in ("stubborn", "foreign")), follower.errors
+    assert node.insist("GET", "foreign").text == b"1"
 
 
 def compare(stage: Stage) -> None:

@@ -7,7 +7,12 @@ import RaftRDB
 /// changes reach the offset at which the key was read, and none of them has named it.
 final class RunningComparison {
   /// The checks that follow the last write, in order.
-  private enum Closing { case rechecking, counting, done }
+  private enum Closing: Equatable {
+    case counting
+    /// Like a suspect, a wrong count is real once the changes have reached the offsets of its reading.
+    case miscounted(databases: [UInt64], offsets: [UInt64])
+    case rechecking, done
+  }
 
   private static let batchCount = 1_000
   /// The maximum size of the changed keys that wait. Beyond it, all keys are compared again.
@@ -17,6 +22,8 @@ final class RunningComparison {
 
   /// The number of comparisons of keys, and the number of keys that differed and were copied again.
   private(set) var (count, repaired) = (0, 0)
+  /// Whether a verdict has been given, after which clients may have begun to use the cluster.
+  var mayHaveClients = false
 
   private let sides: BothSides
   private let loader: KeyLoader
@@ -36,7 +43,10 @@ final class RunningComparison {
   /// The keys of commands whose outcome is unknown. A node that was suspended may still run them.
   private var unconfirmed = Set<RDBKey>()
   private var areLibrariesDue = true
-  private var closing = Closing.rechecking
+  private var closing = Closing.counting
+  /// The databases whose keys are only named if they differ. Counter-example to repairing them: the clients have
+  /// switched, a forgotten job writes to the source, and all that the clients have written is undone.
+  private var inUse = Set<UInt64>()
 
   init(_ sides: BothSides, _ loader: KeyLoader, _ line: ProgressLine) {
     (self.sides, self.loader, self.line, sweep) = (sides, loader, line, KeySweep(sides))
@@ -82,7 +92,7 @@ final class RunningComparison {
   func noteChangedLibraries() { areLibrariesDue = true }
 
   /// Makes the closing checks due again.
-  func reopen() { closing = .rechecking }
+  func reopen() { closing = .counting }
 
   // MARK: - Comparing
 
@@ -98,7 +108,7 @@ final class RunningComparison {
     let doubtfulCount = appliers.reduce(0) { $0 + $1.doubtfulCount }
     // Finding differences is faster than repairing them.
     guard doubtfulCount + suspects.count < 10 * Self.batchCount else { return false }
-    if isQuiet, isIdle, doubtfulCount == 0 { try close() }
+    if isQuiet, isIdle, doubtfulCount == 0 { try close(appliers) }
     if areLibrariesDue { try loader.libraries.match(try sides.source.libraries()) }
     areLibrariesDue = false
     try fillQueues(isQuiet: isQuiet)
@@ -147,6 +157,10 @@ final class RunningComparison {
   private func repair(_ finding: BothSides.Finding, with applier: ChangeApplier) throws {
     let (key, earlier) = (finding.key, repairs[finding.key] ?? 0)
     guard let difference = finding.difference else { return }
+    guard !inUse.contains(key.database) else {
+      return loader.report(
+        unequal: key, "\(difference). It stays, because clients may already use the cluster")
+    }
     guard earlier < Self.repairsMax else {
       repairs[key] = nil
       return loader.report(unequal: key, "after \(earlier) more copies, \(difference)")
@@ -163,15 +177,22 @@ final class RunningComparison {
     repairs[key] = earlier + 1
   }
 
-  private func close() throws {
+  private func close(_ appliers: [ChangeApplier]) throws {
     switch closing {
-    case .rechecking:
-      queues = [.withoutEntries: Array(streams), .read: Array(unconfirmed)]
-      (areLibrariesDue, closing) = (true, .counting)
     case .counting:
       // This finds a key that has come or gone in the cluster, although no change has named it.
-      note(changedDatabases: try sides.miscounted(excused: loader.missingCount(in:)))
-      closing = .done
+      let databases = try sides.miscounted(excused: loader.missingCount(in:))
+      let offsets = sides.source.probes.map(\.offset)
+      inUse = []
+      closing = databases.isEmpty ? .rechecking : .miscounted(databases: databases, offsets: offsets)
+    case .miscounted(let databases, let offsets):
+      guard zip(appliers, offsets).allSatisfy({ $0.offset >= $1 }) else { return }
+      note(changedDatabases: databases)
+      (inUse, closing) = (mayHaveClients ? Set(databases) : [], .rechecking)
+    case .rechecking:
+      if loader.isComplete { inUse = [] }
+      queues = [.withoutEntries: Array(streams), .read: Array(unconfirmed)]
+      (areLibrariesDue, closing) = (true, .done)
     case .done: break
     }
   }

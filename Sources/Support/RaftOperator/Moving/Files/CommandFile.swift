@@ -5,7 +5,7 @@ struct CommandFile {
   let file: InputFile
   let start: UInt64
   /// The offset after the last whole command or transaction, once the file has been read. Redis may still append.
-  private var end = UInt64.max
+  private(set) var end = UInt64.max
   /// Whether the file ends within a command or a transaction, as after a crash.
   private(set) var isTruncated = false
 

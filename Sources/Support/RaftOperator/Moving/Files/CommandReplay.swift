@@ -68,7 +68,7 @@ final class CommandReplay {
 
   /// Passes on all libraries, and the keys that replace those of the base.
   func read(_ take: (RDBEvent) throws -> Void) throws {
-    for code in machine.libraries { try take(.library(code)) }
+    for library in try machine.libraries() { try take(.library(library.code)) }
     for database in databases.sorted() { try machine.read(database, where: { failures[$0] == nil }, take) }
     for (key, reason) in failures {
       for event in [RDBEvent.key(key, .module, expiry: nil), .item(.skipped(reason)), .end] {

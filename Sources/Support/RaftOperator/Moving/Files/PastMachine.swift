@@ -25,14 +25,12 @@ final class PastMachine {
     {
       words[place + 1] = Bytes("\(time - min(time, shift))".utf8)
     }
-    revision += 1
-    let outcome = machine.apply(
-      .run([Self.call(words, in: change.database)]), at: ApplyContext(revision: revision, time: Self.clock))
-    guard case .replies(let replies) = outcome, let reply = replies.first else { return "it was not run" }
-    return Self.answer(reply).failure
+    return apply(words, in: change.database).failure
   }
 
-  var libraries: [Bytes] { Library.all(in: ask(Library.listing, in: 0)).map(\.code) }
+  func libraries() throws -> [Library] {
+    Library.all(in: try apply(Library.listing, in: 0).granted("FUNCTION LIST"))
+  }
 
   /// Passes on the keys of a database, like those of a file.
   func read(_ database: UInt64, where isWanted: (RDBKey) -> Bool, _ take: (RDBEvent) throws -> Void) throws {
@@ -64,6 +62,16 @@ final class PastMachine {
   }
 
   private func real(_ time: UInt64) -> UInt64 { time < Self.realTimes ? time + shift : time }
+
+  private func apply(_ words: [Bytes], in database: UInt64) -> RedisAnswer {
+    revision += 1
+    let context = ApplyContext(revision: revision, time: Self.clock)
+    let outcome = machine.apply(.run([Self.call(words, in: database)]), at: context)
+    guard case .replies(let replies) = outcome, let reply = replies.first else {
+      return .error("it was not run")
+    }
+    return Self.answer(reply)
+  }
 
   private func ask(_ words: [Bytes], in database: UInt64) -> RedisAnswer {
     guard case .replies(let replies) = machine.read(.run([Self.call(words, in: database)])),

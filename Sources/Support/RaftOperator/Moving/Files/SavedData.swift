@@ -107,8 +107,10 @@ final class SavedData {
     for index in logs.indices {
       try logs[index].read(progress: progress) { try replay.plan($0) }
       guard logs[index].isTruncated else { continue }
-      // As in Redis, only the last file may end early.
-      guard index == logs.count - 1 else { throw logs[index].file.refusal("it is truncated") }
+      // As in Redis, only the last file may end early. Without any whole command, it may be anything.
+      guard index == logs.count - 1, base != nil || logs[0].end > 0 else {
+        throw logs[index].file.refusal("it is truncated")
+      }
       warnings.append(
         "\(logs[index].file.name) ends with an incomplete command or transaction, which is left out")
     }

@@ -111,13 +111,17 @@ final class Following {
       try applier.feed.receive()
       if try loader.target.repeating(applier.advance) { isBusy = true }
     }
-    if exchange(&writtenOffsets, with: appliers.map(\.writtenOffset)) != writtenOffsets { disturb() }
+    if exchange(&writtenOffsets, with: appliers.map(\.writtenOffset)) != writtenOffsets {
+      disturb()
+      comparison.reopen()
+    }
     while let sample = samples.first, zip(appliers, sample.offsets).allSatisfy({ $0.offset >= $1 }) {
       reachedAt = samples.removeFirst().time
     }
     report(state)
+    if isProven { comparison.mayHaveClients = true }
     if !isCompared {
-      if lag <= Self.lagMilliseconds, try compare() { isBusy = true }
+      if !isBehind, try compare() { isBusy = true }
       comparedAt = NodeLink.milliseconds
     }
     if !isBusy { RedisLink.wait(for: appliers.compactMap(\.feed.link)) }
@@ -140,15 +144,13 @@ final class Following {
   }
 
   /// Starts the wait for a quiet source again.
-  private func disturb() {
-    disturbedAt = NodeLink.milliseconds
-    comparison.reopen()
-  }
+  private func disturb() { disturbedAt = NodeLink.milliseconds }
 
   // MARK: - The verdict
 
   private var changes: Int { appliers.reduce(0) { $0 + $1.count } }
   private var lag: Int { samples.first.map { NodeLink.milliseconds - $0.time } ?? 0 }
+  private var isBehind: Bool { reachedAt == 0 || lag > Self.lagMilliseconds }
   private var isQuiet: Bool { reachedAt - disturbedAt >= (isStopping ? 0 : Self.quietMilliseconds) }
   private var isCompared: Bool { comparison.isComplete && appliers.allSatisfy { $0.doubtfulCount == 0 } }
 
@@ -165,7 +167,7 @@ final class Following {
   }
 
   private var state: State {
-    if lag > Self.lagMilliseconds { return .behind }
+    if isBehind { return .behind }
     if isProven { return loader.isComplete ? .safe : .incomplete }
     if source.isMovingSlots { return .waiting(SourceShards.slotsMove) }
     if isCompared, !hearsPrimary { return .waiting(Self.silentPrimary) }
