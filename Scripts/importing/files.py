@@ -17,10 +17,18 @@ RECORDED = Path(__file__).resolve().parents[2] / "Tests/RaftRDBTests/Files"
 LIMITS = r"belongs to a module|has the unknown type|release candidate|key is (too long|longer)"
 
 
+class LoggedCommands(Commands):
+    """Commands without ENTRIESREAD. The manual says that nodes, unlike Redis 8, take a number that is too high."""
+
+    def valid(self) -> list[str]:
+        words = super().valid()
+        return words[: words.index("ENTRIESREAD")] if "ENTRIESREAD" in words else words
+
+
 def logged(stage: Stage, *arguments: str, seed: int = 1) -> tuple[Path, RedisClient]:
     """Returns an appendonlydir with a base and later changes, and a server that has loaded it."""
     server, redis = stage.redis("--appendonly", "yes", "--enable-debug-command", "yes", *arguments)
-    commands = Commands(seed, "^(?!.*FLUSHALL)", expires_fields(redis))
+    commands = LoggedCommands(seed, "^(?!.*FLUSHALL)", expires_fields(redis))
     generate(server.client(), commands, 500)
     insist_all(redis, [*sample(150), ["FUNCTION", "LOAD", LIBRARY], ["SELECT", 7], ["SET", "flushed", 1]])
     redis.insist("BGREWRITEAOF")

@@ -20,7 +20,9 @@ def generate(client: RedisClient, commands: Commands, count: int, further: float
     draw = commands.random
     batch = [draw.choice(FURTHER).split() if draw.random() < further else commands.valid() for _ in range(count)]
     with client:
-        client.pipeline([*batch, ["EXEC"]])
+        # Valkey 9.1 can stall in a long pipeline with commands that block.
+        for words in [*batch, ["EXEC"]]:
+            client.call(*words)
 
 
 def seeded(stage: Stage, seed: int = 1, rounds: int = 2) -> None:
