@@ -135,11 +135,17 @@ struct RDBFileTests {
   }
 
   @Test("can't make the reader allocate or work by a false length")
-  func falseLengths() {
+  func falseLengths() throws {
     let huge: Bytes = [0x81] + Bytes(repeating: 0xFF, count: 8)
-    for value in [[0, 0] + huge, [1, 0] + huge, [15, 0] + huge, [0, 0, 0xC3, 1, 0x80, 3, 0, 0, 0, 0]] {
+    for value in [[0, 0] + huge, [1, 0] + huge, [15, 0] + huge] {
       #expect(throws: RDBError.self) { try Contents(file(of: value)) }
     }
+    // A file goes on after this value, while RESTORE refuses it.
+    let compressed: Bytes = [0xC3, 1, 0x80, 3, 0, 0, 0, 0]
+    let found = try Contents(file(of: [0, 0] + compressed))
+    #expect(found[""] == [.skipped("it is damaged: a compressed string can't be expanded")])
+    let dump = RDBDump(RDBDump.sealed([0] + compressed + [10, 0]))
+    #expect(throws: RDBError.self) { try dump?.read { _ in } }
     let writer = RDBWriter()
     writer.begin(.string, key: nil)
     writer.write(Bytes(repeating: 1, count: 1_000))

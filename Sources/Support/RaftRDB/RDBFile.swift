@@ -2,7 +2,7 @@ import RaftCore
 
 /// Reads the files in which Redis and Valkey save their data.
 package enum RDBFile {
-  /// What a file says about its origin.
+  /// The facts that a file gives about its origin.
   package struct Notes {
     /// The database of the changes that follow the file, until one of them selects another.
     package var streamDatabase: UInt64 = 0

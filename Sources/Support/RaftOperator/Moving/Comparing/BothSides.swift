@@ -13,7 +13,7 @@ struct BothSides {
     let offset: UInt64
   }
 
-  /// What happens to a value that must be read in pages.
+  /// The treatment of a value that must be read in pages.
   enum LargeValues: CaseIterable { case read, skipped, withoutEntries }
 
   let source: SourceShards

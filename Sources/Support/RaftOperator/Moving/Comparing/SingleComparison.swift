@@ -33,7 +33,8 @@ final class SingleComparison {
   func compare(_ data: SavedData, except isExcused: ((RDBKey) -> Bool)? = nil) throws {
     var (libraries, seen) = ([Bytes](), Set<Int>())
     var (batch, bytes, terms) = ([(key: RDBKey, digest: ValueDigest)](), 0, Self.fileTerms)
-    try data.read(progress: { _ in }) { [self] event in
+    let progress: SavedData.Progress = { [target] _ in try target.meanwhile() }
+    try data.read(progress: progress) { [self] event in
       switch event {
       case .library(let code): libraries.append(code)
       case .key(let key, let kind, let expiry):

@@ -5,7 +5,7 @@ import RaftRDB
 /// A summary of a key that doesn't depend on its encoding, or on the order of unordered members. Its hashes have 64
 /// bits, and a random seed in each process.
 struct ValueDigest {
-  /// What counts in a comparison.
+  /// The rules of one comparison.
   struct Terms {
     /// The allowance for the difference between clocks, and between the moments of reading, in milliseconds.
     static let margin: UInt64 = 1_000

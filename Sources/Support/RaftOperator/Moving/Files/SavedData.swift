@@ -17,7 +17,7 @@ final class SavedData {
   private(set) var notes = RDBFile.Notes()
   /// Whether the file is known to hold only a part of its server's history.
   private(set) var isPartial = false
-  /// What the operator should know about the file.
+  /// The messages for the operator about the file.
   private(set) var warnings: [String] = []
 
   private var base: InputFile?
