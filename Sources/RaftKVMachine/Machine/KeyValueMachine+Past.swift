@@ -18,7 +18,7 @@ package struct SavedKey {
   package var isDivisible: Bool { header?.kind != .json && header?.kind != .bloomFilter }
 
   /// The fields, if the value is a hash whose fields expire. Redis can't read such a dump.
-  package var expiringFields: [RDBItem]? { ExpiringHashDump.fields(in: dump) }
+  package var expiringFields: [RDBItem]? { ExpiringHashDump.items(of: dump) }
 }
 
 extension KeyValueMachine {

@@ -3,7 +3,7 @@ import RaftRDB
 
 /// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
 /// each field with its value and its expiry (0 for none), and a checksum.
-enum ExpiringHashDump {
+package enum ExpiringHashDump {
   private static let mark = Bytes("RNH1".utf8)
 
   /// Returns the reply to DUMP, or nil if the value isn't such a hash.
@@ -29,16 +29,17 @@ enum ExpiringHashDump {
     return .bulk(bytes)
   }
 
-  /// Returns the fields in a dump that this process has made, or nil if it has another format.
-  static func fields(in dump: Bytes) -> [RDBItem]? {
-    guard dump.starts(with: mark) else { return nil }
-    var (fields, reader) = ([RDBItem](), ByteReader(dump, in: mark.count..<dump.count - 8))
-    while let field = try? reader.readBytes(), let value = try? reader.readBytes(),
-      let time = try? reader.readUInt64()
-    {
-      fields.append(.field(field, value, expiry: time == 0 ? nil : time))
+  /// Returns the fields in a node's reply to DUMP; nil if it has another format.
+  package static func items(of dump: Bytes) -> [RDBItem]? {
+    guard dump.starts(with: mark), dump.count > mark.count + 8 else { return nil }
+    var (items, reader) = ([RDBItem](), ByteReader(dump, in: mark.count..<dump.count - 8))
+    while reader.remaining > 0 {
+      guard let field = try? reader.readBytes(), let value = try? reader.readBytes(),
+        let time = try? reader.readUInt64()
+      else { return nil }
+      items.append(.field(field, value, expiry: time == 0 ? nil : time))
     }
-    return fields
+    return items
   }
 
   /// Stores the dump of RESTORE, or returns false if it has another format.
