@@ -41,6 +41,7 @@ extension Replica {
     let events = recentAndNewEvents()
     // Off the loop, because a logger may block.
     Task { await logger.follow(checkNotices, metadata: ["raft.address": "\(address)"]) }
+    Task { await logger.follow(notableLines, metadata: ["raft.address": "\(address)"]) }
     Task {
       let measuring = Task { await measure(into: metrics) }
       defer { measuring.cancel() }

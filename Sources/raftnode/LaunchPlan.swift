@@ -34,6 +34,7 @@ struct NodeSettings: Settings, Hashable {
   /// The maximum size of a client's request, in bytes. If nil, it is derived from the largest key and value.
   var requestBytesMax: Int?
   var masterName = "mymaster"
+  var showsKeysToAll = false
   var verification = Verification.on
   var checks = StateCheckOptions()
   var firstSettings = FirstSettings()
@@ -138,6 +139,7 @@ struct LaunchPlan: Hashable, Sendable {
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
+    settings.showsKeysToAll = options.browseKeys
     settings.fit(into: memory)
     if settings.store == .durable { settings.fitIntoDisk() }
     try options.set(&settings)

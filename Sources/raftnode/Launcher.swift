@@ -85,6 +85,7 @@ struct Launcher {
   private func start(_ security: TransportSecurity?) async throws -> Replica<KeyValueMachine> {
     let port = try ClientPort(settings.clients, process: { .current })
     port.masterName = settings.masterName
+    if settings.showsKeysToAll { port.showKeysToAll() }
     return try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,
       peers: plan.peers.map(\.description), store: store, options: settings.replica, security: security,

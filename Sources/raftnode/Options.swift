@@ -173,6 +173,9 @@ struct Options: ParsableArguments {
         + "(default: \(NodeSettings().masterName))", valueName: "name"))
   var masterName: String?
 
+  @Flag(help: "Let the status page show keys and values to viewers who have not logged in.")
+  var browseKeys = false
+
   @Option(
     \.replica.logBytesMax, .bytes(8 << 20...1 << 40), default: "an eighth of the memory up to 1073741824",
     "The amount of log to keep for members that are behind. A member that needs more receives a snapshot.")

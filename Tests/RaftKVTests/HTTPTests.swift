@@ -38,7 +38,9 @@ struct HTTPTests {
     #expect(parsed.refusal == nil)
     #expect(
       parsed.requests == [
-        HTTPRequest(isHead: false, path: "/metrics", authorization: bytes("Basic YTpi"), isLast: false),
+        HTTPRequest(
+          isHead: false, path: "/metrics", authorization: bytes("Basic YTpi"), isLast: false,
+          query: bytes("a=b")),
         HTTPRequest(isHead: true, path: "/", isLast: true),
         HTTPRequest(isHead: false, path: "/livez", isLast: true),
         HTTPRequest(isHead: false, path: "/livez", isLast: false),

@@ -133,7 +133,7 @@ final class OperationsTests: Sendable {
         let line: Bytes = await withCheckedContinuation { done in
           replica.loop.async {
             do throws(RequestRefusal) {
-              try request.carryOut(on: replica, with: rights) { done.resume(returning: $0) }
+              try request.carryOut(on: replica, with: rights, from: "client:1") { done.resume(returning: $0) }
             } catch {
               done.resume(returning: error.line)
             }

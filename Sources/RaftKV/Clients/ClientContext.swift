@@ -19,6 +19,7 @@ final class ClientContext: @unchecked Sendable {
   let feed = ChangeFeed()
   let limiter = DataLimiter()
   let outage = Outage()
+  let census = ClientCensus()
   private var turn: TurnRequests?
   private weak var replica: KeyValueReplica?
   /// The start time by the loop's clock, in milliseconds.

@@ -24,6 +24,11 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   @exclusivity(unchecked) private(set) var isOver = false
   /// Whether a request has failed in an ``Outage``, so that the connection closes after its answer.
   @exclusivity(unchecked) var isDismissed = false
+  /// The time at which the client connected, in milliseconds.
+  let connectedAt: UInt64
+  /// The number of commands since the last ``ClientCensus``.
+  @exclusivity(unchecked) final var commandCount: UInt64 = 0
+  private let activity: RecentActivity
 
   init(
     _ language: ClientProtocol, _ connection: StreamConnection, of replica: KeyValueReplica,
@@ -31,6 +36,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   ) {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
+    (connectedAt, activity) = (connection.loop.milliseconds, replica.recentActivity)
     context.statistics.connect(language, to: replica)
     context.access.attach(to: replica)
     context.limiter.attach(to: replica)
@@ -44,6 +50,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   var heldBytes: Int { connection.pendingBytes }
   /// Whether all requests of the client are answered.
   var isIdle: Bool { true }
+  /// The client's user, and the name that the client has given itself.
+  var names: (user: Bytes, client: Bytes) { ([], []) }
   /// Handles bytes from the client.
   func received(_ bytes: Bytes, on connection: StreamConnection) {}
   /// Handles the end of the client's input. The client may still read.
@@ -74,6 +82,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func closed(_ connection: StreamConnection, reason: String) {
     stop()
     context.statistics.disconnect(language)
+    context.census.retire(self)
     forget()
     if let account { context.memory.close(account) }
   }
@@ -126,6 +135,11 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
         deadlinePassed()
       }
     }
+  }
+
+  /// Gives the client's address to the logs, if the write whose outcome is arriving has made a notable change.
+  final func claimOutcome() {
+    if activity.awaitsAuthor { replica.attributeOutcome(to: connection.remoteAddress) }
   }
 
   /// Notes that a request for data has failed.
@@ -200,6 +214,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
         return handler(.failure(.notExecuted(.dataFull)), false)
       }
       turn.propose(command, once: stamp, mayShare: mayShare) { [self] result, isShared in
+        if !isShared { claimOutcome() }
         writes.end(bytes, from: origin, at: loop.milliseconds)
         if case .failure = result { noteFailure() }
         // Below feature level 6, a full node runs no scripts.

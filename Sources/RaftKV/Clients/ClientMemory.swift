@@ -57,6 +57,9 @@ final class ClientMemory: @unchecked Sendable {
     bytes > bytesMax && bytes - min(largest?.bytes ?? 0, extraBytesMax) > bytesMax
   }
 
+  /// The holders of all open accounts.
+  var holders: [any MemoryHolder] { origins.values.flatMap { $0.accounts.compactMap(\.holder) } }
+
   /// Opens an account for a connection.
   func open(for holder: any MemoryHolder, from id: UInt64) -> Account {
     let origin = origins[id] ?? Origin(id)

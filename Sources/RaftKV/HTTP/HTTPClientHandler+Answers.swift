@@ -5,29 +5,52 @@ import RaftTransport
 extension HTTPClientHandler {
   func answer(_ request: HTTPRequest) {
     guard !replica.answerProbe(at: request.path, then: { [self] in send($0, to: request) }) else { return }
-    admit(request) { [self] refusal in
-      send(refusal ?? replica.page(at: request.path, clients: writeMetrics), to: request)
+    logIn(request) { [self] login in
+      if let refusal = refusal(of: login) { return send(refusal, to: request) }
+      answer(request, for: viewer(login)) { [self] in send($0, to: request) }
     }
   }
 
-  private func writeMetrics(into text: inout MetricsText) {
+  private func answer(_ request: HTTPRequest, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void)
+  {
+    switch request.path {
+    case "/activity": send(HTTPResponse(page.activity(of: replica, figures: figures, for: viewer)))
+    case "/namespaces": page.namespaces(of: replica, for: viewer, then: send)
+    case "/keys": KeyBrowser(replica: replica, viewer: viewer, request: request, send: send).answer()
+    // A browser asks for a password only after a 401, and while `default` is open, no other path has one.
+    case "/login":
+      send(viewer.isProven ? HTTPResponse(.ok, "ok") : HTTPResponse(.unauthorized, "log in with a password"))
+    default: send(replica.page(at: request.path) { [self] in $0.write(context, figures: figures) })
+    }
+  }
+
+  private var figures: KeyspaceFigures? {
     var figures: KeyspaceFigures?
     replica.read(.figures, .stale, within: nil) { answer in
       if case .success(.figures(let known)) = answer { figures = known }
     }
-    text.write(context, figures: figures)
+    return figures
   }
 
   // MARK: - Users
 
-  /// Checks whether the client may see the state of the cluster. Users need the right to `INFO`, which every
-  /// role has.
-  private func admit(_ request: HTTPRequest, then handler: @escaping (_ refusal: HTTPResponse?) -> Void) {
+  private func viewer(_ login: Login) -> Viewer {
+    let entry = context.access.source?.users()?.entry(for: login)
+    let isProven =
+      !login.isAnonymous
+      && (entry?.user.hasNoPassword == false || login == context.access.login(of: connection))
+    return Viewer(
+      login: login, rights: entry?.rights ?? .beforeLogin, isProven: isProven,
+      seesData: isProven || page.showsKeysToAll)
+  }
+
+  /// Passes the login of a request to `body`, or answers that it has failed.
+  private func logIn(_ request: HTTPRequest, then body: @escaping (Login) -> Void) {
     let access = context.access
     let own = access.login(of: connection)
-    guard let field = request.authorization else { return handler(refusal(of: own)) }
+    guard let field = request.authorization else { return body(own) }
     guard let credentials = Credentials(basic: field) else {
-      return handler(HTTPResponse(.unauthorized, "only basic authentication is known"))
+      return send(HTTPResponse(.unauthorized, "only basic authentication is known"), to: request)
     }
     access.logIn(credentials, from: connection.origin) { [self] result in
       if case .failure(let refusal) = result, refusal.isFailedAttempt {
@@ -37,21 +60,23 @@ extension HTTPClientHandler {
             client: "addr=\(connection.remoteAddress) cmd=http", time: replica.proposalTime &* 1_000))
       }
       switch result {
-      case .success(let login): handler(refusal(of: login))
+      case .success(let login): body(login)
       // Clients can't log in before the node knows the users. Without a key, any client may see why the node
       // isn't ready.
       case .failure(.notReady) where !access.needsKey(own),
         .failure(.unconfirmed) where !access.needsKey(own):
-        handler(refusal(of: own))
+        body(own)
       case .failure(.notReady), .failure(.unconfirmed):
-        handler(HTTPResponse(.unavailable, "the node does not know the users yet"))
-      case .failure(.busy): handler(HTTPResponse(.unavailable, "too many logins are waiting"))
+        send(HTTPResponse(.unavailable, "the node does not know the users yet"), to: request)
+      case .failure(.busy): send(HTTPResponse(.unavailable, "too many logins are waiting"), to: request)
       case .failure(.wrong), .failure(.notNeeded):
-        handler(HTTPResponse(.unauthorized, "wrong user or password"))
+        send(HTTPResponse(.unauthorized, "wrong user or password"), to: request)
       }
     }
   }
 
+  /// Checks whether the client may see the state of the cluster. Users need the right to `INFO`, which every
+  /// role has.
   private func refusal(of login: Login) -> HTTPResponse? {
     let access = context.access
     let required = HTTPResponse(.unauthorized, "log in as a user with the role monitor")

@@ -8,6 +8,7 @@ import RaftTransport
 final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   /// The size of unsent answers at which the node stops answering.
   private let outputBytesMax: Int
+  let page: PageSources
   private var parser = HTTPParser()
   /// Whether a request is in progress. The next one has to wait.
   private var isAnswering = false
@@ -17,9 +18,9 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
 
   init(
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
-    outputBytesMax: Int, timeout: UInt64
+    page: PageSources, outputBytesMax: Int, timeout: UInt64
   ) {
-    self.outputBytesMax = outputBytesMax
+    (self.page, self.outputBytesMax) = (page, outputBytesMax)
     super.init(.http, connection, of: replica, in: context, timeout: timeout)
   }
 

@@ -7,6 +7,12 @@ extension MetricsText {
   mutating func write(_ clients: ClientContext, figures: KeyspaceFigures?) {
     write("raftnode_keys", .gauge, "Keys in all namespaces.", figures?.keys)
     write("raftnode_evicted_keys_total", .counter, "Keys that were evicted.", figures?.evicted)
+    write("raftnode_expired_keys_total", .counter, "Keys that have expired.", figures?.expired)
+    write(
+      "raftnode_keyspace_hits_total", .counter, "Values that Redis clients read.", clients.statistics.hits)
+    write(
+      "raftnode_keyspace_misses_total", .counter, "Values that Redis clients asked for in vain.",
+      clients.statistics.misses)
     write(
       "raftnode_connections", .gauge, "Connected clients.", by: "protocol",
       ClientProtocol.allCases.map { ($0.rawValue, clients.statistics.connectedBy[$0] ?? 0) })

@@ -90,6 +90,7 @@ extension JSONHandler {
   /// Lists or changes users.
   func carryOut(_ request: UserRequest, _ number: UInt64) {
     func end(_ result: Result<[User]?, AccessError>) {
+      claimOutcome()
       guard !isOver else { return }
       switch result {
       case .success(let users): answer(number, .users(.success(users)))

@@ -37,6 +37,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
   override var isIdle: Bool { client.requestCount == 0 }
+  override var names: (user: Bytes, client: Bytes) { (login.user, []) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
@@ -171,6 +172,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   /// Runs an operation that the connection's user has the right to request.
   func carryOut(_ operation: ClientOperation, _ number: UInt64) {
     context.statistics.countCommand()
+    commandCount &+= 1
     if replica.isWithdrawn, operation.usesData {
       return client.refuse(number, .withdrawn, insteadOf: operation)
     }
@@ -219,7 +221,9 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     case .snapshot(let request):
       request.carryOut(on: replica) { [weak self] in self?.answer(number, .snapshot($0)) }
     case .administer(let change):
-      replica.administer(change) { [weak self] in self?.answer(number, .administered($0)) }
+      replica.administer(change, as: login.user, from: connection.remoteAddress) { [weak self] in
+        self?.answer(number, .administered($0))
+      }
     }
   }
 

@@ -10,6 +10,7 @@ public final class ClientPort: @unchecked Sendable {
   let context: ClientContext
   let jsonClients: JSONClients
   let redisClients: RedisClients
+  private let page: PageSources
 
   /// Creates the port of a node. Pass ``accept(_:_:_:)`` to `Replica.start` as `clients`.
   ///
@@ -28,6 +29,7 @@ public final class ClientPort: @unchecked Sendable {
     jsonClients = JSONClients(options: json, feed: context.feed)
     redisClients = RedisClients(
       options: resp ?? RESPOptions(like: json), feed: context.feed, trackedBytesMax: json.clientBytesMax / 4)
+    page = PageSources(context) { [settings = redisClients.settings] in settings.slow }
     redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }
 
@@ -37,6 +39,9 @@ public final class ClientPort: @unchecked Sendable {
     get { redisClients.masterName }
     set { redisClients.masterName = newValue }
   }
+
+  /// Lets the status page show keys to viewers without a password or a certificate. Call it before the replica starts.
+  package func showKeysToAll() { page.showsKeysToAll = true }
 
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   public func accept(
@@ -57,7 +62,7 @@ public final class ClientPort: @unchecked Sendable {
     case .resp: RESPHandler(connection, of: replica, in: context, among: redisClients)
     case .http:
       HTTPClientHandler(
-        connection, of: replica, in: context, outputBytesMax: redisClients.options.outputBytesMax,
+        connection, of: replica, in: context, page: page, outputBytesMax: redisClients.options.outputBytesMax,
         timeout: redisClients.options.receiveMillisecondsMax)
     }
   }

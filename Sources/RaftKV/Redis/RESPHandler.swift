@@ -12,7 +12,6 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
-  let connectedAt: UInt64
   private var isPumping = false
   private var transfer: RDBTransfer?
   private var waiter: WaitingClients.Waiter?
@@ -36,7 +35,6 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     client = RESPConnection(
       id: clients.nextID(on: connection.loop), options: clients.options, statistics: context.statistics,
       channels: clients.channels, settings: clients.settings)
-    connectedAt = connection.loop.milliseconds
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     client.session.login = login ?? context.access.login(of: connection)
     clients.add(self, client.id)
@@ -45,6 +43,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   override var heldBytes: Int { client.inspect { $0.heldBytes } + connection.pendingBytes }
   override var isIdle: Bool { client.isIdle }
+  override var names: (user: Bytes, client: Bytes) { (client.session.login.user, client.session.name) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
@@ -233,7 +232,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       if waiter != nil, !client.isWaiting { noteWaiting() }
       if isDismissed { client.dismiss(because: Outage.reason) }
       if client.hasRequests { updateConditions() }
+      let counted = context.statistics.commands
       let step = client.next(facts)
+      // CONFIG RESETSTAT lowers the count.
+      commandCount &+= max(context.statistics.commands, counted) - counted
       updateTracking()
       if let job = client.lendOutput() { encode(job) }
       let output = client.takeOutput()
@@ -336,6 +338,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
     case .access(let step):
       context.access.carryOut(step, as: login, from: connection.origin) { [self] answer in
+        claimOutcome()
         guard !isOver else { return }
         if case .loggedIn(.success(let login)) = answer {
           client.users = context.access.users(for: login, at: connection.loop.milliseconds)

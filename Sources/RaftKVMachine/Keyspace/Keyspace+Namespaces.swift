@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 import RaftStore
 
 // MARK: - Counting
@@ -51,6 +52,18 @@ extension Keyspace {
 extension Keyspace {
   /// The maximum number of keys that are removed one by one when a namespace is cleared.
   static var removedSingly: Int { 1_000 }
+
+  /// Removes all keys of a namespace, or of all if it's nil, and notes that for the node's log.
+  @inline(never)
+  mutating func flush(_ namespace: Bytes?) {
+    let before = counts.keys
+    if let namespace { empty(namespace) } else { emptyAll() }
+    let keys = before - counts.keys
+    deeds.add(
+      .flush,
+      "flushed \(namespace.map { "namespace \($0.quotedName)" } ?? "all namespaces") "
+        + "(\(keys) \(keys == 1 ? "key" : "keys"))")
+  }
 
   /// Removes all keys of `namespace`.
   ///

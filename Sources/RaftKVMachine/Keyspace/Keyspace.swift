@@ -32,6 +32,7 @@ package struct Keyspace: Sendable {
   var storedBytes = 0
   /// The statistics about the data.
   var counts = KeyspaceCounts()
+  var deeds = Deeds()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.
   var command = ""
@@ -328,8 +329,8 @@ extension Keyspace {
         store(header.record(with: request.slice(index)), for: request.slice(index - 1), in: namespace)
       }
     case .remove(let key, let keepsMembers): erase(namespace, key, keepsMembers: keepsMembers)
-    case .clear: empty(namespace)
-    case .clearAll: emptyAll()
+    case .clear: flush(namespace)
+    case .clearAll: flush(nil)
     }
   }
 
@@ -442,7 +443,7 @@ extension Keyspace {
   }
 
   private var surroundings: UndoLog.Surroundings {
-    UndoLog.Surroundings(counts: counts, changes: history.end, messages: messages.end)
+    UndoLog.Surroundings(counts: counts, changes: history.end, messages: messages.end, deeds: deeds.count)
   }
 
   /// Undoes all changes since a position, because a command of the script was rejected. The script continues.
@@ -458,6 +459,7 @@ extension Keyspace {
     counts = mark.surroundings.counts
     history.takeBack(to: mark.surroundings.changes)
     messages.takeBack(to: mark.surroundings.messages)
+    deeds.takeBack(to: mark.surroundings.deeds)
   }
 
   /// Charges for the old value of a key, which is kept in case the change is undone.

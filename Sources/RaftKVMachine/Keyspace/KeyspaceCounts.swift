@@ -22,6 +22,9 @@ struct KeyspaceCounts: Hashable, Sendable {
   /// The number of changes to keys since the node started.
   var changes: UInt64 = 0
 
+  /// The size of all keys and values without the members of collections.
+  var valueBytes: Int { (0..<Databases.count).reduce(namedBytes) { $0 &+ databaseBytes[$1 / 4][$1 % 4] } }
+
   /// Counts a new key and its value.
   mutating func add(_ stored: some ByteString, _ valueBytes: Int, expires: Bool, in namespace: Bytes) {
     change(namespace, keys: 1, bytes: stored.count + valueBytes, expiring: expires ? 1 : 0)

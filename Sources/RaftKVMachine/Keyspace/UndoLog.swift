@@ -15,6 +15,8 @@ struct UndoLog: Sendable {
     var counts = KeyspaceCounts()
     /// The ``ChangeHistory/end`` of the changes, and that of the messages.
     var (changes, messages) = (0, 0)
+    /// The number of ``Deeds``.
+    var deeds = 0
   }
 
   /// A position in the log.

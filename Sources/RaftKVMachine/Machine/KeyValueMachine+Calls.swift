@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 // The calls of a ``KeyValueCommand/run(_:watched:)``: a pipeline, a transaction, or a ``ReservedCall``.
 
@@ -106,6 +107,12 @@ extension KeyValueMachine {
   /// Changes settings from the next entry on. This takes no budget, so that no limit can keep an operator from raising it.
   private mutating func change(settings changes: [SettingChange]) -> Reply {
     for change in changes {
+      // Some libraries repeat their settings with every connection.
+      if settings[change.setting] != change.number {
+        let texts = [settings[change.setting], change.number].map { change.setting.text(of: $0) }
+        keyspace.deeds.add(
+          .settings, "changed \(change.setting.name) from \"\(texts[0])\" to \"\(texts[1])\"")
+      }
       keyspace.backend.put(number: UInt64(change.number), for: StoredSettings.key(of: change.setting))
       settings[change.setting] = change.number
       // Counter-example to running an eviction that is on its way: an operator sets noeviction, gets OK, and loses keys.

@@ -12,6 +12,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
   private var revision: UInt64 = 0
   private var figures: KeyValueAnswer?
   private var backups: KeyValueAnswer?
+  @exclusivity(unchecked) private var notable: [NotableChange] = []
   /// The use of keys, as the current machine knows it.
   package private(set) var use: KeyUse?
 
@@ -22,9 +23,14 @@ package final class KeyValueShortcuts: MachineShortcuts {
   package init() {}
 
   package func summarize(_ machine: borrowing KeyValueMachine) {
+    if machine.notable.last?.revision ?? 0 > revision {
+      notable = machine.notable.filter { [revision] in $0.revision > revision }
+    }
     (latestUsers, latestSettings, revision) = (machine.users, machine.settings, machine.keyspace.revision)
     use = machine.use
   }
+
+  package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }
 
   package func summarizeRarely(_ machine: borrowing KeyValueMachine) {
     (figures, backups) = (machine.answer(.figures), machine.answer(.backups))

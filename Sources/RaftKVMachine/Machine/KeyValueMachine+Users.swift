@@ -43,6 +43,11 @@ extension KeyValueMachine {
   mutating func change(users changes: [UserChange]) -> KeyValueOutcome {
     do throws(CommandError) {
       let isMade = try users.make(changes, at: keyspace.revision, in: &keyspace.backend)
+      for change in changes where isMade {
+        let isNew = change.expected == 0 && change.name != User.defaultName
+        let verb = change.user == nil ? "removed" : isNew ? "added" : "changed"
+        keyspace.deeds.add(.users, "\(verb) user \(change.name.quotedName)")
+      }
       return isMade ? .made(version: keyspace.revision, []) : .changed
     } catch {
       return .replies([.error(error.text)])

@@ -31,6 +31,8 @@ public struct KeyValueMachine: StateMachine {
   package internal(set) var settings: ClusterSettings
   var victims = VictimChooser()
   let use = KeyUse()
+  /// The latest notable changes, which the replica logs.
+  var notable: [NotableChange] = []
   /// The context for commands in the log, and the one for reads that only this node runs.
   let logContext = CommandContext()
   private let readContext: CommandContext
@@ -69,6 +71,7 @@ public struct KeyValueMachine: StateMachine {
       keyspace.time = context.time
       keyspace.storeTime()
     }
+    defer { if keyspace.deeds.count > 0 { concludeDeeds(of: command) } }
     switch command {
     case .by(let login, let command): return perform(command, by: login)
     case .users: return perform(command, by: .anonymous)
@@ -120,6 +123,9 @@ public struct KeyValueMachine: StateMachine {
     case .run(let calls):
       if case .reserved(.victims(let bytesMax)) = RunForm(calls) {
         return .replies([eviction(below: bytesMax)])
+      }
+      if calls.count == 1, calls[0].isReserved, calls[0] == NamespaceSize.call {
+        return .replies(isBrief ? [] : [NamespaceSize.reply(from: view)])
       }
       return .replies(replies(to: calls, on: &view, with: rights, isBrief: isBrief))
     case .namespaces:

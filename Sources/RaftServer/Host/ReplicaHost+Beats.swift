@@ -23,13 +23,7 @@ extension ReplicaHost {
     guard withDriver({ _ in }) != nil else { return }
     note(room: room.own, of: identity.node)
     countLeaderlessBeat()
-    for peer in cluster.around.linked where peer.cluster == identity.cluster {
-      let header = FrameHeader(
-        kind: .beat, trafficClass: .consensus, target: peer.node, sender: identity.node, boot: identity.boot)
-      var writer = ByteWriter(capacity: FrameHeader.byteCount + 8)
-      writer.writeFrame(header) { if let bytes = room.own { $0.write(UInt64(bytes)) } }
-      _ = transport.send(writer.bytes, to: peer.node, class: .consensus)
-    }
+    tellFellows(.beat) { if let bytes = room.own { $0.write(UInt64(bytes)) } }
   }
 
   func receiveBeat(_ frame: Frame, from peer: NodeID) {

@@ -57,6 +57,7 @@ extension ReplicaHost {
     (running.driver.core.machine.hasChanged, running.isRareSummaryOld) = (false, true)
     dataSize.bytes = running.driver.dataBytes
     running.driver.ownApplier.withMachine { shortcuts?.summarize($0) }
+    if let changes = shortcuts?.takeNotableChanges(), !changes.isEmpty { note(changes) }
   }
 
   /// Copies the costly parts of the summary if they are due. Call this before the machine becomes busy.

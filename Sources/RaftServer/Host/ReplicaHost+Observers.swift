@@ -8,6 +8,7 @@ struct Observers<Machine: StateMachine>: Sendable {
   /// The term in which this node leads, or nil if it doesn't.
   let leadership = Broadcast<Term?>(keeping: 1)
   let checks = Broadcast<CheckNotice>(keeping: 64)
+  let notable = Broadcast<String>(keeping: 64)
 
   func report(_ event: ReplicaEvent) {
     events.send(event)
@@ -16,6 +17,7 @@ struct Observers<Machine: StateMachine>: Sendable {
     events.end()
     leadership.end()
     checks.end()
+    notable.end()
   }
 }
 

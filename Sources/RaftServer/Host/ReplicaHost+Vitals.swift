@@ -53,6 +53,7 @@ extension ReplicaHost {
       writer.writeFrame(header) { vitals.encode(into: &$0) }
       _ = transport.send(writer.bytes, to: member.id, class: .consensus)
     }
+    recordActivity(status)
   }
 
   func receiveVitals(_ frame: Frame, from peer: NodeID) {

@@ -26,6 +26,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var cluster: Cluster
   let disk: DiskQueue
   let measurements = Measurements()
+  let activity = RecentActivity()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -110,7 +111,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     self.loop = loop
     self.options = options
     self.address = address
-    self.report = { [observers] in
+    self.report = { [observers, journal = activity.journal] in
+      journal.add($0, at: loop.wallMilliseconds)
       report($0)
       observers.report($0)
     }
@@ -134,6 +136,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   ) throws(TransportError) {
     loop.preconditionOnLoop()
     self.accept = accept
+    if options.servesOperators, shortcuts == nil { measureCalls() }
     transport.delegate = self
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
@@ -268,7 +271,10 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       measurements.note(event)
       report(event)
     }
-    for notice in running.driver.effects.takeNotices() { observers.checks.send(notice) }
+    for notice in running.driver.effects.takeNotices() {
+      activity.journal.add(notice, at: loop.wallMilliseconds)
+      observers.checks.send(notice)
+    }
     if running.driver.hasReadActions, self.running === running {
       carryOutReads(running, usesMachine: usesMachine)
     }
@@ -366,6 +372,7 @@ extension ReplicaHost {
   /// Completes all of the driver's pending requests, then discards the driver.
   func endDriver() {
     let ended = running
+    publishWaitingChanges(at: .max)
     ended?.driver.endAll()
     sendAll()
     running = nil
@@ -411,6 +418,7 @@ extension ReplicaHost: TransportDelegate {
     guard cluster.isFellow(peer) else { return withCluster { $0.reportStranger(frame) } }
     switch frame.header.kind {
     case .vitals: receiveVitals(frame, from: peer)
+    case .load, .author: receiveActivity(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }

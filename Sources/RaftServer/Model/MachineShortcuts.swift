@@ -24,6 +24,12 @@ package protocol MachineShortcuts<Machine>: AnyObject {
     -> Machine
   /// Tells a machine whose state was loaded the feature level of that state.
   func resume(_ machine: inout Machine, at level: UInt8)
+  /// Returns the notable changes that the summary has gained since the last call.
+  func takeNotableChanges() -> [NotableChange]
+}
+
+extension MachineShortcuts {
+  package func takeNotableChanges() -> [NotableChange] { [] }
 }
 
 /// A state machine that has ``MachineShortcuts``.

@@ -10,6 +10,27 @@ package struct HTTPRequest: Hashable, Sendable {
   package var authorization: Bytes?
   /// Whether the connection closes after the response.
   package var isLast: Bool
+  /// The part of the target after the question mark.
+  var query: Bytes = []
+
+  /// Returns the decoded value of a parameter of the query; nil if there is none.
+  package func parameter(_ name: String) -> Bytes? {
+    let start = Bytes("\(name)=".utf8)
+    let pair = query.split(separator: UInt8(ascii: "&")).first { $0.starts(with: start) }
+    guard var rest = pair?.dropFirst(start.count) else { return nil }
+    var value: Bytes = []
+    while let byte = rest.popFirst() {
+      if byte == UInt8(ascii: "%"), rest.count >= 2,
+        let escaped = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
+      {
+        value.append(escaped)
+        rest.removeFirst(2)
+      } else {
+        value.append(byte == UInt8(ascii: "+") ? 0x20 : byte)
+      }
+    }
+    return value
+  }
 }
 
 /// The reason why a request is rejected. The connection closes, because the start of the next request is
@@ -114,7 +135,8 @@ package struct HTTPParser {
     }
     return HTTPRequest(
       isHead: words[0].elementsEqual("HEAD".utf8), path: path,
-      isLast: words[2].last == UInt8(ascii: "0"))
+      isLast: words[2].last == UInt8(ascii: "0"),
+      query: Bytes(words[1].drop { $0 != UInt8(ascii: "?") }.dropFirst()))
   }
 
   /// Returns the path of a target, which may be a whole URL, as for a proxy (RFC 9112, section 3.2).

@@ -44,6 +44,8 @@ package struct HTTPResponse {
     self.init(status, type: "text/plain; charset=utf-8", body: Bytes("\(line)\n".utf8))
   }
 
+  package init(_ json: JSONValue) { self.init(.ok, type: "application/json", body: json.text + [0x0A]) }
+
   /// Returns the bytes to send.
   package func encoded(withoutBody isHead: Bool = false, isLast: Bool) -> Bytes {
     var fields = [

@@ -26,10 +26,16 @@ extension OperatedReplica {
 
   /// Returns a page for a client that may see the state of the cluster.
   ///
-  /// - Parameter clients: Writes the metrics of a server's clients; nil if only the program calls the
-  package func page(at path: String, clients: ((inout MetricsText) -> Void)? = nil) -> HTTPResponse {
+  /// - Parameters:
+  ///   - withNames: Whether events may name clients.
+  ///   - clients: Writes the metrics of a server's clients; nil if only the program calls the replica.
+  package func page(at path: String, withNames: Bool = false, clients: ((inout MetricsText) -> Void)? = nil)
+    -> HTTPResponse
+  {
     switch path {
     case "/": return StatusPage.response
+    case "/charts": return HTTPResponse(charts)
+    case "/activity": return HTTPResponse(JSONValue(activityFields(withNames: withNames)))
     case "/health":
       let reason = unreadyReason
       var writer = JSONWriter()

@@ -6,6 +6,7 @@ package protocol OperatedReplica: AnyObject, Sendable {
   var loop: EventLoop { get }
   var currentStatus: NodeStatus { get }
   var currentMetrics: ReplicaMetrics { get }
+  var recentActivity: RecentActivity { get }
   var unreadyReason: String? { get }
   var proposalTime: UInt64 { get }
   var isLeader: Bool { get }
@@ -17,6 +18,8 @@ package protocol OperatedReplica: AnyObject, Sendable {
   /// Calls the handler once the replica has applied everything that was committed before the call.
   func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)
 
+  /// Has all connected nodes log a change that an operator has made.
+  func announceChangeOfMembers(_ text: String)
   func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError>
   func beginPermission(at address: String) -> Result<Void, MembershipError>
   func departingMember(named name: String) -> NodeID?

@@ -19,6 +19,7 @@ extension Replica {
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: nil, options: options, random: random,
       loop: loop)
+    replica.host.activity.gauge = nil
     try replica.host.start(on: endpoint, security: nil) { [unowned replica] in clients(replica, $0, $1) }
     replica.host.resume(opened, since: loop.milliseconds)
     return replica

@@ -17,6 +17,19 @@ package enum Administration: Hashable, Sendable {
   case transfer(String?)
   /// Turns lease reads on or off.
   case leases(Bool)
+
+  /// The change in words, once it is made.
+  fileprivate var deed: String {
+    switch self {
+    case .add(let address): "allowed \(address) to join"
+    case .remove(let name): "removed member \(name)"
+    case .promote(let name): "promoted member \(name)"
+    case .demote(let name): "demoted member \(name)"
+    case .replace(let name, let address): "began to replace member \(name) with \(address)"
+    case .transfer(let name): "began to transfer leadership to \(name ?? "another voter")"
+    case .leases(let isOn): "turned lease reads \(isOn ? "on" : "off")"
+    }
+  }
 }
 
 extension RequestFields {
@@ -49,7 +62,21 @@ extension RequestFields {
 }
 
 extension OperatedReplica {
+  /// Makes a change, and has all nodes log it.
+  ///
+  /// - Parameter user: The client's user; nil if the replica has no users.
   package func administer(
+    _ change: Administration, as user: Bytes?, from address: String,
+    then handler: @escaping (Result<Void, MembershipError>) -> Void
+  ) {
+    let text = "\(change.deed): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
+    administer(change) { [weak self] result in
+      if case .success = result { self?.announceChangeOfMembers(text) }
+      handler(result)
+    }
+  }
+
+  private func administer(
     _ change: Administration, then handler: @escaping (Result<Void, MembershipError>) -> Void
   ) {
     let changes: [ConfigurationChange]

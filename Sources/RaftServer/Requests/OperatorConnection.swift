@@ -45,7 +45,9 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
     endReceiving()
     do throws(RequestRefusal) {
       let request = try OperatorRequest(json.takeDocument())
-      try request.carryOut(on: replica, with: rights) { [weak self] in self?.finish($0) }
+      try request.carryOut(on: replica, with: rights, from: connection.remoteAddress) { [weak self] in
+        self?.finish($0)
+      }
     } catch {
       finish(error.line)
     }
@@ -64,7 +66,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
         return send(
           HTTPResponse(.forbidden, "this needs a client certificate of the cluster; see raftnode key client"))
       }
-      send(replica.page(at: request.path))
+      send(replica.page(at: request.path, withNames: rights == .managing))
     } catch {
       finish(HTTPResponse(error.status, error.reason).encoded(isLast: true))
     }

@@ -17,7 +17,7 @@ struct OperatorRequest: RequestFields {
 
   /// Runs the request on the replica's loop. Unless it throws, it calls `send` once, with the line of the reply.
   func carryOut(
-    on replica: any OperatedReplica, with rights: OperatorRights,
+    on replica: any OperatedReplica, with rights: OperatorRights, from address: String,
     then send: @escaping @Sendable (Bytes) -> Void
   ) throws(RequestRefusal) {
     @Sendable func reply(_ write: (inout JSONWriter) -> Void) {
@@ -32,7 +32,8 @@ struct OperatorRequest: RequestFields {
     switch name {
     case "status": reply { $0.write(replica.currentStatus.json) }
     case "member", "transfer":
-      replica.administer(try name == "member" ? administration() : transfer()) { result in
+      replica.administer(try name == "member" ? administration() : transfer(), as: nil, from: address) {
+        result in
         reply { $0.write(result.map { JSONValue.bool(true) }, type: name) }
       }
     case "verify", "repair":

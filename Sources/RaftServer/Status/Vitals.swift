@@ -86,6 +86,7 @@ struct VitalsTable {
     var roundTrips = DurationHistogram()
     /// The last round trip, in nanoseconds.
     var roundTrip: UInt64?
+    var load: ProcessLoad?
   }
 
   private(set) var peers: [Peer] = []
@@ -112,6 +113,10 @@ struct VitalsTable {
     guard vitals.echo > 0, !isTooFar, sum <= now, now - sum < Self.ageMax else { return }
     peers[position].roundTrip = now - sum
     peers[position].roundTrips.record(now - sum)
+  }
+
+  mutating func take(_ load: ProcessLoad, from id: NodeID) {
+    if let position = peers.firstIndex(where: { $0.id == id }) { peers[position].load = load }
   }
 
   /// Removes nodes that are no longer members.

@@ -61,6 +61,11 @@ package struct EventLog: Sendable {
 }
 
 extension Logger {
+  /// Logs a replica's notable changes, until it stops.
+  package func follow(_ lines: AsyncStream<String>, metadata: Metadata? = nil) async {
+    for await line in lines { notice("\(line)", metadata: metadata) }
+  }
+
   /// Logs a replica's notices about checks and repairs, until it stops.
   package func follow(_ notices: AsyncStream<CheckNotice>, metadata: Metadata? = nil) async {
     for await notice in notices {

@@ -32,6 +32,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
     let watching = Task { await security?.follow { replica.protect(by: $0) } }
     let stopping = Task { await stop(on: signals) }
     Task { await logger.follow(replica.checkNotices) }
+    Task { await logger.follow(replica.notableLines) }
     defer {
       watching.cancel()
       stopping.cancel()

@@ -1,0 +1,94 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+/// The parts of the status page that only a key-value node has. Each needs the right to the command that tells the same.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+final class PageSources: @unchecked Sendable {
+  /// The minimum time between two measurements of the namespaces, in milliseconds.
+  private static let sizeMilliseconds: UInt64 = 5_000
+
+  /// Whether viewers see keys without a password or a certificate.
+  var showsKeysToAll = false
+  private let context: ClientContext
+  private let slowLog: () -> SlowLog
+  private var sizes: [NamespaceSize]?
+  private var nextMeasurement: UInt64 = 0
+
+  init(_ context: ClientContext, slowLog: @escaping () -> SlowLog) {
+    (self.context, self.slowLog) = (context, slowLog)
+  }
+
+  /// Returns the content of `/activity`.
+  func activity(of replica: KeyValueReplica, figures: KeyspaceFigures?, for viewer: Viewer) -> JSONValue {
+    var fields = replica.activityFields(withNames: viewer.rights.isAdministrator)
+    fields["viewer"] = JSONValue([
+      "user": viewer.isProven ? viewer.login.user.legible(upTo: 64).json : JSONValue.null,
+      "can_log_in": !viewer.isProven && context.access.knownUsers.isTouched,
+      "no_keys": viewer.obstacleToKeys.json,
+    ])
+    if let figures {
+      fields["counts"] = JSONValue([
+        "keys": figures.keys, "expired": figures.expired, "evicted": figures.evicted,
+        "hits": context.statistics.hits, "misses": context.statistics.misses,
+      ])
+    }
+    if viewer.rights.allows("slowlog|get") { fields["slow"] = slowCommands(for: viewer) }
+    if viewer.rights.allows("client|list") { fields["clients"] = clients(at: replica.loop.milliseconds) }
+    return JSONValue(fields)
+  }
+
+  private func slowCommands(for viewer: Viewer) -> [JSONValue] {
+    // The slow log doesn't know namespaces, so it can't be filtered for a user who may read only some keys.
+    let wordCount = viewer.seesData && viewer.rights.isUnrestricted ? 4 : 1
+    return slowLog().entries.prefix(10).map { entry in
+      let words = entry.request.prefix(wordCount).map { $0.legible(upTo: 48) }
+      return JSONValue([
+        "time": entry.seconds &* 1_000, "us": entry.microseconds, "client": entry.client,
+        "command": words.joined(separator: " ") + (entry.request.count > wordCount ? " …" : ""),
+      ])
+    }
+  }
+
+  private func clients(at now: UInt64) -> [JSONValue] {
+    context.census.busiest(in: context.memory, at: now).map { client, share in
+      JSONValue([
+        "host": client.host, "user": client.user.legible(upTo: 64), "name": client.name.legible(upTo: 64),
+        "connections": share.connections, "rate": JSONValue.number("\(share.commandsPerSecond)"),
+      ])
+    }
+  }
+
+  /// Answers `/namespaces`. All viewers share one measurement, which runs on another thread.
+  func namespaces(
+    of replica: KeyValueReplica, for viewer: Viewer, then send: @escaping (HTTPResponse) -> Void
+  ) {
+    guard viewer.rights.allows("dbsize") else {
+      return send(HTTPResponse(.forbidden, "This needs the right to DBSIZE."))
+    }
+    let (loop, begin) = (replica.loop, replica.loop.milliseconds)
+    guard begin >= nextMeasurement else { return send(knownSizes(for: viewer)) }
+    nextMeasurement = .max
+    replica.readStaleSoon(Login.keyHolder.marking(.run([NamespaceSize.call]))) { [self] answer in
+      // Among very long values, a measurement is slow, and so must be rare.
+      nextMeasurement = begin + min(max(Self.sizeMilliseconds, 50 * (loop.milliseconds - begin)), 30_000)
+      if case .success(.replies(let replies)) = answer { sizes = replies.first.map(NamespaceSize.list) }
+      send(knownSizes(for: viewer))
+    }
+  }
+
+  private func knownSizes(for viewer: Viewer) -> HTTPResponse {
+    guard let sizes else { return HTTPResponse(.unavailable, "The node has not measured its data yet.") }
+    let seesNames = viewer.rights.allows("namespaces")
+    let rows = sizes.filter { size in
+      (seesNames || Databases.number(of: size.name) != nil)
+        && viewer.may(KeyValueCall(namespace: size.name, arguments: [Bytes("dbsize".utf8)]))
+    }.map { size in
+      JSONValue([
+        "name": size.name.legible(upTo: 1_024), "keys": size.keys, "bytes": size.bytes, "exact": size.isExact,
+      ])
+    }
+    return HTTPResponse(JSONValue(["namespaces": rows, "more": sizes.count == NamespaceSize.countMax]))
+  }
+}

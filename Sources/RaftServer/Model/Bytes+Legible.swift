@@ -1,0 +1,45 @@
+import RaftCore
+
+extension Bytes {
+  /// Returns a text for people. Invalid UTF-8, and characters that are invisible or reorder their neighbors, become
+  /// `\xNN`. Backslashes are doubled, so that different names have different texts.
+  ///
+  /// - Parameters:
+  ///   - limit: The number of bytes after which the text ends with an ellipsis.
+  ///   - isProse: Whether line feeds, tabs and backslashes stay as they are.
+  package func legible(upTo limit: Int, isProse: Bool = false) -> String {
+    var (text, position) = (Bytes(), 0)
+    while position < Swift.min(count, limit) {
+      let byte = self[position]
+      var length = 1
+      if byte == UInt8(ascii: "\\"), !isProse {
+        text += [byte, byte]
+      } else if (0x20..<0x7F).contains(byte) || isProse && (byte == 0x0A || byte == 0x09) {
+        text.append(byte)
+      } else if let character = visibleCharacter(at: position) {
+        text += character
+        length = character.count
+      } else {
+        text += "\\x".utf8
+        text += [byte].hexadecimal
+      }
+      position += length
+    }
+    return String(decoding: text, as: UTF8.self) + (position < count ? "…" : "")
+  }
+
+  /// The bytes as a name in a sentence. They can't close their own quotes, and so can't forge the rest.
+  package var quotedName: String {
+    let parts = legible(upTo: 64).unicodeScalars.map { $0 == "\"" ? "\\x22" : String($0) }
+    return "\"\(parts.joined())\""
+  }
+
+  private func visibleCharacter(at position: Int) -> ArraySlice<UInt8>? {
+    let bytes = self[position...].prefix((~self[position]).leadingZeroBitCount)
+    guard let scalar = String(validating: bytes, as: UTF8.self)?.unicodeScalars.first else { return nil }
+    switch scalar.properties.generalCategory {
+    case .control, .format, .lineSeparator, .paragraphSeparator, .spaceSeparator: return nil
+    default: return bytes
+    }
+  }
+}
