@@ -36,7 +36,7 @@ NEIGHBOURS = (
 )
 LIBRARIES = ("RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftService", "RaftKV", "RaftSimulation")
 # The dashboard's metrics of keys, clients and certificates, which the example doesn't have.
-ABSENT_METRICS = re.compile(r"raftnode_(keys|connections|client_\w+|login_\w+|certificate_\w+)")
+ABSENT_METRICS = re.compile(r"raftnode_(\w*keys\w*|connections|client_\w+|login_\w+|certificate_\w+)")
 
 
 def expect(condition: object, problem: str) -> None:

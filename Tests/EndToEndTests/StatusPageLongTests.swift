@@ -18,6 +18,7 @@ extension EndToEnd {
         "chromium",
         [
           "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
+          "--disable-background-networking",
           "--user-data-dir=\(folder.path)", "--virtual-time-budget=5000", "--dump-dom",
         ] + options + [address])
       #expect(try browser.awaitEnd(within: 60) == .exited(0), "\(browser.errors)")
@@ -104,6 +105,13 @@ extension EndToEnd {
           #expect(text.firstMatch(of: row) != nil, "\(text)")
         }
       }
+    }
+
+    @Test("shows hostile names as text, and only to those with the right; all logs name who flushed")
+    func keysAndRights() throws {
+      let script = BuiltProduct.packageFolder.appending(path: "Scripts/test-page.py").path
+      let test = try ChildProcess("python3", [script, try BuiltProduct.path("raftnode")])
+      #expect(try test.awaitEnd(within: 300) == .exited(0), "\(test.errors)")
     }
 
     @Test("failing backups turn the banner red")

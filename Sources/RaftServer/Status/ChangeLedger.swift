@@ -20,6 +20,8 @@ struct ChangeLedger {
   private static let addressesMax = 256
 
   private var waiting: [(change: NotableChange, since: UInt64)] = []
+  /// The latest changes that were logged without an address. If it still comes, they are logged again.
+  private var overdue: [NotableChange] = []
   private var addresses: [(revision: UInt64, address: String)] = []
   private var counts = NotableChange.Kind.allCases.map { _ in 0 }
 
@@ -37,8 +39,11 @@ struct ChangeLedger {
 
   /// Returns the entries of the changes that have waited for this address.
   mutating func resolve(_ revision: UInt64, from address: String) -> [Journal.Entry] {
-    defer { waiting.removeAll { $0.change.revision == revision } }
-    return waiting.filter { $0.change.revision == revision }.map { Journal.Entry($0.change, from: address) }
+    if let place = waiting.firstIndex(where: { $0.change.revision == revision }) {
+      return [Journal.Entry(waiting.remove(at: place).change, from: address)]
+    }
+    guard let place = overdue.firstIndex(where: { $0.revision == revision }) else { return [] }
+    return [Journal.Entry(overdue.remove(at: place), from: address)]
   }
 
   /// Keeps an address for a change that the node may not have applied yet.
@@ -52,6 +57,8 @@ struct ChangeLedger {
     let entries = waiting.prefix { $0.since + Self.patience <= now }.map {
       Journal.Entry($0.change, from: nil)
     }
+    overdue += waiting.prefix(entries.count).map(\.change)
+    overdue.removeFirst(max(overdue.count - Self.changesMax, 0))
     waiting.removeFirst(entries.count)
     var omitted = 0
     for kind in counts.indices { omitted += max(exchange(&counts[kind], with: 0) - Self.changesMax, 0) }

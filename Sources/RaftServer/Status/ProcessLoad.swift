@@ -27,12 +27,12 @@ extension ProcessLoad: ByteCodable {
 }
 
 /// Measures this process every few seconds.
-package struct ProcessGauge {
+struct ProcessGauge {
   private(set) var load: ProcessLoad?
   private var last: (milliseconds: UInt64, usedMicroseconds: Int)?
 
   /// The resident memory of this process in bytes; 0 if the system doesn't tell.
-  package static var residentBytes: Int {
+  private static var residentBytes: Int {
     guard let file = fopen("/proc/self/statm", "re") else { return 0 }
     defer { fclose(file) }
     var bytes = Bytes(repeating: 0, count: 64)

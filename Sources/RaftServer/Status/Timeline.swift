@@ -13,8 +13,10 @@ struct Timeline {
   private struct Point {
     let number: UInt64
     var seconds: UInt64 = 0
-    var (writes, reads): (UInt64, UInt64) = (0, 0)
-    var (writeMicroseconds, readMicroseconds): (UInt64, UInt64) = (0, 0)
+    var writes: UInt64 = 0
+    var reads: UInt64 = 0
+    var writeMicroseconds: UInt64 = 0
+    var readMicroseconds: UInt64 = 0
     var dataBytes = 0
     var members: [Member] = []
   }

@@ -1,5 +1,4 @@
 import RaftKV
-import RaftServer
 import RaftSystem
 
 /// The memory available to this process: that of the machine, or less if control groups or `ulimit -d` limit it.
@@ -70,6 +69,14 @@ enum SystemFile {
 }
 
 extension NodeUsage.Process {
+  /// The memory that this process uses, in bytes.
+  static var residentBytesNow: Int {
+    let pages = SystemFile.text("/proc/self/statm").split(separator: " ").dropFirst().first.flatMap {
+      Int($0)
+    }
+    return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
+  }
+
   /// The current resource usage of this process.
   package static var current: Self {
     let usage = SystemUsage.current
@@ -77,7 +84,7 @@ extension NodeUsage.Process {
       UInt64(max(time.tv_sec, 0)) * 1_000_000 + UInt64(time.tv_usec)
     }
     var process = Self(
-      id: Int(getpid()), residentBytes: ProcessGauge.residentBytes,
+      id: Int(getpid()), residentBytes: residentBytesNow,
       userMicroseconds: microseconds(usage.ru_utime), systemMicroseconds: microseconds(usage.ru_stime))
     process.countFiles()
     return process

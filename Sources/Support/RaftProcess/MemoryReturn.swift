@@ -1,4 +1,4 @@
-import RaftServer
+import RaftKV
 import RaftSystem
 
 /// Decides when a node returns freed memory to the system. The allocator keeps it by itself, as long as one
@@ -40,11 +40,11 @@ package struct MemoryReturn {
     var rule = MemoryReturn()
     while (try? await Task.sleep(for: .seconds(2))) != nil {
       let (data, progress) = await usage()
-      guard rule.isDue(resident: ProcessGauge.residentBytes, data: data, progress: progress) else {
+      guard rule.isDue(resident: NodeUsage.Process.residentBytesNow, data: data, progress: progress) else {
         continue
       }
       SystemMemory.returnFreed()
-      rule.didReturn(resident: ProcessGauge.residentBytes, data: data)
+      rule.didReturn(resident: NodeUsage.Process.residentBytesNow, data: data)
     }
   }
 }
