@@ -126,14 +126,19 @@ def test_values(node: Node, client: RedisClient) -> None:
 
 
 def test_browser(node: Node, client: RedisClient, browser: Browser) -> None:
+    client.insist("ACL", "SETUSER", "root", "on", ">sesame", *USERS["root"].split())
+    client.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
     client.pipeline([["SELECT", MARKUP], ["CLIENT", "SETNAME", MARKUP], ["FLUSHDB"]])
     for place, key in enumerate(sorted(HOSTILE)):
         client.insist("SET", key, f"{MARKUP} {place}.")
     browser.resize(360, 800)
-    browser.call("Page.navigate", url=f"http://root:sesame@{node.address}/")
+    browser.call("Page.navigate", url=f"http://root:sesame@{node.address}/login")
+    browser.await_text("body", "ok")
+    browser.call("Page.navigate", url=f"http://{node.address}/")
     eventually("the client shows", lambda: client.call("PING") and MARKUP in "".join(browser.texts("#clients")))
     for part in ("#events", "#slow", "#namespaces a"):
         browser.await_text(part, MARKUP)
+    browser.await_text("#user", "root")
     browser.await_text("#charts li", "MiB")
     fits = "document.documentElement.scrollWidth <= innerWidth"
     assert browser.run(fits)
@@ -153,19 +158,20 @@ def test_browser(node: Node, client: RedisClient, browser: Browser) -> None:
     assert not browser.faults, browser.faults
 
 
-def test_without_users(executable: str) -> None:
-    with Cluster(executable, 1, store="memory", arguments=["--browse-keys"]) as cluster:
-        node = cluster.nodes[0]
-        with node.redis() as client:
-            for command in ("SET a 1", "SET b 1 PX 1", "MGET a a c"):
-                client.insist(*command.split())
-        assert data(node, "/keys?key=a", "")["rows"] == [["1"]]
-        lines = ("keyspace_hits_total 2\n", "keyspace_misses_total 1\n", "expired_keys_total 1\n")
-        eventually("the metrics count", lambda: all(line in fetch(node, "/metrics")[1] for line in lines))
+def test_without_users(node: Node, client: RedisClient) -> None:
+    for command in ("SET a 1", "SET b 1 PX 1", "MGET a a c"):
+        client.insist(*command.split())
+    assert data(node, "/keys?key=a", "")["rows"] == [["1"]]
+    lines = ("keyspace_hits_total 2\n", "keyspace_misses_total 1\n", "expired_keys_total 1\n")
+    eventually("the metrics count", lambda: all(line in fetch(node, "/metrics")[1] for line in lines))
 
 
 def main(executable: str) -> None:
-    test_without_users(executable)
+    with Cluster(executable, 1, store="memory", arguments=["--browse-keys"]) as cluster:
+        node = cluster.nodes[0]
+        with node.redis() as client, Browser() as browser:
+            test_without_users(node, client)
+            test_browser(node, client, browser)
     with Cluster(executable, store="memory", arguments=["--election-timeout", "1"]) as cluster:
         node = cluster.nodes[0]
         assert fetch(node, "/keys")[0] == fetch(node, "/keys", "default")[0] == 403
@@ -173,8 +179,6 @@ def main(executable: str) -> None:
             test_log(cluster, client)
             test_rights(node, client)
             test_values(node, client)
-            with Browser() as browser:
-                test_browser(node, client, browser)
 
 
 if __name__ == "__main__":

@@ -41,9 +41,9 @@ final class PageSources: @unchecked Sendable {
 
   private func slowCommands(for viewer: Viewer) -> [JSONValue] {
     // The slow log doesn't know namespaces, so it can't be filtered for a user who may read only some keys.
-    let wordCount = viewer.seesData && viewer.rights.isUnrestricted ? 4 : 1
+    let wordCount = viewer.seesData && viewer.rights.isUnrestricted ? 2 : 1
     return slowLog().entries.prefix(10).map { entry in
-      let words = entry.request.prefix(wordCount).map { $0.legible(upTo: 48) }
+      let words = entry.request.prefix(wordCount).map { $0.legible(upTo: 96) }
       return JSONValue([
         "time": entry.seconds &* 1_000, "us": entry.microseconds, "client": entry.client,
         "command": words.joined(separator: " ") + (entry.request.count > wordCount ? " …" : ""),
