@@ -85,13 +85,14 @@ extension StatusPage {
     #banner { border-left: .3rem solid var(--soft); overflow-wrap: anywhere; }
     #banner:has(.good) { border-left-color: var(--good); }
     #banner:has(.bad) { border-left-color: var(--bad); }
-    #spare { font-size: .87rem; }
+    #spare, #about, #user { font-size: .87rem; }
+    #about { margin-bottom: .5rem; }
     dl { display: flex; flex-wrap: wrap; gap: .7rem 1.6rem; }
     dl div { flex: 1 1 auto; }
     #facts div { min-width: 5rem; }
     dd { font-size: 1.15rem; overflow-wrap: anywhere; }
     #counts { margin-bottom: .7rem; }
-    .scroll { overflow: auto; }
+    .scroll { overflow: auto; scrollbar-width: thin; margin-right: -.6rem; padding-right: .6rem; }
     .short { max-height: 21rem; } .shorter { max-height: 17rem; } .tall { max-height: 68vh; }
     table { border-collapse: collapse; width: 100%; font-size: .87rem; }
     caption { caption-side: bottom; text-align: left; padding: .4rem 0; }
