@@ -26,7 +26,7 @@ struct BackupImport: ParsableArguments {
   func check(_ source: String, hasRedisOptions: Bool) throws(UsageError) -> Bool {
     if Self.takes(source) {
       guard hasRedisOptions else { return true }
-      throw UsageError("--follow, --flush and the options for certificates need a source of Redis")
+      throw UsageError("--follow, --compare, --flush and the options for certificates need a source of Redis")
     }
     guard moment.isGiven || keys.isGiven || dryRun else { return false }
     throw UsageError(
