@@ -32,12 +32,12 @@ USERS = {
 }
 
 
-def fetch(node: Node, path: str, user: str = "") -> tuple[int, str]:
+def fetch(node: Node, path: str, user: str = "", host: str = "localhost") -> tuple[int, str]:
     headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:sesame".encode()).decode()} if user else {}
 
     def attempt() -> tuple[int, str] | None:
         with closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=60)) as connection:
-            connection.request("GET", path, headers=headers)
+            connection.request("GET", path, headers={"Host": host, **headers})
             response = connection.getresponse()
             return None if response.status == 503 else (response.status, response.read().decode())
 
@@ -128,7 +128,7 @@ def test_values(node: Node, client: RedisClient) -> None:
 def test_browser(node: Node, client: RedisClient, browser: Browser) -> None:
     client.insist("ACL", "SETUSER", "root", "on", ">sesame", *USERS["root"].split())
     client.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
-    client.pipeline([["SELECT", MARKUP], ["CLIENT", "SETNAME", MARKUP], ["FLUSHDB"]])
+    client.pipeline([["SELECT", MARKUP], ["CLIENT", "SETNAME", MARKUP], ["MSET", *range(20)], ["FLUSHDB"]])
     for place, key in enumerate(sorted(HOSTILE)):
         client.insist("SET", key, f"{MARKUP} {place}.")
     browser.resize(360, 800)
@@ -162,8 +162,14 @@ def test_without_users(node: Node, client: RedisClient) -> None:
     for command in ("SET a 1", "SET b 1 PX 1", "MGET a a c"):
         client.insist(*command.split())
     assert data(node, "/keys?key=a", "")["rows"] == [["1"]]
+    for host, status in (("site.example:80", 403), ("127.0.0.1.example", 403), ("[::1]:1", 200), (node.address, 200)):
+        assert fetch(node, "/keys", host=host)[0] == status, host
     lines = ("keyspace_hits_total 2\n", "keyspace_misses_total 1\n", "expired_keys_total 1\n")
     eventually("the metrics count", lambda: all(line in fetch(node, "/metrics")[1] for line in lines))
+    client.insist("SELECT", 1)
+    for command in ["FLUSHDB"] * 120 + ["FLUSHALL"]:
+        client.insist(command)
+    eventually("a flood doesn't hide a real flush", lambda: "flushed all namespaces (1 key)" in node.log)
 
 
 def main(executable: str) -> None:

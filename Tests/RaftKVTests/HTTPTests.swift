@@ -40,7 +40,7 @@ struct HTTPTests {
       parsed.requests == [
         HTTPRequest(
           isHead: false, path: "/metrics", authorization: bytes("Basic YTpi"), isLast: false,
-          query: bytes("a=b")),
+          query: bytes("a=b"), host: "x:1"),
         HTTPRequest(isHead: true, path: "/", isLast: true),
         HTTPRequest(isHead: false, path: "/livez", isLast: true),
         HTTPRequest(isHead: false, path: "/livez", isLast: false),

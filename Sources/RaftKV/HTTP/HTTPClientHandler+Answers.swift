@@ -7,7 +7,7 @@ extension HTTPClientHandler {
     guard !replica.answerProbe(at: request.path, then: { [self] in send($0, to: request) }) else { return }
     logIn(request) { [self] login in
       if let refusal = refusal(of: login) { return send(refusal, to: request) }
-      answer(request, for: viewer(login)) { [self] in send($0, to: request) }
+      answer(request, for: viewer(login, of: request)) { [self] in send($0, to: request) }
     }
   }
 
@@ -34,14 +34,15 @@ extension HTTPClientHandler {
 
   // MARK: - Users
 
-  private func viewer(_ login: Login) -> Viewer {
+  private func viewer(_ login: Login, of request: HTTPRequest) -> Viewer {
     let entry = context.access.source?.users()?.entry(for: login)
     let isProven =
       !login.isAnonymous
       && (entry?.user.hasNoPassword == false || login == context.access.login(of: connection))
     return Viewer(
       login: login, rights: entry?.rights ?? .beforeLogin, isProven: isProven,
-      seesData: isProven || page.showsKeysToAll)
+      seesData: isProven
+        || page.showsKeysToAll && request.isAddressed(toOneOf: replica.currentStatus.members.map(\.address)))
   }
 
   /// Passes the login of a request to `body`, or answers that it has failed.

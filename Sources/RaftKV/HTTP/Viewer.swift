@@ -19,7 +19,8 @@ struct Viewer {
   /// The reason why it can't browse keys; nil if it can.
   var obstacleToKeys: String? {
     guard seesData else {
-      return "To browse keys, log in as a user with a password, or start the node with --browse-keys."
+      return "To browse keys, log in as a user with a password. "
+        + "Or start the node with --browse-keys, and open the page at the node's own address."
     }
     guard !rights.needsLogin else { return "The node does not know the users yet." }
     return rights.allows("scan") && rights.allows("type")

@@ -5,12 +5,12 @@ struct Deeds: Sendable {
   /// The number that is kept in words. A script can flush in a loop.
   private static var keptMax: Int { 16 }
 
-  private(set) var kept: [(kind: NotableChange.Kind, text: String)] = []
+  private(set) var kept: [(kind: NotableChange.Kind, keys: Int, text: String)] = []
   private(set) var count = 0
 
-  mutating func add(_ kind: NotableChange.Kind, _ text: @autoclosure () -> String) {
+  mutating func add(_ kind: NotableChange.Kind, keys: Int = 0, _ text: @autoclosure () -> String) {
     count += 1
-    if count <= Self.keptMax { kept.append((kind, text())) }
+    if count <= Self.keptMax { kept.append((kind, keys, text())) }
   }
 
   /// Forgets all but the first ones, because the others were undone.

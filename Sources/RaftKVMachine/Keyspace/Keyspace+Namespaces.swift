@@ -60,7 +60,7 @@ extension Keyspace {
     if let namespace { empty(namespace) } else { emptyAll() }
     let keys = before - counts.keys
     deeds.add(
-      .flush,
+      .flush, keys: max(keys, 0),
       "flushed \(namespace.map { "namespace \($0.quotedName)" } ?? "all namespaces") "
         + "(\(keys) \(keys == 1 ? "key" : "keys"))")
   }

@@ -35,9 +35,11 @@ extension ReplicaHost {
   // MARK: - Notable changes
 
   func note(_ changes: [NotableChange]) {
-    // The node has logged these before its restart.
-    guard replay == nil else { return }
-    for change in changes { publish(activity.ledger.add(change, at: loop.milliseconds)) }
+    for var change in changes {
+      // Counter-example to skipping these: the node was killed before it had logged them.
+      if replay != nil, change.kind != .members { change.text = "before the restart, \(change.text)" }
+      publish(activity.ledger.add(change, at: loop.milliseconds))
+    }
   }
 
   /// Tells all nodes the address of a client, if its command has made a notable change.

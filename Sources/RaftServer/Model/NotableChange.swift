@@ -16,13 +16,15 @@ package struct NotableChange: Hashable, Sendable {
 
   package let kind: Kind
   /// The change in words, with its user.
-  package let text: String
+  package var text: String
   /// The revision of its command; 0 for a change of members.
   package let revision: UInt64
   /// The time in milliseconds since 1970.
   package let time: UInt64
+  /// The number of keys that it has flushed.
+  package let keys: Int
 
-  package init(_ kind: Kind, _ text: String, revision: UInt64, time: UInt64) {
-    (self.kind, self.text, self.revision, self.time) = (kind, text, revision, time)
+  package init(_ kind: Kind, _ text: String, revision: UInt64, time: UInt64, keys: Int = 0) {
+    (self.kind, self.text, self.revision, self.time, self.keys) = (kind, text, revision, time, keys)
   }
 }

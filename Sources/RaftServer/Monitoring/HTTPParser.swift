@@ -12,6 +12,16 @@ package struct HTTPRequest: Hashable, Sendable {
   package var isLast: Bool
   /// The part of the target after the question mark.
   var query: Bytes = []
+  /// The value of the `Host` header, in lower case.
+  var host = ""
+
+  /// Returns whether the client has called the node by an IP address, `localhost`, or the host of one of `addresses`.
+  /// Any other name may be that of a web site, which has pointed it at the node to read the answers.
+  package func isAddressed(toOneOf addresses: [String]) -> Bool {
+    let name = host.prefix { $0 != ":" }
+    return name == "localhost" || name.hasPrefix("[") || name.allSatisfy { "0123456789.".contains($0) }
+      || addresses.contains { $0.lowercased().hasPrefix("\(name):") }
+  }
 
   /// Returns the decoded value of a parameter of the query; nil if there is none.
   package func parameter(_ name: String) -> Bytes? {
@@ -110,6 +120,7 @@ package struct HTTPParser {
         throw HTTPRefusal(status: .badRequest, reason: "the field Authorization is there twice")
       }
       request?.authorization = value
+    case "host": request?.host = Self.lowered(value)
     case "connection":
       let options = Self.lowered(value).split(separator: ",").map { Bytes($0.utf8).trimmed }
       if options.contains(Bytes("close".utf8)) {

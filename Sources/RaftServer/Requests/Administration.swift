@@ -72,6 +72,7 @@ extension OperatedReplica {
     let text = "\(change.deed): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
     administer(change) { [weak self] result in
       if case .success = result { self?.announceChangeOfMembers(text) }
+      if case .failure(.failed(.unknown)) = result { self?.announceChangeOfMembers("possibly \(text)") }
       handler(result)
     }
   }

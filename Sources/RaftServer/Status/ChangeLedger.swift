@@ -24,13 +24,20 @@ struct ChangeLedger {
   private var overdue: [NotableChange] = []
   private var addresses: [(revision: UInt64, address: String)] = []
   private var counts = NotableChange.Kind.allCases.map { _ in 0 }
+  /// The keys of the last flush that was exempt from the limit. The next one needs over twice as many.
+  private var mostKeys = 0
 
   var isWaiting: Bool { !waiting.isEmpty }
 
   /// Takes a change that the node has applied. Returns its entry if the address is known already.
   mutating func add(_ change: NotableChange, at now: UInt64) -> [Journal.Entry] {
-    counts[change.kind.rawValue] += 1
-    guard counts[change.kind.rawValue] <= Self.changesMax else { return [] }
+    // Counter-example to a plain limit: tests flush their empty database all the time, and hide a FLUSHALL.
+    if change.keys - mostKeys > mostKeys {
+      mostKeys = change.keys
+    } else {
+      counts[change.kind.rawValue] += 1
+      guard counts[change.kind.rawValue] <= Self.changesMax else { return [] }
+    }
     let address = addresses.last { $0.revision == change.revision }?.address
     guard address == nil, change.kind != .members else { return [Journal.Entry(change, from: address)] }
     waiting.append((change, now))
@@ -60,6 +67,7 @@ struct ChangeLedger {
     overdue += waiting.prefix(entries.count).map(\.change)
     overdue.removeFirst(max(overdue.count - Self.changesMax, 0))
     waiting.removeFirst(entries.count)
+    mostKeys = 0
     var omitted = 0
     for kind in counts.indices { omitted += max(exchange(&counts[kind], with: 0) - Self.changesMax, 0) }
     return (entries, omitted)
