@@ -135,4 +135,26 @@ def compare(stage: Stage) -> None:
         assert "name=sample" in output and f"differences: {len(writes) - 1}\n" in output, output
 
 
-SCENES = [dead_leader, cut_load, planted, compare]
+def evicted(stage: Stage) -> None:
+    """The cluster evicts keys after they were compared. All have an expiry, so their number proves nothing."""
+    (server, redis), node = stage.redis(), stage.node()
+    insist_all(redis, [["SET", number, "x" * 30_000, "EX", 90_000] for number in range(60)])
+    follower = stage.follow(server.url)
+    insist_all(node, [["CONFIG", "SET", "maxmemory-policy", "allkeys-random"], ["CONFIG", "SET", "maxmemory", "1mb"]])
+    eventually("keys are evicted", lambda: int(node.insist("DBSIZE").text) < 60)
+    follower.stop(1)
+    assert "the cluster lacks it" in follower.errors, follower.errors
+
+
+def early_client(stage: Stage) -> None:
+    """A client switches before the command has ended. Its entry stays, and the last verdict is a new one."""
+    (server, redis), node = stage.redis(), stage.node()
+    redis.insist("XGROUP", "CREATE", "jobs", "group", 0, "MKSTREAM")
+    follower = stage.follow(server.url)
+    follower.await_verdict(redis)
+    node.insist("XADD", "jobs", "*", "a", 1)
+    follower.stop(1)
+    assert node.insist("XLEN", "jobs").text == b"1"
+
+
+SCENES = [dead_leader, cut_load, planted, compare, evicted, early_client]

@@ -153,6 +153,14 @@ def functions(stage: Stage) -> None:
     same(redis, node)
 
 
+def high_database(stage: Stage) -> None:
+    """The source doesn't tell how many databases it has. The cluster's own keys in a high one stay."""
+    (server, redis), node = stage.redis("--databases", 30), stage.node()
+    insist_all(redis, [["SELECT", 20], ["SET", "new", 1], ["ACL", "SETUSER", "default", "-config"]])
+    insist_all(node, [["SELECT", "db20"], ["SET", "own", 1]])
+    assert "database 20" in stage.run("import", server.url, "--follow", status=64)
+
+
 def expiring_field(stage: Stage) -> None:
     """Valkey sends such a field only to a replica that tells its version."""
     (server, redis), node = stage.redis(), stage.node()
@@ -181,6 +189,6 @@ def expiries(stage: Stage) -> None:
     stage.follow(server.url).await_verdict(redis)
 
 
-SCENES = [replica, lost_primary, shards, busy, full_buffer, crash, functions, expiries]
+SCENES = [replica, lost_primary, shards, busy, full_buffer, crash, functions, high_database, expiries]
 # These need a server whose fields can expire.
 NEWER_SCENES = [expiring_field, sliding_field]

@@ -73,13 +73,14 @@ struct ExportCommand: OperatorCommand {
           + "in two ways: \(advice) --new-streams")
     }
     let omitted = export.omissions
+    let name = file == "-" ? "exported" : file
     let summary =
       node.json
       ? JSONLine.text([
         "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
         "not_exported": omitted,
       ])
-      : "\(file): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
+      : "\(name): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
     if file == "-" { StandardError.write(summary) } else { print(summary) }
     guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }

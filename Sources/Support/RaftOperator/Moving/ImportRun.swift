@@ -47,7 +47,8 @@ struct ImportRun {
 
   private func copy(_ source: SourceShards) throws -> Bool {
     if source.probes[0].mode == nil {
-      line.warn("the source refuses INFO. If it's part of a Redis Cluster, only this shard is imported")
+      line.warn(
+        "the source refuses INFO and HELLO. If it's part of a Redis Cluster, only this shard is imported")
     }
     let files = try source.probes.map {
       try ReplicaFeed($0.source, source.patience).receiveFile(line, isAll: true)
@@ -58,13 +59,12 @@ struct ImportRun {
 
   private func follow(_ source: SourceShards) throws -> Bool {
     for probe in source.probes { try probe.checkRights() }
-    for database in command.flush
-      ? [] : try target.repeating({ try target.usableDatabases(source.databaseCount) })
-    where try !target.state(of: database).wasEmpty {
-      throw NodeError.senseless(
-        "database \(database) of the cluster has keys, and --follow makes an exact copy. To remove them, add --flush"
-      )
-    }
+    // The comparison removes all keys that only the cluster has.
+    target.needsEmptyDatabases = !command.flush
+    var databases = Array(ImportTarget.databases(source.databaseCount))
+    for probe in source.probes { databases += try probe.keyCounts().map { $0.database } }
+    for database in databases { _ = try target.repeating { try target.state(of: database) } }
+    target.needsEmptyDatabases = true
     let following = Following(source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
     return try following.run() && loader.isComplete
   }
@@ -134,7 +134,7 @@ struct ImportRun {
       return
     }
     line.warn(
-      "if the source is a single Redis, run `raftnode config set redis-mode standalone`; "
+      "if the source is a single Redis, run `raftnode config set redis-mode standalone --ip \(command.node.ip)`; "
         + "otherwise, some programs take the nodes for a Redis Cluster, and look for other keys")
   }
 }

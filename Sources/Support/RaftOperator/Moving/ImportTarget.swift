@@ -45,6 +45,8 @@ final class ImportTarget: KeyServer {
   var meanwhile: () throws -> Void = {}
   /// Receives the reason for each wait.
   var announce: (String) -> Void = { _ in }
+  /// Whether a database must be empty when it's first used.
+  var needsEmptyDatabases = false
   let isModern = true
   /// Whether the outcome of any command so far is unknown.
   private(set) var wasInterrupted = false
@@ -153,6 +155,11 @@ final class ImportTarget: KeyServer {
       throw NodeError.notInTime("\(lane.link.address) answers: \(failure)")
     }
     if answers[0].failure == nil { lane.database = database }
+    if needsEmptyDatabases, answers[0].failure == nil, answers[1] != .integer(0) {
+      throw NodeError.senseless(
+        "database \(database) of the cluster has keys, and --follow makes an exact copy. To remove them, add --flush"
+      )
+    }
     databases[database] = (answers[0].failure, answers[1] == .integer(0))
     return try state(of: database)
   }

@@ -21,6 +21,22 @@ struct BothSides {
 
   /// Returns a finding for each key that isn't skipped.
   func compare(_ keys: [RDBKey], large: LargeValues = .read) throws -> [Finding] {
+    let (start, margin) = (NodeLink.milliseconds, ValueDigest.Terms.margin)
+    let findings = try read(keys, large: large, margin: margin)
+    let duration = UInt64(NodeLink.milliseconds - start)
+    guard duration > margin / 2 else { return findings }
+    // In a long reading, the fields of a hash may expire between the two sides.
+    func isUnsure(_ finding: Finding) -> Bool { finding.original.kind == .hash && finding.difference != nil }
+    let again = try read(findings.filter(isUnsure).map(\.key), large: large, margin: margin + 2 * duration)
+    return findings.filter { !isUnsure($0) } + again
+  }
+
+  /// Returns the cluster's count of evicted keys, if it tells it.
+  func evictions() throws -> String? {
+    try target.run([(0, [Bytes](command: "INFO stats"))])[0].field("evicted_keys")
+  }
+
+  private func read(_ keys: [RDBKey], large: LargeValues, margin: UInt64) throws -> [Finding] {
     try Dictionary(grouping: keys, by: source.shard).flatMap { shard, own -> [Finding] in
       let probe = source.probes[shard]
       // Each change of the database ends a node's batch of reads.
@@ -28,7 +44,7 @@ struct BothSides {
         .filter { large != .skipped || $0.size <= DigestReader.bytesMax }
       let (keys, sizes) = (sized.map(\.key), sized.map(\.size))
       let terms = ValueDigest.Terms(
-        horizon: probe.now + ValueDigest.Terms.margin, isExact: probe.isModern,
+        horizon: probe.now + margin, isExact: probe.isModern,
         readsEntries: large != .withoutEntries)
       let originals = try DigestReader(server: probe, terms: terms).digests(of: keys, sizes: sizes)
       let copies = try DigestReader(server: target, terms: terms).digests(of: keys, sizes: sizes)

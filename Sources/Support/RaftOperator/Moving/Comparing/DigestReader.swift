@@ -13,9 +13,11 @@ struct DigestReader {
   /// - Parameter sizes: The approximate sizes of the values.
   func digests(of keys: [RDBKey], sizes: [Int]) throws -> [ValueDigest] {
     var digests: [ValueDigest] = []
+    // The groups of a stream take a few requests, which pays unless its dump is short.
+    let costs: [Int] = sizes.map { terms.readsEntries || $0 <= 65_536 ? $0 : Self.bytesMax + 1 }
     while digests.count < keys.count {
       let start = digests.count
-      let count = Self.countThatFits(sizes[start...])
+      let count = Self.countThatFits(costs[start...])
       digests +=
         count == 0
         ? [try paged(keys[start], withEntries: terms.readsEntries)] : try dumped(keys[start..<start + count])

@@ -47,6 +47,10 @@ final class RunningComparison {
   /// The databases whose keys are only named if they differ. Counter-example to repairing them: the clients have
   /// switched, a forgotten job writes to the source, and all that the clients have written is undone.
   private var inUse = Set<UInt64>()
+  /// The suspects that were equal before the closing checks, and so may have been changed by such clients.
+  private var foreign = Set<RDBKey>()
+  /// The cluster's count of evicted keys when all keys were last due.
+  private var evictions: String?
 
   init(_ sides: BothSides, _ loader: KeyLoader, _ line: ProgressLine) {
     (self.sides, self.loader, self.line, sweep) = (sides, loader, line, KeySweep(sides))
@@ -66,6 +70,7 @@ final class RunningComparison {
 
   func note(changed key: RDBKey) {
     repairs[key] = nil
+    foreign.remove(key)
     note(copied: key)
   }
 
@@ -126,6 +131,7 @@ final class RunningComparison {
   }
 
   private func fillQueues(isQuiet: Bool) throws {
+    if unswept == nil { evictions = try sides.evictions() }
     if unswept != [] { try sweep.start { [unswept] in unswept?.contains($0) != false } }
     unswept = []
     if queues[.read] == nil, !sweep.isDone { queues[.read] = try sweep.next() }
@@ -150,6 +156,11 @@ final class RunningComparison {
       } else {
         streams.insert(finding.key)
       }
+      if mayHaveClients, closing == .done, let difference = finding.difference, difference != .groups,
+        difference != .positions
+      {
+        foreign.insert(finding.key)
+      }
       if finding.difference == nil { repairs[finding.key] = nil } else { suspects[finding.key] = finding }
     }
   }
@@ -157,9 +168,10 @@ final class RunningComparison {
   private func repair(_ finding: BothSides.Finding, with applier: ChangeApplier) throws {
     let (key, earlier) = (finding.key, repairs[finding.key] ?? 0)
     guard let difference = finding.difference else { return }
-    guard !inUse.contains(key.database) else {
+    guard foreign.remove(key) == nil, !inUse.contains(key.database) else {
       return loader.report(
-        unequal: key, "\(difference). It stays, because clients may already use the cluster")
+        unequal: key,
+        "\(difference). It isn't copied again, because a client or an eviction has changed the cluster")
     }
     guard earlier < Self.repairsMax else {
       repairs[key] = nil
@@ -181,6 +193,13 @@ final class RunningComparison {
     switch closing {
     case .counting:
       // This finds a key that has come or gone in the cluster, although no change has named it.
+      let evicted = try sides.evictions()
+      guard evicted == evictions else {
+        // The counts can't show a lost key that has an expiry. Copying it again would only evict another one.
+        inUse = Set(try sides.target.usableDatabases(nil))
+        closing = .rechecking
+        return note(changedDatabases: nil)
+      }
       let databases = try sides.miscounted(excused: loader.missingCount(in:))
       let offsets = sides.source.probes.map(\.offset)
       inUse = []

@@ -30,7 +30,7 @@ struct ValueDigest {
       case .value: "its value differs"
       case .expiry: "an expiry time differs"
       case .groups: "its groups, consumers or pending entries differ"
-      case .positions: "the position of a group differs"
+      case .positions: "a group's last-delivered-id or entries-read differs; see XINFO GROUPS"
       case .unreadable(let reason): "it can't be compared: \(reason)"
       }
     }

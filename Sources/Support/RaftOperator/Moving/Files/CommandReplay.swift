@@ -47,6 +47,8 @@ final class CommandReplay {
 
   /// Takes each command for a second time, after the base.
   func apply(_ change: SourceChange) throws(RDBError) {
+    // Search indexes aren't imported, and their names aren't keys.
+    guard !change.name.hasPrefix("ft.") else { return }
     let keys = try keys(of: change)
     if change.isFlush {
       let emptied = change.name == "flushall" ? databases : [change.database]
@@ -58,7 +60,10 @@ final class CommandReplay {
     guard failure != nil || !failures.isEmpty else { return }
     let inherited = change.replacesKeys ? nil : keys.compactMap { failures[$0] }.first
     let reason = inherited ?? failure.map { "\(change.title) can't be replayed: \($0)" }
-    for key in keys { failures[key] = reason }
+    let storesFirst = change.name.hasSuffix("store") || ["bitop", "pfmerge"].contains(change.name)
+    let written: ArraySlice<RDBKey> =
+      storesFirst ? keys.prefix(1) : change.name == "copy" ? keys.suffix(1) : keys[...]
+    for key in written { failures[key] = reason }
   }
 
   /// Whether a key of the base is out of date.

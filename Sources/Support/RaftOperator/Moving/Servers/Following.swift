@@ -75,13 +75,15 @@ final class Following {
     let obstacle = try finish()
     line.end()
     if let obstacle { line.warn("not safe to switch: \(obstacle)") }
+    let isEqual = obstacle == nil && loader.isComplete
+    let verdict = isEqual ? ", with both sides equal" : ""
     ImportCommand.say(
       isJSON
         ? JSONLine.text([
           "state": "stopped", "changes": changes, "copied_again": comparison.repaired,
-          "not_imported": loader.failureCount, "equal": obstacle == nil && loader.isComplete,
+          "not_imported": loader.failureCount, "equal": isEqual,
         ])
-        : "stopped following after \(changes) changes; later writes to the source are not copied")
+        : "stopped following after \(changes) changes\(verdict); later writes to the source are not copied")
     return obstacle == nil
   }
 
@@ -111,10 +113,7 @@ final class Following {
       try applier.feed.receive()
       if try loader.target.repeating(applier.advance) { isBusy = true }
     }
-    if exchange(&writtenOffsets, with: appliers.map(\.writtenOffset)) != writtenOffsets {
-      disturb()
-      comparison.reopen()
-    }
+    if exchange(&writtenOffsets, with: appliers.map(\.writtenOffset)) != writtenOffsets { disturb() }
     while let sample = samples.first, zip(appliers, sample.offsets).allSatisfy({ $0.offset >= $1 }) {
       reachedAt = samples.removeFirst().time
     }
@@ -144,7 +143,10 @@ final class Following {
   }
 
   /// Starts the wait for a quiet source again.
-  private func disturb() { disturbedAt = NodeLink.milliseconds }
+  private func disturb() {
+    disturbedAt = NodeLink.milliseconds
+    comparison.reopen()
+  }
 
   // MARK: - The verdict
 

@@ -14,7 +14,7 @@ final class SourceProbe: KeyServer {
   let source: RedisSource
   /// The changes that the answers must belong to.
   var feed: ReplicaFeed?
-  /// The kind of server: `standalone`, `cluster` or `sentinel`; nil if it refuses INFO.
+  /// The kind of server: `standalone`, `cluster` or `sentinel`; nil if it doesn't tell.
   private(set) var mode: String?
   private(set) var (isModern, isReplica) = (true, false)
   /// The number of databases, if the source tells it.
@@ -34,12 +34,12 @@ final class SourceProbe: KeyServer {
 
   init(_ source: RedisSource, _ patience: SourcePatience) throws {
     (self.source, self.patience) = (source, patience)
-    let questions = ["INFO server", "CONFIG GET databases", "TIME"].map { [Bytes](command: $0) }
+    let questions = ["INFO server", "CONFIG GET databases", "HELLO 2", "TIME"].map { [Bytes](command: $0) }
     let answers = try patience.outlast(isKnown: false) { try exchange(questions) }
-    mode = answers[0].field("redis_mode") ?? answers[0].field("server_mode")
+    mode = answers[0].field("redis_mode") ?? answers[0].field("server_mode") ?? answers[2]["mode"].string
     isModern = answers[0].field("redis_version").flatMap { Int($0.prefix { $0 != "." }) } ?? 7 >= 7
     databaseCount = answers[1].items.last?.string.flatMap { UInt64($0) }
-    let time = answers[2].items.compactMap { $0.string.flatMap { UInt32($0) } }.map { Int64($0) }
+    let time = answers[3].items.compactMap { $0.string.flatMap { UInt32($0) } }.map { Int64($0) }
     if time.count == 2 { skew = time[0] * 1_000 + time[1] / 1_000 - Int64(Timestamp.now.sinceEpoch) }
   }
 

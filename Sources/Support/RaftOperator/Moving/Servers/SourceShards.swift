@@ -35,7 +35,13 @@ final class SourceShards {
     guard first.mode == "cluster" else { return }
     let primaries = try Self.primaries(knownTo: first)
     ids = primaries.map(\.id)
-    probes = try primaries.map { try $0.endpoint.map { try SourceProbe(source.at($0), patience) } ?? first }
+    do {
+      probes = try primaries.map { try $0.endpoint.map { try SourceProbe(source.at($0), patience) } ?? first }
+    } catch NodeError.unreachable(let address, let obstacle) {
+      let advice =
+        "It is a shard of the Redis Cluster. If you reach the shards at other addresses, import the file of `redis-cli --rdb` from each"
+      throw NodeError.unreachable(address, .other("\(obstacle). \(advice)"))
+    }
     _ = try refresh()
   }
 
