@@ -5,6 +5,7 @@ import argparse
 import itertools
 import json
 import random
+import shutil
 import signal
 import struct
 import sys
@@ -183,6 +184,26 @@ def damage(options: argparse.Namespace) -> None:
         place.run(*restore, "--at", "latest")
 
 
+def clones(options: argparse.Namespace) -> None:
+    """If a copy of a node's disk has stored another history, the two are not joined."""
+    with Cluster(options.executable, 1) as cluster:
+        place, node = Place(cluster), cluster.nodes[0]
+        place.schedule("--log-lag", "1h")
+        node.stop()
+        shutil.copytree(node.volume, cluster.folder / "copy")
+        for count in (1, 30):
+            cluster.start()
+            with node.redis() as client:
+                for _ in range(count):
+                    client.insist("INCR", count)
+            place.schedule("--log-lag", "1s")
+            place.await_stored()
+            node.stop()
+            shutil.rmtree(node.volume)
+            shutil.copytree(cluster.folder / "copy", node.volume)
+        expect("two clusters" in place.run("history", place.address, status=1).stderr, "the histories are joined")
+
+
 def outage(options: argparse.Namespace) -> None:
     """A short outage of the place leaves no gap. After a long one, a new span begins."""
     with Cluster(options.executable, 1, store="memory", arguments=["--log-bytes-max", "16MB"]) as cluster:
@@ -231,7 +252,7 @@ def rotation(options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    scenes = {scene.__name__: scene for scene in (moments, accident, damage, outage, rotation)}
+    scenes = {scene.__name__: scene for scene in (moments, accident, damage, clones, outage, rotation)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("executable", type=Path)
     parser.add_argument("--only", nargs="+", choices=list(scenes), default=list(scenes), help="the scenes to run")

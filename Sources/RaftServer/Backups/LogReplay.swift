@@ -67,6 +67,8 @@ package final class LogReplay {
     }
   }
 
+  private var advice: String { "to get that state, use --before \(reached.revision &+ 1)" }
+
   private func nextEntries() throws(StoreError) -> [Entry<Bytes>] {
     do throws(BackupError) {
       let entries = try log.entries(after: reached.index, of: base.cluster)
@@ -75,14 +77,13 @@ package final class LogReplay {
       }
     } catch {
       let isGap = error.code == StoredLog.gapCode
-      // The error below names this moment, so it must be possible to restore it.
-      if isGap, point != .latest, point.isReached(revision: reached.revision, time: reached.time) {
-        return []
-      }
+      // A time isn't enough here, because the missing piece may begin in the same millisecond.
+      if isGap, !point.includes(revision: reached.revision &+ 1, time: 0) { return [] }
       failure = error
-      throw isGap ? .corrupt("the stored log breaks off at \(reachedText): \(error)") : .failed("\(error)")
+      throw isGap
+        ? .corrupt("the stored log breaks off at \(reachedText): \(error); \(advice)") : .failed("\(error)")
     }
-    throw .corrupt("the stored log ends earlier, at \(reachedText); to get that state, ask for 'latest'")
+    throw .corrupt("the stored log ends earlier, at \(reachedText); \(advice)")
   }
 
   /// Applies the commands of an entry that come before the moment. Returns whether later ones may do so too.

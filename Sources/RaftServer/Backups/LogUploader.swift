@@ -11,6 +11,18 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class LogUploader: @unchecked Sendable {
+  /// The uploads to one place. Each place has its own, so that one which hangs doesn't hold up the next.
+  ///
+  /// `@unchecked Sendable`: `store` is confined to the queue, and `uploadingSince` to the loop.
+  private final class Lane: @unchecked Sendable {
+    let place: String
+    let queue = DispatchQueue(label: "raftnode.backup.log")
+    var store: (any BackupStore)?
+    var uploadingSince: UInt64?
+
+    init(place: String) { self.place = place }
+  }
+
   /// The pause after a failure.
   private static var retryMilliseconds: UInt64 { 2_000 }
   /// The time that other members get to store the entries that the leader lacks.
@@ -21,10 +33,7 @@ final class LogUploader: @unchecked Sendable {
   private weak let replica: (any OperatedReplica)?
   private let loop: EventLoop
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
-  private let queue = DispatchQueue(label: "raftnode.backup.log")
-  /// The open place, with its connection and credentials. It is confined to the queue.
-  private var opened: (place: String, store: any BackupStore)?
-  private var uploadingSince: UInt64?
+  private var lane = Lane(place: "")
   private var reportCount = 0
   private var waitsUntil: UInt64 = 0
   /// This node's last confirmed report, which a busy machine's summary may lack.
@@ -47,7 +56,8 @@ final class LogUploader: @unchecked Sendable {
       reportCount == 0, now >= waitsUntil, let range = log.readableRange,
       let cluster = replica.currentStatus.clusterID
     else { return }
-    if let uploadingSince {
+    if lane.place != history.place { lane = Lane(place: history.place) }
+    if let uploadingSince = lane.uploadingSince {
       if now >= uploadingSince + Self.uploadMillisecondsMax { fail(span, "the place does not answer") }
       return
     }
@@ -66,9 +76,9 @@ final class LogUploader: @unchecked Sendable {
     guard isFull || !history.failure.isEmpty || isDue(stored...range.upperBound, state, replica) else {
       return
     }
-    uploadingSince = now
-    log.readEntries(after: stored, through: last) { [self] entries in
-      queue.async { [self] in upload(entries, of: cluster, history) }
+    lane.uploadingSince = now
+    log.readEntries(after: stored, through: last) { [self, lane] entries in
+      lane.queue.async { [self] in upload(entries, of: cluster, history, on: lane) }
     }
   }
 
@@ -100,17 +110,19 @@ final class LogUploader: @unchecked Sendable {
   }
 
   /// Stores a piece. This runs on the queue.
-  private func upload(_ entries: [Entry<Bytes>], of cluster: ClusterID, _ history: BackupHistory) {
+  private func upload(
+    _ entries: [Entry<Bytes>], of cluster: ClusterID, _ history: BackupHistory, on lane: Lane
+  ) {
     var failure: String?
     do throws(BackupError) {
-      if opened?.place != history.place { opened = (history.place, try BackupAddress(history.place).open()) }
-      if let store = opened?.store { try LogPiece.put(entries, of: cluster, in: store) }
+      if lane.store == nil { lane.store = try BackupAddress(lane.place).open() }
+      if let store = lane.store { try LogPiece.put(entries, of: cluster, in: store) }
     } catch {
-      (opened, failure) = (nil, error.description)
+      (lane.store, failure) = (nil, error.description)
     }
     let (last, time) = (entries.last?.id.index, entries.last { $0.batchTime != nil }?.batchTime)
     loop.async { [self, failure] in
-      uploadingSince = nil
+      lane.uploadingSince = nil
       if let failure { return fail(history.span, failure) }
       if let last { report(.stored(span: history.span.id, through: last.rawValue, time: time ?? 0)) }
     }

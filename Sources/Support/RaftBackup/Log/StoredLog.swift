@@ -71,6 +71,7 @@ package struct StoredLog {
       guard let entries = piece.entries(in: try store.content(of: piece.description), of: cluster) else {
         continue
       }
+      try checkOverlaps(with: piece, entries, of: cluster)
       return Array(entries.drop { $0.id.index.rawValue <= index })
     }
     func gap(_ text: String) -> BackupError { BackupError(text, code: Self.gapCode) }
@@ -84,6 +85,23 @@ package struct StoredLog {
       throw gap("\(folder)\(LogPiece.endName) is missing or damaged, so later pieces may be lost")
     }
     return []
+  }
+
+  /// Checks that other pieces agree with one. Counter-example to trusting names: a copy of the nodes' disks runs under
+  /// the same cluster ID, and a restore joins two histories into a state that never existed.
+  private func checkOverlaps(with piece: LogPiece, _ entries: [Entry<Bytes>], of cluster: ClusterID)
+    throws(BackupError)
+  {
+    for other in pieces where other != piece && other.first <= piece.last && piece.first <= other.last {
+      let others = other.entries(in: try store.content(of: other.description), of: cluster) ?? []
+      let start = max(piece.first, other.first)
+      let pairs = zip(
+        entries.dropFirst(Int(start - piece.first)), others.dropFirst(Int(clamping: start - other.first)))
+      guard pairs.allSatisfy({ $0.0.id == $0.1.id && $0.0.content == $0.1.content }) else {
+        throw BackupError(
+          "\(piece) and \(other) differ, so two clusters have written there", code: Self.gapCode)
+      }
+    }
   }
 }
 

@@ -74,6 +74,7 @@ struct BackupImport: ParsableArguments {
       + "expired since then: \(tally.expired); not imported: \(tally.failed)"
     guard dryRun, !tally.examples.isEmpty else { return summary }
     let rows = tally.examples.map { [$0.action, LoggedChange.word($0.namespace), LoggedChange.word($0.key)] }
-    return TextTable(["FOR EXAMPLE", "NAMESPACE", "KEY"], rows).text + "\n" + summary
+    let counts = tally.namespaces.map { "in \(LoggedChange.word($0.name)): \($0.keys)\n" }.joined()
+    return TextTable(["FOR EXAMPLE", "NAMESPACE", "KEY"], rows).text + "\n\(counts)\(summary)"
   }
 }

@@ -42,7 +42,9 @@ struct HistoryCommand: OperatorCommand {
   /// Prints the changes. After a gap, it continues from the next backup. Returns whether there was no gap.
   private func list(_ log: StoredLog, from start: UInt64, to point: RestorePoint) throws -> Bool {
     guard log.hasPieces else {
-      throw BackupError("no log is stored there yet; raftnode backup shows whether the schedule stores one")
+      throw NodeError.notInTime(
+        "\(place) has no log yet. A change takes up to a minute; raftnode backup shows whether the log is stored"
+      )
     }
     let (isWanted, countMax) = (filter, limit > 0 ? limit : .max)
     var (count, isWhole) = (0, true)
@@ -66,7 +68,7 @@ struct HistoryCommand: OperatorCommand {
         try past.examine(observe: observe) { _ in }
         fflush(nil)
         let span = start > replay.reached.time ? "the stored log ends at" : "searched from \(first) to"
-        StandardError.write("raftnode: \(count) changes; \(span) \(replay.reachedText)")
+        StandardError.write("raftnode: changes: \(count); \(span) \(replay.reachedText)")
       } catch  where replay.failure?.code == StoredLog.gapCode {
         fflush(nil)
         StandardError.write("raftnode: \(error)")

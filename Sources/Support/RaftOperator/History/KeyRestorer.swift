@@ -9,6 +9,8 @@ import RaftServer
 final class KeyRestorer {
   struct Tally {
     var (changed, unchanged, expired, failed) = (0, 0, 0, 0)
+    /// The number of keys that differ, in each namespace.
+    var namespaces: [(name: Bytes, keys: Int)] = []
     var examples: [(action: String, namespace: Bytes, key: Bytes)] = []
   }
 
@@ -57,6 +59,10 @@ final class KeyRestorer {
   }
 
   private func note(_ action: String, _ key: SavedKey) {
+    if action != "expired" {
+      if tally.namespaces.last?.name != key.namespace { tally.namespaces.append((key.namespace, 0)) }
+      tally.namespaces[tally.namespaces.count - 1].keys += 1
+    }
     if tally.examples.count(where: { $0.action == action }) < 5 {
       tally.examples.append((action, key.namespace, key.name))
     }
@@ -130,7 +136,8 @@ final class KeyRestorer {
 
   /// Builds a value with many commands under another name, and renames it. Clients never see a part of it.
   private func assemble(_ key: SavedKey) throws -> Bool {
-    let draft = key.name + Bytes(":raftnode-import".utf8)
+    // Two imports at once must not fill the same draft.
+    let draft = key.name + Bytes(":raftnode-import-\(UInt64.random(in: 0 ... .max))".utf8)
     let removal = [Bytes("DEL".utf8), draft]
     let fields = key.expiringFields
     let kind = fields == nil ? RDBDump(key.dump)?.kind ?? .module : .hash
@@ -141,7 +148,6 @@ final class KeyRestorer {
     var commands = RDBCommands(
       key: draft, kind, expiry: key.expiry, pendingIDs: pendingIDs.sorted(), now: Timestamp.now.sinceEpoch
     ) { try self.queue($0) }
-    try insist(removal)
     defer { _ = try? ask([removal]) }
     for field in fields ?? [] { try commands.take(field) }
     if fields == nil { try RDBDump(key.dump)?.read { try commands.take($0) } }

@@ -71,8 +71,12 @@ struct LoggedChange {
 
   /// Returns a name as one word that a terminal can't take for anything else.
   static func word(_ name: Bytes) -> String {
-    let isPlain = !name.isEmpty && name.allSatisfy { (0x21..<0x7F).contains($0) && $0 != 0x22 }
-    return isPlain ? String(decoding: name, as: UTF8.self) : RDBKey(name, in: 0).quoted
+    guard let text = String(validating: name, as: UTF8.self), !text.isEmpty,
+      text.unicodeScalars.allSatisfy({
+        (0x21..<0x7F).contains($0.value) ? $0 != "\"" : $0.properties.isAlphabetic
+      })
+    else { return RDBKey(name, in: 0).quoted }
+    return text
   }
 
   static let heading = row(["TIME", "REVISION", "USER", "COMMAND", "NAMESPACE", "KEY"])

@@ -18,7 +18,9 @@ struct PastState {
       try self.init(source, replay: nil, beside: volume)
       return
     }
-    let replay = try Self.reading(source) { try LogReplay(Self.log(at: source), to: point) }
+    let log = try Self.reading(source) { try Self.log(at: source) }
+    if !log.hasPieces { StandardError.write("raftnode: warning: \(source) has backups, but no stored log") }
+    let replay = try Self.reading(source) { try LogReplay(log, to: point) }
     try self.init(source, replay: replay, beside: volume)
   }
 

@@ -18,9 +18,8 @@ enum TypedTime {
   }
 
   private static func read(_ text: Substring, now: Int) -> Int? {
-    if text.hasSuffix("ago") {
-      return (try? Quantity.milliseconds(text.dropLast(3).trimmingBlanks, plain: nil)).map { now - $0 }
-    }
+    let age = text.dropLast(text.hasSuffix("ago") ? 3 : 0).trimmingBlanks
+    if age.last?.isLetter == true, let age = try? Quantity.milliseconds(age, plain: nil) { return now - age }
     // Seconds or milliseconds since 1970, as `date +%s` and replies have them.
     if let number = Int(text) { return text.count == 10 ? number * 1_000 : text.count == 13 ? number : nil }
     var rest = text
