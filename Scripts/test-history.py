@@ -182,6 +182,10 @@ def damage(options: argparse.Namespace) -> None:
         expect("ends earlier" in place.run(*restore, "--at", "2999-01-01", status=1).stderr, "a later time")
         expect("oldest backup" in place.run(*restore, "--at", "2001-01-01", status=64).stderr, "an earlier time")
         place.run(*restore, "--at", "latest")
+        shutil.rmtree(cluster.folder / "new")
+        for piece in place.folder.glob("*/*.log"):
+            piece.unlink()
+        expect("no stored log" in place.run(*restore, "--at", "latest", status=1).stderr, "the whole log is lost")
 
 
 def clones(options: argparse.Namespace) -> None:
@@ -220,6 +224,9 @@ def outage(options: argparse.Namespace) -> None:
                 eventually("the new span's backup fails", lambda: place.state()["failing"])
             away.rename(place.folder)
             eventually("there is a span", lambda: place.state()["log"]["from"])
+            # The gap must show before any client writes again.
+            eventually("the place works", lambda: not place.state()["log"]["failure"])
+            place.run("history", place.address, status=int(count > 1))
             place.await_stored()
             done = place.run("history", place.address, status=int(count > 1))
             expect(("are missing" in done.stderr) == bool(place.state()["log"]["dropped"]) == (count > 1), done)

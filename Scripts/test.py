@@ -43,7 +43,7 @@ LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests
 # The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
 PARTS = {"RaftKVTests": 3}
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("release builds", "embedding builds", "simulations", "life", "NewcomerLongTests", "RedisComparisonTests", "RaftKVTests",
+FIRST = ("release builds", "embedding builds", "simulations", "life", "imports", "history", "NewcomerLongTests", "RedisComparisonTests", "RaftKVTests",
          "RaftSimulationTests", "Raft", "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "BackupTests", "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
@@ -220,9 +220,14 @@ def plan(options):
     server = ["Scripts/test-embedding.py", "--build", ".build/embedding"]
     embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
     life = ["Scripts/life.py", ".build/release/raftnode", "--short"]
+    history = "--count 4 --only moments accident damage rotation".split()
+    imports = ("appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
+               "busy full_buffer crash functions high_database dead_leader cut_load planted early_client").split()
     # Most jobs wait for this one.
     release.niceness = 2
     durable = [Job("life", prefix + life, seconds_max=2_400, after=release),
+               Job("history", prefix + ["Scripts/test-history.py", ".build/release/raftnode", *history], after=release),
+               Job("imports", prefix + ["Scripts/test-importing.py", ".build/release/raftnode", *imports], after=release),
                *test_jobs(processes, prefix, "database", release=release)]
     # The soak's clients also wait for the restart of a single node. That takes some twenty syncs, and each of them would
     # wait for the writes of the other jobs.

@@ -70,6 +70,10 @@ package final class LogReplay {
   private var advice: String { "to get that state, use --before \(reached.revision &+ 1)" }
 
   private func nextEntries() throws(StoreError) -> [Entry<Bytes>] {
+    // Counter-example to taking the backup: a cleaner has removed all files named `*.log`, and nobody notices.
+    guard log.hasPieces || point != .latest else {
+      throw .corrupt("there is no stored log after the backup of \(reachedText); \(advice)")
+    }
     do throws(BackupError) {
       let entries = try log.entries(after: reached.index, of: base.cluster)
       if !entries.isEmpty || mayEndEarly || point.isReached(revision: reached.revision, time: reached.time) {

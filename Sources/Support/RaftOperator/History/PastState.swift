@@ -19,7 +19,6 @@ struct PastState {
       return
     }
     let log = try Self.reading(source) { try Self.log(at: source) }
-    if !log.hasPieces { StandardError.write("raftnode: warning: \(source) has backups, but no stored log") }
     let replay = try Self.reading(source) { try LogReplay(log, to: point) }
     try self.init(source, replay: replay, beside: volume)
   }
@@ -83,5 +82,4 @@ struct PastState {
   func tellMoment() {
     if let replay { StandardError.write("raftnode: the data is as of \(replay.reachedText)") }
   }
-
 }
