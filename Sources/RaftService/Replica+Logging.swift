@@ -57,10 +57,16 @@ extension Replica {
   private func measure(into factory: any MetricsFactory) async {
     var report = MetricsReport(address: address, factory: factory)
     repeat {
-      report.record(await metricSamples())
-      report.record(await status(), await metrics())
+      await update(&report)
     } while (try? await Task.sleep(for: .seconds(1))) != nil
+    await update(&report)
+  }
+
+  /// The counts are read first and recorded last. Counter-example: an election comes in between, and a report shows
+  /// finished writes, but no leader yet.
+  private func update(_ report: inout MetricsReport) async {
+    let counts = await metrics()
     report.record(await metricSamples())
-    report.record(await status(), await metrics())
+    report.record(await status(), counts)
   }
 }
