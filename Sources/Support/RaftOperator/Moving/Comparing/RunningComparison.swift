@@ -88,10 +88,14 @@ final class RunningComparison {
 
   /// - Parameter databases: Nil for all.
   func note(changedDatabases databases: [UInt64]?) {
-    for key in Array(suspects.keys) { note(copied: key) }
+    if let databases {
+      unswept?.formUnion(databases)
+    } else {
+      (unswept, changed, changedBytes, queues) = (nil, [], 0, [:])
+    }
     repairs = [:]
-    if let databases { return unswept?.formUnion(databases) ?? () }
-    (unswept, changed, changedBytes, queues) = (nil, [], 0, [:])
+    // Counter-example to doing this first: `changed` is full, so each suspect calls this method again, one level deeper.
+    for key in Array(suspects.keys) { note(copied: key) }
   }
 
   func noteChangedLibraries() { areLibrariesDue = true }
