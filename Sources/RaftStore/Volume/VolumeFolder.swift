@@ -213,7 +213,7 @@ package final class VolumeFolder: @unchecked Sendable {
   }
 
   /// Returns the names of the items in a folder, sorted.
-  static func names(in path: String) throws(StoreError) -> [String] {
+  package static func names(in path: String) throws(StoreError) -> [String] {
     guard let folder = opendir(path) else { throw .failed("the folder \(path) cannot be read: \(reason)") }
     defer { closedir(folder) }
     var names: [String] = []

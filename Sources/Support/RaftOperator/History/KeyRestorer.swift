@@ -33,7 +33,8 @@ final class KeyRestorer {
 
   init(_ node: NodeOptions, isDryRun: Bool) throws {
     (self.node, self.isDryRun) = (node, isDryRun)
-    link = try ImportTarget(node).firstLink
+    var finder = try NodeFinder(node)
+    link = try finder.connect(count: 1)[0]
   }
 
   func add(_ key: SavedKey, of machine: KeyValueMachine) throws {
@@ -74,9 +75,8 @@ final class KeyRestorer {
       if try write() { tally.changed += 1 } else { tally.unchanged += 1 }
     } catch let refusal as Refusal {
       tally.failed += 1
-      line.end()
       let name = "\(LoggedChange.word(key.name)) in \(LoggedChange.word(key.namespace))"
-      StandardError.write("raftnode: not imported: \(name): \(refusal.reason)")
+      line.warn("not imported: \(name): \(refusal.reason)")
     }
   }
 
@@ -106,7 +106,7 @@ final class KeyRestorer {
       keys.flatMap { [[Bytes("DUMP".utf8), $0.name], [Bytes("PEXPIRETIME".utf8), $0.name]] })
     var whole: [SavedKey] = []
     for (place, key) in keys.enumerated() {
-      let (dump, expiry) = (found[2 * place], found[2 * place + 1].number.flatMap { UInt64(exactly: $0) })
+      let (dump, expiry) = (found[2 * place], found[2 * place + 1].unsigned)
       if dump.bytes == key.dump, expiry == key.expiry {
         tally.unchanged += 1
         continue

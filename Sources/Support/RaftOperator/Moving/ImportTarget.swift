@@ -74,9 +74,6 @@ final class ImportTarget: KeyServer {
     lanes = try finder.connect(count: Self.laneCount).map(Lane.init)
   }
 
-  /// A connection for a caller that sends nothing through the target itself.
-  var firstLink: RedisLink { lanes[0].link }
-
   // MARK: - Interruptions
 
   /// Runs `body`, and runs it again on new connections if the node fails or has no leader. The outcome of the commands

@@ -41,15 +41,8 @@ enum AppendOnlyFolder {
 
   /// Returns nil if the path is no folder.
   private static func manifest(in path: String) throws(VolumeRefusal) -> String? {
-    guard path != "-", let folder = opendir(path) else { return nil }
-    defer { closedir(folder) }
-    var names: [String] = []
-    while let entry = readdir(folder) {
-      let name = withUnsafeBytes(of: &entry.pointee.d_name) {
-        String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-      }
-      if name.hasSuffix(".manifest"), !name.hasPrefix("temp-"), !name.hasPrefix(".") { names.append(name) }
-    }
+    guard path != "-", let all = try? VolumeFolder.names(in: path) else { return nil }
+    let names = all.filter { $0.hasSuffix(".manifest") && !$0.hasPrefix("temp-") && !$0.hasPrefix(".") }
     guard names.count == 1 else {
       throw .noVolume(
         names.isEmpty
