@@ -4,12 +4,14 @@ import signal
 
 from harness.clients import RedisClient
 from harness.cluster import eventually, free_ports
-from harness.redis_server import FAR_FUTURE, LIBRARY, insist_all
+from harness.redis_server import FAR_FUTURE, LIBRARY, RedisServer, insist_all, sample
 
 from .stage import Stage, await_info, same
 
 # The rule that the manual gives.
 RIGHTS = "~* +@read +psync +replconf +info +ping +time +select +multi +exec +command +function|list +cluster|nodes"
+# The least that following needs.
+FEW_RIGHTS = "~* +psync +replconf +info +multi +exec +select +dump +pexpiretime +pttl +command"
 
 
 def replica(stage: Stage) -> None:
@@ -46,25 +48,38 @@ def lost_primary(stage: Stage) -> None:
     same(redis, node)
 
 
-def shards(stage: Stage) -> None:
-    """One address of a Redis Cluster stands for all shards, also if a slot moves, or one shard is flushed."""
-    buses, node = free_ports(2), stage.node()
+def two_shards(stage: Stage) -> list[tuple[RedisServer, RedisClient]]:
+    """Starts a Redis Cluster with 1,000 keys."""
+    buses = free_ports(2)
     (first, one), (second, two) = (stage.redis("--cluster-enabled", "yes", "--cluster-port", bus) for bus in buses)
     for epoch, (client, start) in enumerate(((one, 0), (two, 8_192)), 1):
         client.insist("CLUSTER", "SET-CONFIG-EPOCH", epoch)
         client.insist("CLUSTER", "ADDSLOTSRANGE", start, start + 8_191)
     one.insist("CLUSTER", "MEET", "127.0.0.1", second.port, buses[1])
+    count_up(one, two)
+    return [(first, one), (second, two)]
 
-    def count_up() -> None:
-        for client in (one, two):
-            await_info(client, "cluster_state:ok", "CLUSTER", "INFO")
-            client.pipeline([["INCR", f"key{number}"] for number in range(1_000)])
 
-    def strings(client: RedisClient) -> dict[bytes, bytes]:
-        keys = [key.text for key in client.insist("KEYS", "*").items]
-        return dict(zip(keys, (reply.text for reply in client.pipeline(["GET", key] for key in keys)), strict=True))
+def count_up(*clients: RedisClient) -> None:
+    for client in clients:
+        await_info(client, "cluster_state:ok", "CLUSTER", "INFO")
+        client.pipeline([["INCR", f"key{number}"] for number in range(1_000)])
 
-    count_up()
+
+def strings(client: RedisClient) -> dict[bytes, bytes]:
+    keys = [key.text for key in client.insist("KEYS", "*").items]
+    return dict(zip(keys, (reply.text for reply in client.pipeline(["GET", key] for key in keys)), strict=True))
+
+
+def as_user(server: RedisServer, rights: str) -> str:
+    """Creates a user, and returns the address with its login."""
+    server.client().insist("ACL", "SETUSER", "mover", "reset", "on", ">word", *rights.split())
+    return server.url.replace("//", "//mover:word@")
+
+
+def shards(stage: Stage) -> None:
+    """One address of a Redis Cluster stands for all shards, also if a slot moves, or one shard is flushed."""
+    ((first, one), (second, two)), node = two_shards(stage), stage.node()
     stage.run("import", first.url)
     assert len(strings(node)) == 1_000, f"{len(strings(node))} of 1,000 keys"
     follower = stage.follow(second.url, "--flush")
@@ -76,12 +91,67 @@ def shards(stage: Stage) -> None:
         one.insist("MIGRATE", "127.0.0.1", second.port, key.text, 0, 60_000)
     for client in (two, one):
         client.insist("CLUSTER", "SETSLOT", slot, "NODE", taker)
-    count_up()
+    count_up(one, two)
     one.insist("FLUSHALL")
     follower.await_verdict(two if one.call("GET", "mark").is_error else one)
     assert strings(node) == strings(two)
     follower.stop()
     stage.run("import", first.url, "--compare")
+
+
+def shards_in_turn(stage: Stage) -> None:
+    """Each primary is imported by itself: on request, or if the others can't be listed, entered or reached."""
+    ((first, one), (second, two)), node = two_shards(stage), stage.node()
+    own, rest = strings(one), strings(two)
+    assert second.url[8:] in stage.run("import", as_user(first, RIGHTS), status=1)
+    assert strings(node) == own
+    stage.run("import", second.url, "--one-shard", "--flush")
+    assert strings(node) == rest
+    for rights in ("+psync +replconf", FEW_RIGHTS):
+        node.insist("FLUSHALL")
+        for server in (first, second):
+            assert "one shard" in stage.run("import", as_user(server, rights))
+        assert strings(node) == own | rest
+    assert "CLUSTER NODES" in stage.run("import", as_user(first, FEW_RIGHTS), "--follow", "--flush", status=75)
+    second.process.kill()
+    second.process.wait()
+    for options in (["--follow", "--flush"], ["--compare"]):
+        assert "--one-shard" in stage.run("import", first.url, *options, status=69)
+    assert strings(node) == own | rest
+    assert second.url[8:] in stage.run("import", first.url, "--flush", status=1)
+    assert strings(node) == own
+
+
+def few_rights(stage: Stage) -> None:
+    """The user may not list keys or functions, or read values in pages. A lost key is still noticed."""
+    (server, redis), (relay, node) = stage.redis(), stage.relayed_node()
+    large = [f"{number:0100000}" for number in range(50)]
+    insist_all(redis, [["XADD", "jobs", "*", "a", text] for text in large])
+    insist_all(redis, [["XGROUP", "CREATE", "jobs", "group", 0], ["RPUSH", "large", *large]])
+    insist_all(redis, [["SET", "session", 1, "PXAT", FAR_FUTURE], ["FUNCTION", "LOAD", LIBRARY], *sample(150)])
+    insist_all(redis, [["SELECT", 0], *(["SET", f"{number:0500}", 1] for number in range(3_000))])
+    stage.run("import", as_user(server, "+psync +replconf"))
+    same(redis, node)
+
+    def lose_once(piece: bytes) -> bytes:
+        if b"session" in piece:
+            relay.on_request = lambda later: later
+        return piece.replace(b"session", b"strayed")
+
+    relay.on_request = lose_once
+    url = as_user(server, FEW_RIGHTS)
+    follower = stage.follow(url, "--flush")
+    renamed = LIBRARY.replace("name=sample", 'NAME="other"')
+    insist_all(redis, [["FUNCTION", "FLUSH"], ["FUNCTION", "LOAD", renamed], ["RPUSH", "large", 1]])
+    follower.await_verdict(redis)
+    same(redis, node)
+    assert follower.errors.count("copied again") == 2 and '"session"' in follower.errors, follower.errors
+    redis.insist("SWAPDB", 0, 4)
+    follower.stop()
+    same(redis, node)
+    stage.run("import", url, "--compare")
+    insist_all(node, [["SELECT", 4], ["DEL", f"{2_999:0500}"], ["LSET", "large", 7, "x"], ["FUNCTION", "FLUSH"]])
+    assert "differences: 3" in stage.run("import", url, "--compare", status=1)
 
 
 def busy(stage: Stage) -> None:
@@ -142,9 +212,8 @@ def crash(stage: Stage) -> None:
 def functions(stage: Stage) -> None:
     """A library is left from an earlier import. The user of the source has only the rights that the manual lists."""
     (server, redis), node = stage.redis(), stage.node()
-    redis.insist("ACL", "SETUSER", "mover", "on", ">word", *RIGHTS.split())
     node.insist("FUNCTION", "LOAD", LIBRARY + " -- earlier")
-    follower = stage.follow(server.url.replace("//", "//mover:word@"), "--flush")
+    follower = stage.follow(as_user(server, RIGHTS), "--flush")
     redis.insist("FUNCTION", "LOAD", LIBRARY)
     follower.await_verdict(redis)
     same(redis, node)
@@ -190,5 +259,6 @@ def expiries(stage: Stage) -> None:
 
 
 SCENES = [replica, lost_primary, shards, busy, full_buffer, crash, functions, high_database, expiries]
+SCENES += [shards_in_turn, few_rights]
 # These need a server whose fields can expire.
 NEWER_SCENES = [expiring_field, sliding_field]

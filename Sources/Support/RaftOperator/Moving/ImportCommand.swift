@@ -31,6 +31,9 @@ struct ImportCommand: OperatorCommand {
   @Flag(help: "First remove all keys of the cluster's numbered databases.")
   var flush = false
 
+  @Flag(help: "Copy only the given server of a Redis Cluster, and not the other shards.")
+  var oneShard = false
+
   @Option(
     help: ArgumentHelp(
       "The authorities that signed the source's certificate. (default: those of the system)",
@@ -47,6 +50,9 @@ struct ImportCommand: OperatorCommand {
   @OptionGroup var node: NodeOptions
 
   func validate() throws {
+    guard try !oneShard || !follow && !compare && RedisSource(source) != nil else {
+      throw UsageError("--one-shard needs a server, redis://HOST:PORT, and excludes --follow and --compare")
+    }
     let hasRedisOptions = follow || compare || flush || sourceAuthority ?? sourceCertificate != nil
     if try backup.check(source, hasRedisOptions: hasRedisOptions) { return }
     let server = try RedisSource(source)

@@ -25,10 +25,11 @@ struct ImportRun {
 
   func take(_ server: RedisSource) throws -> Bool {
     let source = try SourceShards(
-      server, SourcePatience(seconds: command.node.patience, announce: target.announce))
+      server, SourcePatience(seconds: command.node.patience, announce: target.announce), line)
     do {
-      if command.compare { return try compare { try $0.compare(source) } }
-      return command.follow ? try follow(source) : try copy(source)
+      guard command.follow || command.compare else { return try copy(source) }
+      try source.addOtherShards()
+      return command.follow ? try follow(source) : try compare { try $0.compare(source) }
     } catch is SourceProbe.Redirection {
       throw NodeError.notInTime("\(SourceShards.slotsMove); run the command again when they have arrived")
     }
@@ -46,15 +47,31 @@ struct ImportRun {
   }
 
   private func copy(_ source: SourceShards) throws -> Bool {
-    if source.probes[0].mode == nil {
-      line.warn(
-        "the source refuses INFO and HELLO. If it's part of a Redis Cluster, only this shard is imported")
-    }
+    let gap = command.oneShard ? nil : try addOtherShards(to: source)
     let files = try source.probes.map {
-      try ReplicaFeed($0.source, source.patience).receiveFile(line, isAll: true)
+      try ReplicaFeed($0.source, source.patience).receiveFile(line, .data)
     }
     try source.checkSlots()
-    return try load(try files.map(check), databases: nil, isCluster: source.isCluster)
+    let isLoaded = try load(try files.map(check), databases: nil, isCluster: source.isCluster)
+    if let gap { line.warn(gap.warning) }
+    return isLoaded && gap?.isCertain != true
+  }
+
+  /// Returns why only the given server is copied, and whether other shards are known to exist.
+  private func addOtherShards(to source: SourceShards) throws -> (warning: String, isCertain: Bool)? {
+    guard source.probes[0].mode != nil else {
+      return (
+        "the source refuses INFO and HELLO. If it's part of a Redis Cluster, only this shard is imported",
+        false
+      )
+    }
+    let start = "only one shard of the Redis Cluster is imported"
+    // Scripts for version 0.4 import each primary in turn, as a user without these rights.
+    guard try !source.isCluster || source.mayListShards() else {
+      return ("\(start). Import each other primary too, or allow INFO and CLUSTER NODES", false)
+    }
+    do { try source.addOtherShards() } catch let error as NodeError { return ("\(start): \(error)", true) }
+    return nil
   }
 
   private func follow(_ source: SourceShards) throws -> Bool {
@@ -71,10 +88,10 @@ struct ImportRun {
 
   /// Returns the feed of each shard, with the database of its first changes.
   private func loadAndKeepFeeds(_ source: SourceShards) throws -> [(ReplicaFeed, UInt64)] {
-    target.meanwhile = { for probe in source.probes { try probe.feed?.receive() } }
+    target.meanwhile = source.receiveChanges
     let shards = try source.probes.map { probe in
       let feed = try ReplicaFeed(probe.source, source.patience)
-      let file = try feed.receiveFile(line, isAll: false, meanwhile: target.meanwhile)
+      let file = try feed.receiveFile(line, .dataAndChanges, meanwhile: target.meanwhile)
       probe.feed = feed
       return (feed: feed, data: try check(file))
     }

@@ -19,10 +19,11 @@ extension KeyServer {
   }
 
   /// Returns the approximate sizes of values in bytes; nil for an absent key.
-  func sizes(of keys: [RDBKey]) throws -> [Int?] {
-    // Some providers disable the command.
+  ///
+  /// - Parameter unknown: The result if the server refuses to tell, as those of some providers do.
+  func sizes(of keys: [RDBKey], unknown: Int? = 65_536) throws -> [Int?] {
     try run(keys.map { $0.command("MEMORY USAGE") }).map {
-      $0 == .null ? nil : Int(min($0.unsigned ?? 65_536, 1 << 40))
+      $0 == .null ? nil : $0.unsigned.map { Int(min($0, 1 << 40)) } ?? unknown
     }
   }
 
@@ -59,6 +60,14 @@ struct Library: Hashable {
   /// Returns the words for a library in messages. Its first line has its name.
   static func title(of code: Bytes) -> String {
     "the library \(RDBKey(Bytes(code.prefix { $0 != 0x0A }), in: 0).quoted)"
+  }
+}
+
+extension Library {
+  /// Takes the name from the first line, which a server has accepted.
+  init(code: Bytes) {
+    let words = InlineWords.split(code.prefix { $0 != 0x0A }) ?? []
+    self.init(name: Bytes(words.last?.dropFirst("name=".count) ?? []), code: code)
   }
 }
 

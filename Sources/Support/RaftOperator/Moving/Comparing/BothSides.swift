@@ -58,18 +58,20 @@ struct BothSides {
   }
 
   private func measure(_ keys: [RDBKey], on probe: SourceProbe) throws -> [(key: RDBKey, size: Int)] {
-    let pairs = zip(keys, try probe.sizes(of: keys))
-    let absent = pairs.filter { $1 == nil }.map(\.0)
+    let pairs = zip(keys, try probe.sizes(of: keys, unknown: nil))
+    let others = pairs.filter { $1 == nil }.map(\.0)
     var all = pairs.filter { $1 != nil }
-    all += zip(absent, try target.sizes(of: absent))
-    return all.map { ($0, $1 ?? 0) }
+    all += zip(others, try target.sizes(of: others))
+    return all.map { ($0, $1 ?? 65_536) }
   }
 
   /// Returns those of the keys that the source lacks.
   func absent(among keys: [RDBKey]) throws -> [RDBKey] {
     try Dictionary(grouping: keys, by: source.shard).flatMap { shard, keys in
-      zip(keys, try source.probes[shard].run(keys.map { $0.command("EXISTS") })).filter { $1 != .integer(1) }
-        .map(\.0)
+      zip(keys, try source.probes[shard].run(keys.map { $0.command("PTTL") })).filter {
+        $1.number ?? -2 == -2
+      }
+      .map(\.0)
     }
   }
 

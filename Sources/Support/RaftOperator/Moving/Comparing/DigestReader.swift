@@ -20,7 +20,7 @@ struct DigestReader {
       let count = Self.countThatFits(costs[start...])
       digests +=
         count == 0
-        ? [try paged(keys[start], withEntries: terms.readsEntries)] : try dumped(keys[start..<start + count])
+        ? [try large(keys[start])] : try dumped(keys[start..<start + count])
     }
     return digests
   }
@@ -34,7 +34,13 @@ struct DigestReader {
     }.count
   }
 
-  private func dumped(_ keys: ArraySlice<RDBKey>) throws -> [ValueDigest] {
+  private func large(_ key: RDBKey) throws -> ValueDigest {
+    let digest = try paged(key, withEntries: terms.readsEntries)
+    // DUMP may be the only way to read that is allowed.
+    return digest.failure == nil ? digest : try dumped([key], withEntries: terms.readsEntries)[0]
+  }
+
+  private func dumped(_ keys: ArraySlice<RDBKey>, withEntries: Bool = true) throws -> [ValueDigest] {
     // The time comes first. Otherwise, a key that expires in between would seem to have a value, and no expiry.
     let answers = try server.run(keys.flatMap { [server.expiryRequest(for: $0), $0.command("DUMP")] })
     let now = Timestamp.now.sinceEpoch
@@ -42,14 +48,19 @@ struct DigestReader {
       let (time, dump) = (answers[2 * index], answers[2 * index + 1])
       let value = dump.bytes.flatMap(DumpedValue.init)
       // DUMP may be forbidden, and below feature level 6, nodes have a format of their own.
-      guard time.failure == nil, value != nil || dump == .null else { return try paged(key) }
+      guard time.failure == nil, value != nil || dump == .null else {
+        return try paged(key, withEntries: withEntries)
+      }
       var digest = ValueDigest(value?.kind, expiry: server.expiry(in: time, now: now), terms)
-      try value?.read { digest.take($0) }
+      try value?.read { item in
+        if case .entry = item, !withEntries { return }
+        digest.take(item)
+      }
       return digest
     }
   }
 
-  private func paged(_ key: RDBKey, withEntries: Bool = true) throws -> ValueDigest {
+  private func paged(_ key: RDBKey, withEntries: Bool) throws -> ValueDigest {
     let time = try server.run([server.expiryRequest(for: key)])[0]
     var digest = ValueDigest(nil, expiry: server.expiry(in: time, now: Timestamp.now.sinceEpoch), terms)
     do {

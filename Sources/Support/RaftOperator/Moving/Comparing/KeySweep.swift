@@ -13,15 +13,25 @@ final class KeySweep {
 
   private let sides: BothSides
   private var scans: [Scan] = []
+  /// The keys of the shards that refuse SCAN.
+  private var catalogs: [SourceCatalog] = []
 
   init(_ sides: BothSides) { self.sides = sides }
 
-  var isDone: Bool { scans.isEmpty }
+  var isDone: Bool { scans.isEmpty && catalogs.isEmpty }
 
   /// Starts with some databases, or starts them again.
   func start(where isWanted: (UInt64) -> Bool = { _ in true }) throws {
-    var all = try sides.source.probes.enumerated().flatMap { shard, probe in
-      try probe.keyCounts().map { Scan(shard: shard, database: $0.database) }
+    var all: [Scan] = []
+    for index in catalogs.indices { catalogs[index].dropDatabases(where: isWanted) }
+    catalogs.removeAll(where: \.isDone)
+    for (shard, probe) in sides.source.probes.enumerated() {
+      let databases = try probe.keyCounts().map { $0.database }.filter(isWanted)
+      if try databases.isEmpty || probe.allows([Bytes](command: "SCAN 0")) {
+        all += databases.map { Scan(shard: shard, database: $0) }
+      } else {
+        catalogs.append(try sides.source.catalog(of: shard, databases: databases))
+      }
     }
     all += try sides.target.usableDatabases(sides.source.databaseCount).map { Scan(shard: nil, database: $0) }
     scans = scans.filter { !isWanted($0.database) } + all.filter { isWanted($0.database) }
@@ -29,6 +39,10 @@ final class KeySweep {
 
   /// Returns the next keys, which may be none. After an error, it continues at the same place.
   func next() throws -> [RDBKey] {
+    if !catalogs.isEmpty {
+      defer { catalogs.removeAll(where: \.isDone) }
+      return try catalogs[0].nextKeys()
+    }
     guard let scan = scans.first else { return [] }
     let server: any KeyServer = if let shard = scan.shard { sides.source.probes[shard] } else { sides.target }
     let page = try CursorPage(try server.run([(scan.database, CursorPage.request(from: scan.cursor))])[0])

@@ -98,7 +98,10 @@ final class RunningComparison {
     for key in Array(suspects.keys) { note(copied: key) }
   }
 
-  func noteChangedLibraries() { areLibrariesDue = true }
+  func noteChangedLibraries() {
+    areLibrariesDue = true
+    sides.source.noteChangedLibraries()
+  }
 
   /// Makes the closing checks due again.
   func reopen() { closing = .counting }
@@ -118,9 +121,9 @@ final class RunningComparison {
     // Finding differences is faster than repairing them.
     guard doubtfulCount + suspects.count < 10 * Self.batchCount else { return false }
     if isQuiet, isIdle, doubtfulCount == 0 { try close(appliers) }
+    try fillQueues(isQuiet: isQuiet)
     if areLibrariesDue { try loader.libraries.match(try sides.source.libraries()) }
     areLibrariesDue = false
-    try fillQueues(isQuiet: isQuiet)
     for large in BothSides.LargeValues.allCases {
       guard let batch = queues[large].map({ Array($0.suffix(Self.batchCount)) }) else { continue }
       // A key that is changed or doubtful comes back by itself.

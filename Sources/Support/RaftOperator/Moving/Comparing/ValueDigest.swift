@@ -38,6 +38,8 @@ struct ValueDigest {
 
   /// The kind of the value; nil if the key is absent.
   var kind: RDBKind?
+  /// The reason why the value couldn't be read.
+  private(set) var failure: String?
   /// The approximate size of the value.
   private(set) var bytes = 0
   /// The arguments of XGROUP SETID, after the key, for each group of a stream.
@@ -45,7 +47,6 @@ struct ValueDigest {
 
   private let terms: Terms
   private let expiry: UInt64?
-  private var failure: String?
   private var count: UInt64 = 0
   /// Sums of the hashes of items.
   private var (content, fieldExpiries, groups) = (0, 0, 0)

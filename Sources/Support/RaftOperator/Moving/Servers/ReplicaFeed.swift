@@ -7,6 +7,19 @@ import RaftProcess
 /// Changes wait in a temporary file. Counter-example to leaving them with Redis while the data is imported: after
 /// 256 MiB, it drops the replica.
 final class ReplicaFeed {
+  /// What the source is asked to send. It needn't keep changes that aren't wanted.
+  enum Extent {
+    case dataAndChanges, data, libraries
+
+    var options: [String] {
+      switch self {
+      case .dataAndChanges: []
+      case .data: ["rdb-only 1"]
+      case .libraries: ["rdb-only 1", "rdb-filter-only functions"]
+      }
+    }
+  }
+
   /// The offset of Redis's changes up to which they are in the cluster. Redis is told, so that its WAIT counts them.
   var applied: UInt64 = 0
   /// The offset up to which ``next()`` has returned changes.
@@ -65,10 +78,10 @@ final class ReplicaFeed {
   }
 
   /// Receives the file with the data. If the connection is lost, it asks for a new one.
-  ///
-  /// - Parameter isAll: Whether no changes are wanted, so that the source needn't keep them.
-  func receiveFile(_ line: ProgressLine, isAll: Bool, meanwhile: () throws -> Void = {}) throws -> InputFile {
-    let file = try patience.outlast { try download(line, options: isAll ? ["rdb-only 1"] : [], meanwhile) }
+  func receiveFile(_ line: ProgressLine, _ extent: Extent, meanwhile: () throws -> Void = {}) throws
+    -> InputFile
+  {
+    let file = try patience.outlast { try download(line, options: extent.options, meanwhile) }
     return InputFile(file, named: "the data of \(source.endpoint)")
   }
 

@@ -104,9 +104,12 @@ final class SourceProbe: KeyServer {
 
   /// Throws if the source forbids what following needs, so that this doesn't turn out after a long copy.
   func checkRights() throws {
-    _ = try libraries()
-    _ = try CursorPage(try run([(0, CursorPage.request(from: CursorPage.start))])[0])
     do { _ = try copy([RDBKey(Bytes("any key".utf8), in: 0)]) } catch is Redirection {}
+  }
+
+  /// Returns whether the source runs a command for this user. Unlike other requests, it needs no right to INFO.
+  func allows(_ command: [Bytes]) throws -> Bool {
+    try patience.outlast { try exchange([command]) }[0].failure == nil
   }
 
   /// Sends commands, and makes sure that the answers come from current data.

@@ -16,51 +16,97 @@ final class SourceShards {
 
   static let slotsMove = "slots of the Redis Cluster are moving"
   private static let slotCount = 16_384
+  private static let listing = [Bytes](command: "CLUSTER NODES")
 
   let patience: SourcePatience
   private(set) var probes: [SourceProbe]
+  private let line: ProgressLine
+  /// The libraries of the shards that refuse FUNCTION LIST. Each reading makes a shard fork.
+  private var copiedLibraries: [Int: [Library]] = [:]
   private var ids: [Substring] = []
   /// The shard of each slot; empty for a single server.
   private var owners: [Int] = []
   /// Whether a slot was on its way to another shard, at the latest ``refresh()``.
   private(set) var isMovingSlots = false
 
-  init(_ source: RedisSource, _ patience: SourcePatience) throws {
+  /// Connects to the given server alone.
+  init(_ source: RedisSource, _ patience: SourcePatience, _ line: ProgressLine) throws {
     let first = try SourceProbe(source, patience)
-    (self.patience, probes) = (patience, [first])
+    (self.patience, self.line, probes) = (patience, line, [first])
     guard first.mode != "sentinel" else {
       throw NodeError.senseless(
         "\(source.endpoint) is a sentinel; give the address of its primary, which SENTINEL MASTERS shows")
     }
-    guard first.mode == "cluster" else { return }
-    let primaries = try Self.primaries(knownTo: first)
-    ids = primaries.map(\.id)
-    do {
-      probes = try primaries.map { try $0.endpoint.map { try SourceProbe(source.at($0), patience) } ?? first }
-    } catch NodeError.unreachable(let address, let obstacle) {
-      let advice =
-        "It is a shard of the Redis Cluster. If you reach the shards at other addresses, import the file of `redis-cli --rdb` from each"
-      throw NodeError.unreachable(address, .other("\(obstacle). \(advice)"))
-    }
-    _ = try refresh()
   }
 
-  var isCluster: Bool { !ids.isEmpty }
+  /// Returns whether the user has the rights for ``addOtherShards()``.
+  func mayListShards() throws -> Bool {
+    try [Self.listing, [Bytes](command: "INFO replication")].allSatisfy(probes[0].allows)
+  }
+
+  /// Connects to all primaries of a Redis Cluster. After an error, only the given server is left.
+  func addOtherShards() throws {
+    guard isCluster else { return }
+    let first = probes[0]
+    let primaries = try Self.primaries(knownTo: first)
+    do {
+      probes = try primaries.map {
+        try $0.endpoint.map { try SourceProbe(first.source.at($0), patience) } ?? first
+      }
+      ids = primaries.map(\.id)
+      _ = try refresh()
+    } catch {
+      (probes, ids) = ([first], [])
+      guard case NodeError.unreachable(let address, let obstacle) = error else { throw error }
+      let advice =
+        "It is a shard of the Redis Cluster. If you reach the shards at other addresses, copy each with --one-shard"
+      throw NodeError.unreachable(address, .other("\(obstacle). \(advice)"))
+    }
+  }
+
+  var isCluster: Bool { probes[0].mode == "cluster" }
   var databaseCount: UInt64? { probes[0].databaseCount }
 
-  func shard(of key: RDBKey) -> Int { isCluster ? owners[ClusterCommand.slot(of: key.name[...])] : 0 }
+  func shard(of key: RDBKey) -> Int { owners.isEmpty ? 0 : owners[ClusterCommand.slot(of: key.name[...])] }
 
   /// Returns the libraries of all shards.
   func libraries() throws -> [Library] {
     var seen = Set<Library>()
-    return try probes.flatMap { try $0.libraries() }.filter { seen.insert($0).inserted }
+    return try probes.indices.flatMap(libraries).filter { seen.insert($0).inserted }
   }
+
+  private func libraries(of shard: Int) throws -> [Library] {
+    let probe = probes[shard]
+    if try !probe.isModern || probe.allows(Library.listing) { return try probe.libraries() }
+    return try copiedLibraries[shard] ?? catalog(of: shard, databases: []).libraries
+  }
+
+  func noteChangedLibraries() { copiedLibraries = [:] }
+
+  /// Has a shard send its libraries, and the keys of some databases.
+  func catalog(of shard: Int, databases: [UInt64]) throws -> SourceCatalog {
+    let probe = probes[shard]
+    if !databases.isEmpty {
+      line.warn(
+        "the source \(probe.source.endpoint) refuses SCAN, so it must send all its data to list the keys")
+    }
+    let file = try ReplicaFeed(probe.source, patience).receiveFile(
+      line, databases.isEmpty ? .libraries : .data, meanwhile: receiveChanges)
+    // This fails if the file is from a source that has restarted.
+    try probe.poll()
+    let catalog = try SourceCatalog(file, databases: databases, meanwhile: receiveChanges)
+    copiedLibraries[shard] = catalog.libraries
+    return catalog
+  }
+
+  /// Keeps the shards that are followed from dropping their replica during other work.
+  func receiveChanges() throws { for probe in probes { try probe.feed?.receive() } }
 
   /// Asks each shard for its slots.
   ///
   /// - Returns: Whether a slot has another owner than before.
   func refresh() throws -> Bool {
-    guard isCluster else { return false }
+    guard !ids.isEmpty else { return false }
     var (next, isMoving) = (owners.isEmpty ? [Int](repeating: 0, count: Self.slotCount) : owners, false)
     for (shard, probe) in probes.enumerated() {
       for primary in try Self.primaries(knownTo: probe) {
@@ -87,7 +133,7 @@ final class SourceShards {
   }
 
   private static func primaries(knownTo probe: SourceProbe) throws -> [Primary] {
-    let text = try probe.ask([[Bytes](command: "CLUSTER NODES")])[0].granted("CLUSTER NODES").string ?? ""
+    let text = try probe.ask([listing])[0].granted("CLUSTER NODES").string ?? ""
     let primaries = try text.split(whereSeparator: \.isNewline).compactMap { line -> Primary? in
       let words = line.split(separator: " ")
       guard words.count >= 8 else { return nil }
