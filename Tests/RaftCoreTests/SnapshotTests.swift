@@ -36,6 +36,17 @@ struct SnapshotTests {
     #expect(network.nodes[2].appliedIndex == network.nodes[0].appliedIndex)
   }
 
+  @Test("a newcomer doesn't hold back what all members had before it, even before the next heartbeat")
+  func earlyNewcomer() throws {
+    var network = try Network(1)
+    try network.addNewcomer(2)
+    network.elect(0)
+    try network.propose("a", at: 0)
+    let last = network.nodes[0].lastEntry.index
+    try network.change([.addLearner(member(2))], at: 0)
+    #expect(network.nodes[0].compactableIndex == last)
+  }
+
   @Test("a newcomer to a wholly compacted, idle log gets a snapshot (scenario 15)")
   func emptyNewcomer() throws {
     var network = try Network(1)

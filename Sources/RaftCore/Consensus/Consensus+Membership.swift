@@ -60,6 +60,9 @@ extension Consensus {
   }
 
   private mutating func appendConfiguration(_ next: Configuration, into outputs: inout Outputs) {
+    // Counter-example to leaving this to the next heartbeat: a new member counts by then, and keeps a long log whole,
+    // which it must replay instead of getting a snapshot.
+    updateHeldByAll()
     let behind = log.lastIndex.next
     appendOwn(bytes: UInt32(clamping: next.encoded().count))
     configurations.append(IndexedConfiguration(index: log.lastIndex, configuration: next))

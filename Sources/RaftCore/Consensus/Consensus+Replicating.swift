@@ -134,7 +134,7 @@ extension Consensus {
     confirmReads(into: &outputs)
   }
 
-  private mutating func updateHeldByAll() {
+  mutating func updateHeldByAll() {
     let lowest = progress.peers.reduce(writes.durableIndex) { lowest, peer in
       peer.removedAt == nil ? min(lowest, peer.match) : lowest
     }
