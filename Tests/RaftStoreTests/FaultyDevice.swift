@@ -37,6 +37,8 @@ final class FaultyDevice: @unchecked Sendable {
   private(set) var operations = 0
   /// The number of pairs visited by scans.
   fileprivate(set) var visits = 0
+  /// The size of their values.
+  fileprivate(set) var visitedBytes = 0
   /// The operation that fails, and the kind of fault.
   var plan: (operation: Int, fault: Fault)?
   private var isDead = false
@@ -53,10 +55,10 @@ final class FaultyDevice: @unchecked Sendable {
   var data: MemoryBackend { volumes[1].live }
 
   /// The store on this device, before its recovery.
-  func store(pieceBytesMax: Int = 1 << 20) -> DurableStore<FaultyBackend> {
+  func store(pieceBytesMax: Int? = nil) -> DurableStore<FaultyBackend> {
     var store = DurableStore(
       consensus: FaultyBackend(device: self, volume: 0), data: FaultyBackend(device: self, volume: 1))
-    store.pieceBytesMax = pieceBytesMax
+    if let pieceBytesMax { store.pieceBytesMax = pieceBytesMax }
     return store
   }
 
@@ -131,6 +133,7 @@ struct FaultyBackend: OrderedStore {
   func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
     device.volumes[volume].live.scan(from: lower, to: upper) { key, value in
       device.visits += 1
+      device.visitedBytes += value.count
       return visit(key, value)
     }
   }

@@ -40,6 +40,28 @@ struct PieceTests {
     #expect(pieces(on: device) == [0, 10, 20, 30, 0, 10, 20, 25])
   }
 
+  @Test(
+    "a transfer reads little more than it sends, and the longer chunks of 0.4 stay readable",
+    arguments: [nil, 1 << 20])
+  func transfer(writtenInPiecesOf length: Int?) throws {
+    let device = FaultyDevice()
+    _ = try founded(device)
+    let (saved, step) = (content(4, 3 << 19), RaftOptions().snapshotChunkBytes)
+    var writer = device.store(pieceBytesMax: length)
+    _ = try writer.recover()
+    try writer.save(saved.snapshot, bytes: saved.bytes)
+    var reader = device.store()
+    _ = try reader.recover()
+    let (before, fingerprint) = (device.visitedBytes, saved.snapshot.fingerprint)
+    var sent = Bytes(saved.bytes.prefix(7))
+    for offset in stride(from: 7, to: saved.bytes.count, by: step) {
+      let count = min(step, saved.bytes.count - offset)
+      sent += try #require(try reader.read(fingerprint: fingerprint, offset: UInt64(offset), count: count))
+    }
+    #expect(sent == saved.bytes)
+    if length == nil { #expect(device.visitedBytes - before <= 2 * sent.count) }
+  }
+
   @Test("reading a range does not read the data far before or after it")
   func rangesAreFound() throws {
     let device = FaultyDevice()

@@ -149,10 +149,20 @@ extension DurableStore: SnapshotStore {
       return offset + UInt64(count) <= folder.bytes ? try folder.read(at: offset, count) : nil
     }
     guard let generation = generation(of: fingerprint) else { return nil }
+    // Earlier versions wrote chunks of up to a mebibyte.
+    if let content = try read(count, at: offset, of: generation, inPiecesUpTo: pieceBytesMax) {
+      return content
+    }
+    return try read(count, at: offset, of: generation, inPiecesUpTo: 1 << 20)
+  }
+
+  private func read(_ count: Int, at offset: UInt64, of generation: UInt64, inPiecesUpTo length: Int)
+    throws(StoreError) -> Bytes?
+  {
     var content: Bytes = []
     let end = offset + UInt64(count)
     // The range can begin in the middle of a chunk, less than the maximum chunk length after its start.
-    let before = UInt64(pieceBytesMax - 1)
+    let before = UInt64(length - 1)
     let first = offset > before ? offset - before : 0
     try scanPieces(of: generation, from: first) { start, piece in
       guard start < end else { return false }

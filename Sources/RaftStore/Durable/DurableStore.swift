@@ -49,8 +49,9 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   var writes: UInt64 = 0
   /// The newest generation of a state.
   var lastState: UInt64 = 0
-  /// The maximum number of bytes in a stored chunk. Reading a range begins at most this far before it.
-  var pieceBytesMax = 1 << 20
+  /// The maximum number of bytes in a new chunk. Counter-example to the mebibyte that the format allows: each message
+  /// of a transfer reads two whole chunks, so a leader reads twenty times what it sends.
+  var pieceBytesMax = 1 << 17
 
   /// The term and vote as last written.
   var hardState = HardState.initial
