@@ -74,8 +74,9 @@ def base_alone(stage: Stage) -> None:
 
 
 def gzipped(stage: Stage) -> None:
-    (_, redis), node = stage.redis(file=RECORDED / "redis-7.0.rdb"), stage.node()
-    content, file = (RECORDED / "redis-7.0.rdb").read_bytes(), stage.folder / "dump.rdb.gz"
+    (server, redis), node = stage.redis(), stage.node()
+    insist_all(redis, list(sample(150)))
+    content, file = server.save().read_bytes(), stage.folder / "dump.rdb.gz"
     file.write_bytes(gzip.compress(content[:999]) + gzip.compress(content[999:]))
     stage.run("import", file)
     file.write_bytes(gzip.compress(content)[:-3])

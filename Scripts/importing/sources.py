@@ -129,7 +129,8 @@ def few_rights(stage: Stage) -> None:
     insist_all(redis, [["XADD", "jobs", "*", "a", text] for text in large])
     insist_all(redis, [["XGROUP", "CREATE", "jobs", "group", 0], ["RPUSH", "large", *large]])
     insist_all(redis, [["SET", "session", 1, "PXAT", FAR_FUTURE], ["FUNCTION", "LOAD", LIBRARY], *sample(150)])
-    insist_all(redis, [["SELECT", 0], *(["SET", f"{number:0500}", 1] for number in range(3_000))])
+    redis.insist("SELECT", 0)
+    insist_all(redis, [["SET", f"{number:0500}", 1] for number in range(3_000)])
     stage.run("import", as_user(server, "+psync +replconf"))
     same(redis, node)
 
@@ -145,13 +146,65 @@ def few_rights(stage: Stage) -> None:
     insist_all(redis, [["FUNCTION", "FLUSH"], ["FUNCTION", "LOAD", renamed], ["RPUSH", "large", 1]])
     follower.await_verdict(redis)
     same(redis, node)
-    assert follower.errors.count("copied again") == 2 and '"session"' in follower.errors, follower.errors
+    assert 'copied again: "session"' in follower.errors and 'removed: "strayed"' in follower.errors, follower.errors
     redis.insist("SWAPDB", 0, 4)
     follower.stop()
     same(redis, node)
     stage.run("import", url, "--compare")
     insist_all(node, [["SELECT", 4], ["DEL", f"{2_999:0500}"], ["LSET", "large", 7, "x"], ["FUNCTION", "FLUSH"]])
     assert "differences: 3" in stage.run("import", url, "--compare", status=1)
+
+
+def wrong_shard(stage: Stage) -> None:
+    """The address that one shard announces leads to the other."""
+    ((first, one), (_, two)), _ = two_shards(stage), stage.node()
+    relay = stage.relay(first.port)
+    two.insist("CONFIG", "SET", "cluster-announce-port", relay.port)
+    await_info(one, relay.address + "@", "CLUSTER", "NODES")
+    assert '"one_shard":true' in stage.run("import", first.url, "--json", status=1)
+    assert "another server" in stage.run("import", first.url, "--compare", status=69)
+
+
+def few_forks(stage: Stage) -> None:
+    """Flushes and new libraries don't make a busy source send its data each time, although it refuses to list them."""
+    (server, redis), node = stage.redis(), stage.node()
+    follower = stage.follow(as_user(server, FEW_RIGHTS))
+    for number in range(40):
+        library = f"{LIBRARY} -- {number}"
+        insist_all(redis, [["FLUSHDB"], ["FUNCTION", "LOAD", "REPLACE", library], ["SET", "round", number]])
+        eventually("the round arrives", lambda: node.call("GET", "round").text == redis.insist("GET", "round").text)
+    follower.await_verdict(redis)
+    same(redis, node)
+    copies = int(redis.insist("INFO", "stats").text.split(b"sync_full:")[1].split()[0])
+    assert copies < 10, f"{copies} copies"
+
+
+def shared_file(stage: Stage) -> None:
+    """The source offers a file that it began for another replica, before the last write."""
+    (server, redis), node = stage.redis("--rdb-key-save-delay", 1_500_000), stage.node()
+    insist_all(redis, [["CONFIG", "SET", "repl-diskless-sync", "no"], ["SET", "balance", 1]])
+    with server.client() as other:
+        other.insist("PSYNC", "?", -1)
+        redis.insist("SET", "balance", 2)
+        stage.run("import", server.url)
+    same(redis, node)
+
+
+def role_write(stage: Stage) -> None:
+    """The user of the cluster may load and remove libraries, but not list them."""
+    (server, redis), node = stage.redis(), stage.node()
+    insist_all(node, [["ACL", "SETUSER", "root", "on", ">secret", "~*", "&*", "+@all"], ["AUTH", "root", "secret"]])
+    node.insist("ACL", "SETUSER", "default", "reset", "on", "nopass", "~*", "+@all", "-function|list")
+    stage.run("import", server.url, "--compare")
+    redis.insist("FUNCTION", "LOAD", LIBRARY)
+    follower = stage.follow(server.url)
+    insist_all(redis, [["FUNCTION", "FLUSH"], ["FUNCTION", "LOAD", LIBRARY.replace("name=sample", "name=other")]])
+    follower.stop()
+    same(redis, node)
+    assert "+function|list" in stage.run("import", server.url, "--compare", status=1)
+    insist_all(node, [["ACL", "SETUSER", "default", "-scan"], ["SET", "kept", 1]])
+    assert "SCAN in the cluster" in stage.run("import", server.url, "--follow", "--flush", status=75)
+    assert node.insist("GET", "kept").text == b"1"
 
 
 def busy(stage: Stage) -> None:
@@ -259,6 +312,6 @@ def expiries(stage: Stage) -> None:
 
 
 SCENES = [replica, lost_primary, shards, busy, full_buffer, crash, functions, high_database, expiries]
-SCENES += [shards_in_turn, few_rights]
+SCENES += [shards_in_turn, wrong_shard, few_rights, few_forks, shared_file, role_write]
 # These need a server whose fields can expire.
 NEWER_SCENES = [expiring_field, sliding_field]

@@ -12,7 +12,7 @@ public enum FeatureLevel {
   /// The level supported by every version that can take part in a cluster with this one.
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
-  /// collections, and level 6 settings. Level 7 is in development, and may change until its release.
+  /// collections, level 6 settings, and level 7 packed collections and the stored log.
   public static let highest: UInt8 = 7
 }
 

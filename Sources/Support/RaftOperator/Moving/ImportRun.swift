@@ -20,7 +20,8 @@ struct ImportRun {
   func take(_ data: SavedData) throws -> Bool {
     defer { for warning in data.warnings { line.warn(warning) } }
     if command.compare { return try compare { try $0.compare(data) } && !data.isPartial }
-    return try load([data], databases: nil, isCluster: data.notes.isShard) && !data.isPartial
+    return try load([data], databases: nil, isCluster: data.notes.isShard, isOneShard: data.notes.isShard)
+      && !data.isPartial
   }
 
   func take(_ server: RedisSource) throws -> Bool {
@@ -31,7 +32,9 @@ struct ImportRun {
       try source.addOtherShards()
       return command.follow ? try follow(source) : try compare { try $0.compare(source) }
     } catch is SourceProbe.Redirection {
-      throw NodeError.notInTime("\(SourceShards.slotsMove); run the command again when they have arrived")
+      throw NodeError.notInTime(
+        "\(SourceShards.slotsMove); run the command again when they have arrived. `redis-cli --cluster fix` ends a move that is stuck"
+      )
     }
   }
 
@@ -52,7 +55,9 @@ struct ImportRun {
       try ReplicaFeed($0.source, source.patience).receiveFile(line, .data)
     }
     try source.checkSlots()
-    let isLoaded = try load(try files.map(check), databases: nil, isCluster: source.isCluster)
+    let isLoaded = try load(
+      try files.map(check), databases: nil, isCluster: source.isCluster,
+      isOneShard: gap != nil || command.oneShard)
     if let gap { line.warn(gap.warning) }
     return isLoaded && gap?.isCertain != true
   }
@@ -82,6 +87,10 @@ struct ImportRun {
     for probe in source.probes { databases += try probe.keyCounts().map { $0.database } }
     for database in databases { _ = try target.repeating { try target.state(of: database) } }
     target.needsEmptyDatabases = true
+    try target.repeating {
+      let scans = try target.usableDatabases(source.databaseCount).map { ($0, [Bytes](command: "SCAN 0")) }
+      for answer in try target.run(scans) { try answer.granted("SCAN in the cluster") }
+    }
     let following = Following(source, try loadAndKeepFeeds(source), loader, line, isJSON: command.node.json)
     return try following.run() && loader.isComplete
   }
@@ -106,7 +115,9 @@ struct ImportRun {
     }
   }
 
-  private func load(_ shards: [SavedData], databases count: UInt64?, isCluster: Bool) throws -> Bool {
+  private func load(
+    _ shards: [SavedData], databases count: UInt64?, isCluster: Bool, isOneShard: Bool = false
+  ) throws -> Bool {
     let comparison = SingleComparison(target, line)
     do {
       if command.flush { try target.repeating { try flush(databases: count) } }
@@ -124,11 +135,13 @@ struct ImportRun {
       loader.keys - loader.missingCount - comparison.differences, loader.libraries.count
     )
     let failures = loader.failureCount + comparison.differences
+    var fields: [String: any JSONConvertible] = [
+      "keys": keys, "libraries": libraries, "expired": loader.expired, "not_imported": failures,
+    ]
+    if isCluster { fields["one_shard"] = isOneShard }
     ImportCommand.say(
       command.node.json
-        ? JSONLine.text([
-          "keys": keys, "libraries": libraries, "expired": loader.expired, "not_imported": failures,
-        ])
+        ? JSONLine.text(fields)
         : "imported: \(keys) keys, \(libraries) libraries; already expired: \(loader.expired); not imported: \(failures)"
     )
     if !command.node.json, !isCluster { try adviseOnMode() }

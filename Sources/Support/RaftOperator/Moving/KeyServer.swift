@@ -14,16 +14,18 @@ protocol KeyServer: AnyObject {
 }
 
 extension KeyServer {
-  func libraries() throws -> [Library] {
-    isModern ? Library.all(in: try run([(0, Library.listing)])[0].granted("FUNCTION LIST")) : []
+  /// Returns nil if the server refuses to list them.
+  func libraries() throws -> [Library]? {
+    guard isModern else { return [] }
+    let answer = try run([(0, Library.listing)])[0]
+    return answer.failure == nil ? Library.all(in: answer) : nil
   }
 
-  /// Returns the approximate sizes of values in bytes; nil for an absent key.
-  ///
-  /// - Parameter unknown: The result if the server refuses to tell, as those of some providers do.
-  func sizes(of keys: [RDBKey], unknown: Int? = 65_536) throws -> [Int?] {
+  /// Returns the approximate sizes of values in bytes; 0 for an absent key.
+  func sizes(of keys: [RDBKey]) throws -> [Int] {
+    // Some providers disable the command.
     try run(keys.map { $0.command("MEMORY USAGE") }).map {
-      $0 == .null ? nil : $0.unsigned.map { Int(min($0, 1 << 40)) } ?? unknown
+      $0 == .null ? 0 : $0.unsigned.map { Int(min($0, 1 << 40)) } ?? DigestReader.guessedBytes
     }
   }
 

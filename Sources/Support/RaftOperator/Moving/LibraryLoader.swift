@@ -7,6 +7,9 @@ final class LibraryLoader {
   private let line: ProgressLine
   /// The names of the source's libraries in the cluster.
   private var names = Set<Bytes>()
+  /// Their code, as far as the cluster's answers tell it; empty after a lost answer. This stands in for FUNCTION LIST,
+  /// which the role `write` may not use.
+  private var confirmed: [Bytes: Bytes] = [:]
   /// The code of those that were named as not imported.
   private var failed = Set<Bytes>()
 
@@ -16,20 +19,31 @@ final class LibraryLoader {
   var failureCount: Int { failed.count }
 
   func load(_ code: Bytes) throws {
+    let name = Library(code: code).name
+    let former = confirmed.updateValue([], forKey: name)
     let answer = try target.run([(0, [Bytes](command: "FUNCTION LOAD REPLACE") + [code])])[0]
+    confirmed[name] = answer.failure == nil ? code : former
     if let failure = answer.failure { report(code, failure) } else { names.insert(answer.bytes ?? []) }
+  }
+
+  private func remove(_ library: Library) throws {
+    confirmed[library.name] = []
+    let failure = try target.run([(0, [Bytes](command: "FUNCTION DELETE") + [library.name])])[0].failure
+    confirmed[library.name] = failure?.hasSuffix("not found") == false ? library.code : nil
+  }
+
+  private func present() throws -> Set<Library> {
+    guard !names.isEmpty else { return [] }
+    let all = try target.libraries() ?? confirmed.map { Library(name: $0, code: $1) }
+    return Set(all.filter { names.contains($0.name) })
   }
 
   /// Makes the libraries equal to the present ones of the source, and checks the result.
   func match(_ wanted: [Library]) throws {
     names.formUnion(wanted.map(\.name))
-    func present() throws -> Set<Library> {
-      names.isEmpty ? [] : Set(try target.libraries().filter { names.contains($0.name) })
-    }
     let before = try present()
     // Removing comes first, because a function may have moved to another library.
-    _ = try target.run(
-      before.subtracting(wanted).map { (0, [Bytes](command: "FUNCTION DELETE") + [$0.name]) })
+    for library in before.subtracting(wanted) { try remove(library) }
     for library in wanted where !before.contains(library) { try load(library.code) }
     let unequal = try present().symmetricDifference(wanted).map(\.code)
     failed.formIntersection(unequal)

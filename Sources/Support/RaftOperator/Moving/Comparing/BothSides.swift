@@ -58,11 +58,12 @@ struct BothSides {
   }
 
   private func measure(_ keys: [RDBKey], on probe: SourceProbe) throws -> [(key: RDBKey, size: Int)] {
-    let pairs = zip(keys, try probe.sizes(of: keys, unknown: nil))
-    let others = pairs.filter { $1 == nil }.map(\.0)
-    var all = pairs.filter { $1 != nil }
-    all += zip(others, try target.sizes(of: others))
-    return all.map { ($0, $1 ?? 65_536) }
+    var sizes = try probe.sizes(of: keys)
+    let unsure = keys.indices.filter { sizes[$0] == 0 || sizes[$0] == DigestReader.guessedBytes }
+    for (index, size) in zip(unsure, try target.sizes(of: unsure.map { keys[$0] })) {
+      sizes[index] = max(sizes[index], size)
+    }
+    return zip(keys, sizes).map { ($0, $1) }
   }
 
   /// Returns those of the keys that the source lacks.

@@ -6,6 +6,8 @@ import RaftRDB
 struct DigestReader {
   /// The size of the dumps that are requested together. A larger dump would block the server, and fill the memory.
   static let bytesMax = 4 << 20
+  /// The size that a value is taken to have if its server doesn't tell.
+  static let guessedBytes = 65_536
 
   let server: any KeyServer
   let terms: ValueDigest.Terms

@@ -15,10 +15,14 @@ final class KeySweep {
   private var scans: [Scan] = []
   /// The keys of the shards that refuse SCAN.
   private var catalogs: [SourceCatalog] = []
+  /// The databases of such shards that wait for ``fetchCatalogs()``.
+  private var unlisted: [Int: Set<UInt64>] = [:]
+  private(set) var hasFetchedCatalogs = false
 
   init(_ sides: BothSides) { self.sides = sides }
 
   var isDone: Bool { scans.isEmpty && catalogs.isEmpty }
+  var needsCatalogs: Bool { !unlisted.isEmpty }
 
   /// Starts with some databases, or starts them again.
   func start(where isWanted: (UInt64) -> Bool = { _ in true }) throws {
@@ -30,11 +34,19 @@ final class KeySweep {
       if try databases.isEmpty || probe.allows([Bytes](command: "SCAN 0")) {
         all += databases.map { Scan(shard: shard, database: $0) }
       } else {
-        catalogs.append(try sides.source.catalog(of: shard, databases: databases))
+        unlisted[shard, default: []].formUnion(databases)
       }
     }
     all += try sides.target.usableDatabases(sides.source.databaseCount).map { Scan(shard: nil, database: $0) }
     scans = scans.filter { !isWanted($0.database) } + all.filter { isWanted($0.database) }
+  }
+
+  func fetchCatalogs() throws {
+    for (shard, databases) in unlisted {
+      catalogs.append(try sides.source.catalog(of: shard, databases: Array(databases)))
+      unlisted[shard] = nil
+    }
+    hasFetchedCatalogs = true
   }
 
   /// Returns the next keys, which may be none. After an error, it continues at the same place.

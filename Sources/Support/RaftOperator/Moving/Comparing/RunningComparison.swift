@@ -42,7 +42,7 @@ final class RunningComparison {
   private var streams = Set<RDBKey>()
   /// The keys of commands whose outcome is unknown. A node that was suspended may still run them.
   private var unconfirmed = Set<RDBKey>()
-  private var areLibrariesDue = true
+  private var (areLibrariesDue, haveLibrariesChanged) = (true, false)
   private var closing = Closing.counting
   /// The databases whose keys are only named if they differ. Counter-example to repairing them: the clients have
   /// switched, a forgotten job writes to the source, and all that the clients have written is undone.
@@ -61,7 +61,7 @@ final class RunningComparison {
   /// Whether all keys have been found equal or named since they last changed, and the closing checks have passed.
   var isComplete: Bool { isIdle && closing == .done }
 
-  private var isIdle: Bool { !isFarBehind && waitingCount == 0 && !areLibrariesDue }
+  private var isIdle: Bool { !isFarBehind && !sweep.needsCatalogs && waitingCount == 0 && !areLibrariesDue }
   private var waitingCount: Int {
     queues.values.reduce(changed.count + resting.count + suspects.count) { $0 + $1.count }
   }
@@ -98,10 +98,7 @@ final class RunningComparison {
     for key in Array(suspects.keys) { note(copied: key) }
   }
 
-  func noteChangedLibraries() {
-    areLibrariesDue = true
-    sides.source.noteChangedLibraries()
-  }
+  func noteChangedLibraries() { (areLibrariesDue, haveLibrariesChanged) = (true, true) }
 
   /// Makes the closing checks due again.
   func reopen() { closing = .counting }
@@ -121,6 +118,10 @@ final class RunningComparison {
     // Finding differences is faster than repairing them.
     guard doubtfulCount + suspects.count < 10 * Self.batchCount else { return false }
     if isQuiet, isIdle, doubtfulCount == 0 { try close(appliers) }
+    if isQuiet, haveLibrariesChanged {
+      sides.source.forgetLibraries()
+      (areLibrariesDue, haveLibrariesChanged) = (true, false)
+    }
     try fillQueues(isQuiet: isQuiet)
     if areLibrariesDue { try loader.libraries.match(try sides.source.libraries()) }
     areLibrariesDue = false
@@ -141,6 +142,9 @@ final class RunningComparison {
     if unswept == nil { evictions = try sides.evictions() }
     if unswept != [] { try sweep.start { [unswept] in unswept?.contains($0) != false } }
     unswept = []
+    // No change is applied while a catalog arrives. Counter-example to fetching each at once: the changes that have
+    // waited make all keys due again, and the source forks without end.
+    if isQuiet || !sweep.hasFetchedCatalogs { try sweep.fetchCatalogs() }
     if queues[.read] == nil, !sweep.isDone { queues[.read] = try sweep.next() }
     let now = NodeLink.milliseconds
     guard queues[.skipped] == nil, isQuiet || now - gatheredAt >= Self.gatheringMilliseconds else { return }
@@ -191,7 +195,8 @@ final class RunningComparison {
     } else {
       try applier.doubt([key])
       repaired += 1
-      if repaired <= Self.namedMax { line.warn("copied again: \(key.title): \(difference)") }
+      let action = difference == .extra ? "removed" : "copied again"
+      if repaired <= Self.namedMax { line.warn("\(action): \(key.title): \(difference)") }
     }
     repairs[key] = earlier + 1
   }

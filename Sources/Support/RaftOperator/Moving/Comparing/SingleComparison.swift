@@ -15,6 +15,7 @@ final class SingleComparison {
     let sides = BothSides(source: source, target: target)
     let sweep = KeySweep(sides)
     try target.repeating { try sweep.start() }
+    try sweep.fetchCatalogs()
     while !sweep.isDone {
       let listed = try target.repeating { try sweep.next() }
       // A second look excuses a field that has expired between the readings of the two sides.
@@ -73,7 +74,11 @@ final class SingleComparison {
   }
 
   private func compare(libraries: [Bytes]) throws {
-    let present = try target.repeating { try target.libraries() }.map(\.code)
+    guard let present = try target.repeating({ try target.libraries() })?.map(\.code) else {
+      let refusal = ValueDigest.Difference.unreadable("the user of the cluster needs +function|list")
+      for code in libraries { report(Library.title(of: code), refusal) }
+      return
+    }
     for code in libraries where !present.contains(code) { report(Library.title(of: code), .missing) }
     for code in present where !libraries.contains(code) { report(Library.title(of: code), .extra) }
   }

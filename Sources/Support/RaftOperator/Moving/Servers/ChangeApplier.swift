@@ -120,7 +120,7 @@ final class ChangeApplier {
   private func fetchCopies() throws {
     let keys = Array(doubtful.prefix(Self.copiesMax))
     do {
-      let count = DigestReader.countThatFits(try probe.sizes(of: keys).map { $0 ?? 0 }[...])
+      let count = DigestReader.countThatFits(try probe.sizes(of: keys)[...])
       copies = try probe.copy(Array(keys.prefix(max(count, 1))))
     } catch is SourceProbe.Redirection {
       // The comparison finds their present shards.

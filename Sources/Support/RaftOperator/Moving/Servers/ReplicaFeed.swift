@@ -7,7 +7,7 @@ import RaftProcess
 /// Changes wait in a temporary file. Counter-example to leaving them with Redis while the data is imported: after
 /// 256 MiB, it drops the replica.
 final class ReplicaFeed {
-  /// What the source is asked to send. It needn't keep changes that aren't wanted.
+  /// The things that the source is asked to send. It needn't keep changes that aren't wanted.
   enum Extent {
     case dataAndChanges, data, libraries
 
@@ -35,6 +35,7 @@ final class ReplicaFeed {
   private var backlogOffset: UInt64 = 0
   private var changes = AnswerBuffer()
   private var acknowledgedAt = 0
+  private var stateAtRequest = RedisAnswer.null
 
   /// A Redis pings its replicas every ten seconds by default, and gives up on them after a minute.
   private static let silenceMilliseconds = 60_000
@@ -54,8 +55,8 @@ final class ReplicaFeed {
     self.link = nil
     let link = try source.open(seconds: patience.seconds)
     // A server refuses the options that it doesn't know. Without a version, Valkey 9 sends no expiring fields.
-    _ = try link.ask(
-      all: (["capa eof capa psync2", "version 9.0.0"] + options).map { [Bytes](command: "REPLCONF \($0)") })
+    let settings = (["capa eof capa psync2", "version 9.0.0"] + options).map { "REPLCONF \($0)" }
+    stateAtRequest = try link.ask(all: (["INFO replication"] + settings).map { [Bytes](command: $0) })[0]
     link.queue([Bytes](command: "PSYNC \(position)"))
     let answer = try nextLine(of: link, meanwhile)
     guard answer.hasPrefix("+") else {
@@ -81,7 +82,15 @@ final class ReplicaFeed {
   func receiveFile(_ line: ProgressLine, _ extent: Extent, meanwhile: () throws -> Void = {}) throws
     -> InputFile
   {
-    let file = try patience.outlast { try download(line, options: extent.options, meanwhile) }
+    var file = try patience.outlast { try download(line, options: extent.options, meanwhile) }
+    // Redis shares a file that it's already writing for another replica, and only the changes make up for its age. Its
+    // next file begins after this one has ended, and so after the first request.
+    if extent != .dataAndChanges, stateAtRequest.field("master_replid") == history,
+      start < stateAtRequest.field("master_repl_offset").flatMap({ UInt64($0) }) ?? 0
+    {
+      try file.removeAll()
+      file = try patience.outlast { try download(line, options: extent.options, meanwhile) }
+    }
     return InputFile(file, named: "the data of \(source.endpoint)")
   }
 

@@ -76,12 +76,10 @@ final class SourceShards {
   }
 
   private func libraries(of shard: Int) throws -> [Library] {
-    let probe = probes[shard]
-    if try !probe.isModern || probe.allows(Library.listing) { return try probe.libraries() }
-    return try copiedLibraries[shard] ?? catalog(of: shard, databases: []).libraries
+    try probes[shard].libraries() ?? copiedLibraries[shard] ?? catalog(of: shard, databases: []).libraries
   }
 
-  func noteChangedLibraries() { copiedLibraries = [:] }
+  func forgetLibraries() { copiedLibraries = [:] }
 
   /// Has a shard send its libraries, and the keys of some databases.
   func catalog(of shard: Int, databases: [UInt64]) throws -> SourceCatalog {
@@ -116,6 +114,11 @@ final class SourceShards {
           )
         }
         guard primary.id == ids[shard] else { continue }
+        // Counter-example to trusting addresses: a tunnel on the second shard's port leads to the first.
+        guard primary.endpoint == nil else {
+          throw NodeError.unreachable(
+            "the source \(probe.source.endpoint)", .other("another server answers there"))
+        }
         isMoving = isMoving || primary.isMovingSlots
         for range in primary.slots {
           next.replaceSubrange(range, with: repeatElement(shard, count: range.count))
