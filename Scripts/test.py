@@ -223,7 +223,7 @@ def plan(options):
     history = "--count 4 --only moments accident damage rotation".split()
     imports = ("appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
                "busy full_buffer crash functions high_database dead_leader cut_load planted early_client "
-               "shards_in_turn wrong_shard few_rights few_forks shared_file role_write").split()
+               "shards_in_turn wrong_shard few_rights few_forks shared_file role_write hosted").split()
     # Most jobs wait for this one.
     release.niceness = 2
     durable = [Job("life", prefix + life, seconds_max=2_400, after=release),

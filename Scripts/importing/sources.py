@@ -1,6 +1,8 @@
 """Running servers of each kind, and their troubles."""
 
 import signal
+import subprocess
+from pathlib import Path
 
 from harness.clients import RedisClient
 from harness.cluster import eventually, free_ports
@@ -115,10 +117,11 @@ def shards_in_turn(stage: Stage) -> None:
     assert "CLUSTER NODES" in stage.run("import", as_user(first, FEW_RIGHTS), "--follow", "--flush", status=75)
     second.process.kill()
     second.process.wait()
-    for options in (["--follow", "--flush"], ["--compare"]):
+    for options in (["--follow", "--flush"], ["--compare"], ["--flush"]):
         assert "--one-shard" in stage.run("import", first.url, *options, status=69)
     assert strings(node) == own | rest
-    assert second.url[8:] in stage.run("import", first.url, "--flush", status=1)
+    node.insist("FLUSHALL")
+    assert second.url[8:] in stage.run("import", first.url, status=1)
     assert strings(node) == own
 
 
@@ -147,6 +150,8 @@ def few_rights(stage: Stage) -> None:
     follower.await_verdict(redis)
     same(redis, node)
     assert 'copied again: "session"' in follower.errors and 'removed: "strayed"' in follower.errors, follower.errors
+    assert b"errorstat_NOPERM" in (errors := redis.insist("INFO", "errorstats").text)
+    assert int(errors.split(b"NOPERM:count=")[1].split()[0]) < 300, "a refusal for each key"
     redis.insist("SWAPDB", 0, 4)
     follower.stop()
     same(redis, node)
@@ -205,6 +210,39 @@ def role_write(stage: Stage) -> None:
     insist_all(node, [["ACL", "SETUSER", "default", "-scan"], ["SET", "kept", 1]])
     assert "SCAN in the cluster" in stage.run("import", server.url, "--follow", "--flush", status=75)
     assert node.insist("GET", "kept").text == b"1"
+
+
+def certificate(folder: Path, name: str, *extensions: str) -> tuple[str, str]:
+    """Returns the files of a certificate for localhost that signs itself, and of its key."""
+    files = str(folder / f"{name}.crt"), str(folder / f"{name}.key")
+    command = f"openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN={name}".split()
+    for extension in ("subjectAltName=DNS:localhost", *extensions):
+        command += ["-addext", extension]
+    subprocess.run([*command, "-out", files[0], "-keyout", files[1]], check=True, capture_output=True)
+    return files
+
+
+def hosted(stage: Stage) -> None:
+    """The source has the certificate of an ordinary server, behind a proxy that must be told the host's name."""
+    own, key = certificate(stage.folder, "own", "extendedKeyUsage=serverAuth")
+    port, node, requests = free_ports(1)[0], stage.node(), []
+    files = ["--tls-cert-file", own, "--tls-key-file", key, "--tls-ca-cert-file", own]
+    _, redis = stage.redis("--tls-port", port, "--tls-auth-clients", "no", *files)
+    redis.insist("SET", "moved", 1)
+
+    def note(piece: bytes) -> bytes:
+        requests.append(piece)
+        return piece
+
+    relay = stage.relay(port)
+    relay.on_request, url = note, f"rediss://localhost:{relay.port}"
+    stage.run("import", url, "--source-authority", own)
+    same(redis, node)
+    assert b"localhost" in requests[0]
+    refusal = stage.run("import", url, "--source-authority", certificate(stage.folder, "other")[0], status=69)
+    assert "not trusted" in refusal and "cluster's key" not in refusal, refusal
+    refusal = stage.run("import", f"rediss://{relay.address}", "--source-authority", own, status=69)
+    assert "not for 127.0.0.1" in refusal, refusal
 
 
 def busy(stage: Stage) -> None:
@@ -312,6 +350,6 @@ def expiries(stage: Stage) -> None:
 
 
 SCENES = [replica, lost_primary, shards, busy, full_buffer, crash, functions, high_database, expiries]
-SCENES += [shards_in_turn, wrong_shard, few_rights, few_forks, shared_file, role_write]
+SCENES += [shards_in_turn, wrong_shard, few_rights, few_forks, shared_file, role_write, hosted]
 # These need a server whose fields can expire.
 NEWER_SCENES = [expiring_field, sliding_field]

@@ -125,7 +125,9 @@ public final class TLSContext: @unchecked Sendable {
   }
 
   /// Explains why a certificate was rejected.
-  static func explain(_ error: Int32, _ certificate: Certificate, host: String?) -> String {
+  static func explain(_ error: Int32, _ certificate: Certificate, host: String?, isNode: Bool = true)
+    -> String
+  {
     switch error {
     case X509_V_ERR_CERT_REVOKED: "its certificate \(certificate) was revoked"
     case X509_V_ERR_CERT_HAS_EXPIRED: "its certificate \(certificate) ended on \(certificate.expiry)"
@@ -133,12 +135,12 @@ public final class TLSContext: @unchecked Sendable {
       "its certificate \(certificate) does not count yet: compare the clocks"
     case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
       "its certificate is for \(certificate.hosts), not for \(host ?? "this host")"
-    case X509_V_ERR_INVALID_PURPOSE: "its certificate \(certificate) is not that of a node"
+    case X509_V_ERR_INVALID_PURPOSE where isNode: "its certificate \(certificate) is not that of a node"
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT,
       X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE,
       X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      "its certificate \(certificate) is signed by '\(certificate.issuer)', which is not trusted here: it has another "
-        + "cluster's key"
+      "its certificate \(certificate) is signed by '\(certificate.issuer)', which is not trusted here"
+        + (isNode ? ": it has another cluster's key" : "")
     default:
       "its certificate \(certificate) is not accepted: "
         + (X509_verify_cert_error_string(Int(error)).map { String(cString: $0) } ?? "error \(error)")

@@ -13,6 +13,18 @@ package final class TLSSession: @unchecked Sendable {
     /// This side has dialed a node, which must prove its identity. If `host` is given, the node must also
     /// prove that it belongs to that host.
     case dialing(host: String?)
+    /// This side has dialed a server of another kind, such as Redis, which must prove that it belongs to `host`.
+    case visiting(host: String)
+
+    var host: String? {
+      switch self {
+      case .accepting: nil
+      case .dialing(let host): host
+      case .visiting(let host): host
+      }
+    }
+
+    var isVisiting: Bool { if case .visiting = self { true } else { false } }
   }
 
   /// Whether bytes can be read and written.
@@ -71,22 +83,24 @@ package final class TLSSession: @unchecked Sendable {
     SSL_set_ex_data(pointer, 0, Unmanaged.passUnretained(self).toOpaque())
     SSL_set_verify(
       pointer, SSL_VERIFY_PEER | (asksHTTPClients ? SSL_VERIFY_CLIENT_ONCE : 0), judgeCertificate)
-    guard case .dialing(let host) = role else {
+    if case .accepting = role {
       SSL_set_accept_state(pointer)
       return pointer
     }
     SSL_set_connect_state(pointer)
     // A node requires a certificate from any client that offers the protocol of nodes.
-    if context.certificate != nil {
+    if context.certificate != nil, !role.isVisiting {
       let protocols = Bytes("\u{8}raftnode".utf8)
       SSL_set_alpn_protos(pointer, protocols, UInt32(protocols.count))
     }
-    if let host {
+    if let host = role.host {
       let expected = SSL_get0_param(pointer)
       if Certificate.isAddress(host) {
         X509_VERIFY_PARAM_set1_ip_asc(expected, host)
       } else {
         X509_VERIFY_PARAM_set1_host(expected, host, 0)
+        // A provider's proxy chooses the server and the certificate by this name.
+        if role.isVisiting { raftnode_ask_for_host(pointer, host) }
       }
     }
     return pointer
@@ -159,16 +173,16 @@ package final class TLSSession: @unchecked Sendable {
   /// The message for the last OpenSSL error.
   private var reason: String {
     if let refused {
-      let host: String? = if case .dialing(let host) = role { host } else { nil }
-      return TLSContext.explain(refused.error, refused.certificate, host: host)
+      return TLSContext.explain(refused.error, refused.certificate, host: role.host, isNode: !role.isVisiting)
     }
     let number = ERR_peek_error()
     let reason = ERR_GET_REASON(number)
     switch reason {
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE: return "it showed no certificate"
     case SSL_R_WRONG_VERSION_NUMBER, SSL_R_HTTP_REQUEST, SSL_R_PACKET_LENGTH_TOO_LONG:
-      return "it does not speak TLS: a node without the cluster's key"
-    case SSL_AD_REASON_OFFSET + SSL_AD_UNKNOWN_CA:
+      return "it does not speak TLS" + (role.isVisiting ? "" : ": a node without the cluster's key")
+    case SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_REQUIRED: return "it requires a certificate"
+    case SSL_AD_REASON_OFFSET + SSL_AD_UNKNOWN_CA where !role.isVisiting:
       return "it does not trust the certificate of this node: it has another key, or none (unknown CA)"
     // Higher numbers are alerts from the other side.
     case SSL_AD_REASON_OFFSET...(SSL_AD_REASON_OFFSET + 255):

@@ -51,6 +51,10 @@ static inline void raftnode_restrict(SSL_CTX *context) {
   SSL_CTX_set_alpn_select_cb(context, raftnode_choose_protocol, NULL);
 }
 
+static inline void raftnode_ask_for_host(SSL *connection, const char *host) {
+  SSL_set_tlsext_host_name(connection, host);
+}
+
 static inline int raftnode_add_to_chain(SSL_CTX *context, X509 *certificate) {
   return (int)SSL_CTX_add1_chain_cert(context, certificate);
 }

@@ -31,7 +31,7 @@ struct ImportCommand: OperatorCommand {
   @Flag(help: "First remove all keys of the cluster's numbered databases.")
   var flush = false
 
-  @Flag(help: "Copy only the given server of a Redis Cluster, and not the other shards.")
+  @Flag(help: "Make a single copy of only the given shard of a Redis Cluster.")
   var oneShard = false
 
   @Option(
@@ -50,8 +50,11 @@ struct ImportCommand: OperatorCommand {
   @OptionGroup var node: NodeOptions
 
   func validate() throws {
-    guard try !oneShard || !follow && !compare && RedisSource(source) != nil else {
-      throw UsageError("--one-shard needs a server, redis://HOST:PORT, and excludes --follow and --compare")
+    guard try !oneShard || RedisSource(source) != nil else {
+      throw UsageError("--one-shard needs a server: redis://HOST:PORT")
+    }
+    guard !oneShard || !follow && !compare else {
+      throw UsageError("--one-shard makes a single copy; --follow and --compare must reach all shards")
     }
     let hasRedisOptions = follow || compare || flush || sourceAuthority ?? sourceCertificate != nil
     if try backup.check(source, hasRedisOptions: hasRedisOptions) { return }

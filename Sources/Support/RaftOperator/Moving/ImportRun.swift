@@ -75,7 +75,10 @@ struct ImportRun {
     guard try !source.isCluster || source.mayListShards() else {
       return ("\(start). Import each other primary too, or allow INFO and CLUSTER NODES", false)
     }
-    do { try source.addOtherShards() } catch let error as NodeError { return ("\(start): \(error)", true) }
+    // Counter-example to going on with --flush: one shard is down, and another one replaces a complete copy.
+    do { try source.addOtherShards() } catch let error as NodeError where !command.flush {
+      return ("\(start): \(error)", true)
+    }
     return nil
   }
 
@@ -119,8 +122,8 @@ struct ImportRun {
     _ shards: [SavedData], databases count: UInt64?, isCluster: Bool, isOneShard: Bool = false
   ) throws -> Bool {
     let comparison = SingleComparison(target, line)
+    if command.flush { try target.repeating { try flush(databases: count) } }
     do {
-      if command.flush { try target.repeating { try flush(databases: count) } }
       for data in shards { try loader.load(data) }
       // A node that was given up may have run its last commands late.
       for data in shards where target.wasInterrupted && !command.follow {
@@ -153,7 +156,8 @@ struct ImportRun {
       guard let failure = try target.run([(database, [Bytes](command: "FLUSHDB"))])[0].failure else {
         continue
       }
-      throw NodeError.notInTime("database \(database) can't be flushed: \(failure)")
+      let advice = failure.hasPrefix("NOPERM") ? ". The user of the cluster needs +flushdb" : ""
+      throw NodeError.notInTime("database \(database) can't be flushed: \(failure)\(advice)")
     }
   }
 

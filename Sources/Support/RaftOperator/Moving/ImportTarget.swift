@@ -47,7 +47,7 @@ final class ImportTarget: KeyServer {
   var announce: (String) -> Void = { _ in }
   /// Whether a database must be empty when it's first used.
   var needsEmptyDatabases = false
-  let isModern = true
+  let (isModern, tellsSizes) = (true, true)
   /// Whether the outcome of any command so far is unknown.
   private(set) var wasInterrupted = false
 

@@ -8,6 +8,8 @@ typealias DatabaseCommand = (database: UInt64, words: [Bytes])
 protocol KeyServer: AnyObject {
   /// Whether the server has what came with Redis 7: PEXPIRETIME, functions, and the counters of streams.
   var isModern: Bool { get }
+  /// Whether MEMORY USAGE is worth trying. Redis logs each refusal.
+  var tellsSizes: Bool { get }
 
   /// Runs commands in order, and returns their answers.
   func run(_ commands: [DatabaseCommand]) throws -> [RedisAnswer]
@@ -23,8 +25,9 @@ extension KeyServer {
 
   /// Returns the approximate sizes of values in bytes; 0 for an absent key.
   func sizes(of keys: [RDBKey]) throws -> [Int] {
+    guard tellsSizes else { return keys.map { _ in DigestReader.guessedBytes } }
     // Some providers disable the command.
-    try run(keys.map { $0.command("MEMORY USAGE") }).map {
+    return try run(keys.map { $0.command("MEMORY USAGE") }).map {
       $0 == .null ? 0 : $0.unsigned.map { Int(min($0, 1 << 40)) } ?? DigestReader.guessedBytes
     }
   }

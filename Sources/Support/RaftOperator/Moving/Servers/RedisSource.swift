@@ -87,7 +87,7 @@ struct RedisSource {
 
   /// Connects, and logs in.
   func open(seconds: Int) throws -> RedisLink {
-    let session = context.map { TLSSession($0, .dialing(host: endpoint.host)) }
+    let session = context.map { TLSSession($0, .visiting(host: endpoint.host)) }
     let login = password.map { [Bytes("AUTH".utf8)] + (user.map { [$0] } ?? []) + [$0] }
     let (link, answer): (RedisLink, RedisAnswer)
     do throws(NodeError) {

@@ -16,7 +16,7 @@ final class SourceProbe: KeyServer {
   var feed: ReplicaFeed?
   /// The kind of server: `standalone`, `cluster` or `sentinel`; nil if it doesn't tell.
   private(set) var mode: String?
-  private(set) var (isModern, isReplica) = (true, false)
+  private(set) var (isModern, isReplica, tellsSizes) = (true, false, true)
   /// The number of databases, if the source tells it.
   private(set) var databaseCount: UInt64?
   /// The offset of the latest change, as of the latest answer.
@@ -34,11 +34,14 @@ final class SourceProbe: KeyServer {
 
   init(_ source: RedisSource, _ patience: SourcePatience) throws {
     (self.source, self.patience) = (source, patience)
-    let questions = ["INFO server", "CONFIG GET databases", "HELLO 2", "TIME"].map { [Bytes](command: $0) }
+    let questions = ["INFO server", "CONFIG GET databases", "HELLO 2", "TIME", "MEMORY USAGE key"].map {
+      [Bytes](command: $0)
+    }
     let answers = try patience.outlast(isKnown: false) { try exchange(questions) }
     mode = answers[0].field("redis_mode") ?? answers[0].field("server_mode") ?? answers[2]["mode"].string
     isModern = answers[0].field("redis_version").flatMap { Int($0.prefix { $0 != "." }) } ?? 7 >= 7
     databaseCount = answers[1].items.last?.string.flatMap { UInt64($0) }
+    tellsSizes = answers[4].failure?.hasPrefix("NOPERM") != true
     let time = answers[3].items.compactMap { $0.string.flatMap { UInt32($0) } }.map { Int64($0) }
     if time.count == 2 { skew = time[0] * 1_000 + time[1] / 1_000 - Int64(Timestamp.now.sinceEpoch) }
   }

@@ -59,7 +59,7 @@ final class SourceShards {
       (probes, ids) = ([first], [])
       guard case NodeError.unreachable(let address, let obstacle) = error else { throw error }
       let advice =
-        "It is a shard of the Redis Cluster. If you reach the shards at other addresses, copy each with --one-shard"
+        "It is a shard of the Redis Cluster. If you reach the shards at other addresses, stop its clients, and make a single copy of each with --one-shard"
       throw NodeError.unreachable(address, .other("\(obstacle). \(advice)"))
     }
   }
