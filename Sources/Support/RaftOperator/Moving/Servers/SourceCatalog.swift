@@ -9,24 +9,24 @@ struct SourceCatalog {
 
   private(set) var libraries: [Library] = []
   private let names: ScratchFile
-  /// The runs of names that are left. In the file, each name follows its length in four bytes.
+  /// The runs of names that are left.
   private var pages: [(database: UInt64, offset: UInt64, bytes: Int)] = []
 
   init(_ file: InputFile, databases: [UInt64], meanwhile: @escaping () throws -> Void) throws {
     let names = try ScratchFile()
     var (libraries, pages) = (libraries, pages)
-    var (page, count, database) = (Bytes(), 0, UInt64(0))
+    var (page, count, database) = (ByteWriter(), 0, UInt64(0))
     func endPage() throws {
       if count > 0 { pages.append((database, names.bytes, page.count)) }
-      try names.append(page[...])
-      (page, count) = ([], 0)
+      try names.append(page.bytes[...])
+      (page, count) = (ByteWriter(), 0)
     }
     let progress: SavedData.Progress = { _ in try meanwhile() }
     try SavedData([file], progress: progress).read(progress: progress) { event in
       if case .library(let code) = event { libraries.append(Library(code: code)) }
       guard case .key(let key, _, _) = event, databases.contains(key.database) else { return }
       if key.database != database || count == Self.pageCount || page.count >= Self.pageBytes { try endPage() }
-      page += withUnsafeBytes(of: UInt32(key.name.count).bigEndian) { Bytes($0) } + key.name
+      page.write(key.name)
       (count, database) = (count + 1, key.database)
     }
     try endPage()
@@ -38,12 +38,8 @@ struct SourceCatalog {
   /// Returns some of the keys that it hasn't returned yet.
   mutating func nextKeys() throws -> [RDBKey] {
     guard let page = pages.popLast() else { return [] }
-    var (keys, rest) = ([RDBKey](), try names.read(page.bytes, at: page.offset)[...])
-    while !rest.isEmpty {
-      let length = rest.prefix(4).reduce(0) { $0 << 8 | Int($1) }
-      keys.append(RDBKey(Bytes(rest.dropFirst(4).prefix(length)), in: page.database))
-      rest = rest.dropFirst(4 + length)
-    }
+    var (keys, rest) = ([RDBKey](), ByteReader(try names.read(page.bytes, at: page.offset)))
+    while rest.remaining > 0 { keys.append(RDBKey(try rest.readBytes(), in: page.database)) }
     return keys
   }
 

@@ -30,7 +30,7 @@ final class SourceProbe: KeyServer {
   /// The milliseconds by which the source's clock is ahead.
   private var skew: Int64 = 0
 
-  private static let information = [Bytes](command: "INFO replication")
+  static let information = [Bytes](command: "INFO replication")
 
   init(_ source: RedisSource, _ patience: SourcePatience) throws {
     (self.source, self.patience) = (source, patience)

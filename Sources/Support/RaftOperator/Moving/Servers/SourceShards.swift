@@ -41,7 +41,7 @@ final class SourceShards {
 
   /// Returns whether the user has the rights for ``addOtherShards()``.
   func mayListShards() throws -> Bool {
-    try [Self.listing, [Bytes](command: "INFO replication")].allSatisfy(probes[0].allows)
+    try [Self.listing, SourceProbe.information].allSatisfy(probes[0].allows)
   }
 
   /// Connects to all primaries of a Redis Cluster. After an error, only the given server is left.
