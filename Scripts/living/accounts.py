@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.clients import Command, RedisClient, Refused
-from harness.cluster import Node
+from harness.cluster import NeverHappened, Node, eventually
 from harness.state import contents
 
 MEBIBYTE = 1 << 20
 VALUE_BYTES = 4_000
-# The tables of values and of members, as in Docs/internals/disk-format.md.
-COUNTED_TABLES = (1, 8)
+# The table of values, as in Docs/internals/disk-format.md.
+VALUES = 1
 
 
 @dataclass
@@ -83,10 +83,14 @@ def holdings(node: Node) -> dict[str, float]:
 
 
 def miscounted_bytes(node: Node) -> int:
-    """The difference between the size that a quiet node reports, and the size of the pairs in its snapshot."""
+    """The difference between the size that a node without collections reports, and that of its snapshot's values.
+
+    Members of removed collections count until they are reclaimed, which can happen between snapshot and status."""
     with node.json() as client:
         snapshot = client.snapshot()[1]
-    recounted = sum(len(key) + len(value) for key, value in contents(snapshot)[1] if key[4] in COUNTED_TABLES)
+    recounted = sum(len(key) + len(value) for key, value in contents(snapshot)[1] if key[4] == VALUES)
+    with suppress(NeverHappened):
+        eventually("all members are reclaimed", lambda: node.status()["data_bytes"] <= recounted)
     return abs(int(node.status()["data_bytes"]) - recounted)
 
 

@@ -71,7 +71,8 @@ def rounds(trial: Trial) -> None:
         absent = next(other for other in cluster.nodes if other is not node)
         samples = []
         for number in range(trial.scaled(36, 9)):
-            absent.kill()
+            # A clean stop stores the state, which is still empty the first time.
+            (absent.kill if number else absent.stop)()
             with node.redis() as client:
                 client.insist("SELECT", "small")
                 accounts.run_all(client, (["SET", key, number] for key in range(2_000)))

@@ -144,8 +144,17 @@ struct KeyspaceCountsTests {
     #expect(machine.keyspace.counts.keys == 200)
   }
 
-  @Test("data that an older version has changed since is counted again")
-  func olderVersion() throws {
+  @Test("a restart before the first command counts nothing")
+  func emptyRestart() {
+    var machine = Machine()
+    machine.keep(in: MachineState(MemoryDevice(), generation: 1))
+    #expect(machine.dataBytes == 0)
+  }
+
+  @Test(
+    "data that an older version has changed since is counted again, or estimated if it is large",
+    arguments: [false, true])
+  func olderVersion(isLarge: Bool) throws {
     let state = MachineState(MemoryDevice(), generation: 1)
     var machine = Machine()
     machine.keep(in: state)
@@ -160,12 +169,14 @@ struct KeyspaceCountsTests {
     // The older version doesn't update the counters.
     let numbers = state.counts
     put(2, at: 2)
+    let member = StoredCollection.prefix(of: 1, in: Bytes("3".utf8))
+    state.put(Bytes(repeating: 0, count: isLarge ? 64 << 20 : 100), for: member)
     state.counts = numbers
     try state.flush(state.seal())
     state.didFlush()
     var newer = Machine()
     newer.keep(in: state)
-    #expect(newer.dataBytes == 12_345)
+    #expect(newer.dataBytes == (isLarge ? 12_345 : machine.dataBytes + member.count + 100))
     #expect(newer.keyspace.figures.databases == [.init(number: 3, keys: 2, expiring: 2)])
   }
 }

@@ -114,11 +114,15 @@ extension KeyspaceCounts {
 extension KeyspaceCounts {
   /// Counts a pair that was restored directly into the backend.
   mutating func count(restored key: Bytes, _ value: Bytes) {
+    count(key, head: value, valueBytes: value.count)
+  }
+
+  private mutating func count(_ key: Bytes, head: Bytes, valueBytes: Int) {
     let table = StoredTable(of: key)
-    if table == .members { change(bytes: key.count + value.count) }
+    if table == .members { change(bytes: key.count + valueBytes) }
     guard table == .values else { return }
-    let expires = StoredValue.Header(value)?.expiry != nil
-    add(key, value.count, expires: expires, in: KeyLayout.splitNamespace(key)?.namespace ?? [])
+    let expires = StoredValue.Header(head)?.expiry != nil
+    add(key, valueBytes, expires: expires, in: KeyLayout.splitNamespace(key)?.namespace ?? [])
   }
 
   /// Mends the size of the namespaces without a number. Up to version 0.4, clearing one of them could leave its size
@@ -128,7 +132,7 @@ extension KeyspaceCounts {
   /// half of their counted size isn't there.
   mutating func recountNamed(in backend: NodeBackend, fileBytes: Int) {
     guard namedKeys != 0 || namedBytes != 0, namedKeys <= 20_000 || bytes > 2 * fileBytes else { return }
-    var found = Self.measureNamed(in: backend, budget: 64 << 20)
+    var found = Self.measureNamed(in: backend, budget: Self.startBudget)
     if found.keys < namedKeys {
       guard bytes > 2 * fileBytes, namedBytes / namedKeys > 2 * found.bytes / max(found.keys, 1) else {
         return
@@ -151,6 +155,8 @@ extension KeyspaceCounts {
 
   /// The part of a scan's budget that each key takes beyond its bytes.
   private static let recordCost = 256
+  /// The budget of a scan that delays a node's start.
+  private static let startBudget = 64 << 20
 
   /// Returns the number and size of the first keys of a namespace, as many as a budget of bytes covers.
   private static func measure(_ namespace: Bytes, in backend: NodeBackend, _ budget: inout Int) -> (
@@ -175,9 +181,26 @@ extension KeyspaceCounts {
       found.bytes + max(count - found.keys, 0) * (found.bytes / max(found.keys, 1)), max(namedBytes, 0))
   }
 
+  /// Counts data that was stored without its counts. Returns nil if reading it would delay the start.
+  ///
+  /// Counter-example to estimating always: a node restarts before its first command, and counts the size of its files as
+  /// data for good.
+  init?(reading backend: NodeBackend) {
+    var (counts, budget) = (KeyspaceCounts(), Self.startBudget)
+    for table in [StoredTable.values, .members] {
+      backend.scan(from: table.prefix, to: table.end, upTo: StoredValue.headRange.count) { stored, value in
+        counts.count(stored, head: value.bytes, valueBytes: value.total)
+        budget -= stored.count + value.total + Self.recordCost
+        return budget > 0
+      }
+    }
+    guard budget > 0 else { return nil }
+    self = counts
+  }
+
   /// Counts data stored by an older version. The expiry counts are exact, and `bytes` is the store's
   /// estimate.
-  init(recounting backend: NodeBackend, bytes: Int) {
+  init(estimating backend: NodeBackend, bytes: Int) {
     var counts = KeyspaceCounts()
     ExpiryIndex.scan(backend) { _, stored in
       if let name = KeyLayout.split(stored) { counts.change(name.namespace, keys: 0, bytes: 0, expiring: 1) }

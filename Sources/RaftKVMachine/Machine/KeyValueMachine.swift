@@ -213,7 +213,9 @@ extension KeyValueMachine: StoredStateMachine {
       keyspace.counts = counts
       keyspace.counts.recountNamed(in: keyspace.backend, fileBytes: state.estimatedBytes)
     } else {
-      keyspace.counts = KeyspaceCounts(recounting: keyspace.backend, bytes: state.estimatedBytes)
+      keyspace.counts =
+        KeyspaceCounts(reading: keyspace.backend)
+        ?? KeyspaceCounts(estimating: keyspace.backend, bytes: state.estimatedBytes)
     }
   }
 
