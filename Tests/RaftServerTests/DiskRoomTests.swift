@@ -1,3 +1,4 @@
+import Foundation
 import RaftCore
 import Testing
 
@@ -21,6 +22,21 @@ struct DiskRoomTests {
     let course = [(7_168, 0), (7_100, 20), (1_024, 34), (1_024, 35), (7_168, 36), (100, 37)]
     let rooms = course.map { measure(free: UInt64($0), minute: UInt64($1)) }
     #expect(rooms == [4_565, 4_520, 4_520, 917, 4_565, 704])
+  }
+
+  @Test(
+    "neither a link nor a file that comes or goes counts twice", arguments: [[500, 1_500], [1_500, 500]])
+  func countedOnce(free: [UInt64]) throws {
+    let files = FileManager.default
+    let folder = files.temporaryDirectory.appending(path: UUID().uuidString).path
+    try files.createDirectory(atPath: folder + "/copy", withIntermediateDirectories: true)
+    defer { try? files.removeItem(atPath: folder) }
+    try Data(count: 1_000).write(to: URL(filePath: folder + "/table"))
+    try Data(count: 7).write(to: URL(filePath: folder + "/copy/list"))
+    try #require(link(folder + "/table", folder + "/copy/table") == 0)
+    var free = free
+    let usage = FolderUsage(at: folder) { _ in VolumeSpace(freeBytes: free.removeFirst(), bytes: 10_000) }
+    #expect(usage.bytes == 1_007 && usage.space?.freeBytes == 500)
   }
 
   @Test("the majority of the voters decides, and a member that hasn't told limits nothing")
