@@ -126,6 +126,20 @@ def stream(client: RedisClient, key: bytes) -> object:
     return groups, [plain(facts[name]) for name in names]
 
 
+def for_each(client: RedisClient, command: str, keys: Sequence[bytes]) -> dict[bytes, bytes]:
+    """Runs a command for each key, in pipelines, because a round trip takes milliseconds on a busy machine."""
+    parts = (keys[start : start + 50] for start in range(0, len(keys), 50))
+    replies = [reply for part in parts for reply in client.pipeline([command, key] for key in part)]
+    if refused := next((reply for reply in replies if reply.is_error), None):
+        raise RuntimeError(f"{command}: {refused.text!r}")
+    return {key: reply.text for key, reply in zip(keys, replies, strict=True)}
+
+
+def kinds(client: RedisClient) -> dict[bytes, bytes]:
+    """The type of each key in the selected database."""
+    return for_each(client, "TYPE", [key.text for key in client.insist("KEYS", "*").items])
+
+
 def value(client: RedisClient, key: bytes) -> object:
     match client.insist("TYPE", key).text:
         case b"string":
@@ -150,6 +164,9 @@ def contents(client: RedisClient) -> dict[object, object]:
     found: dict[object, object] = {"libraries": {fields(library)[b"library_code"].text for library in libraries}}
     for database in reversed(range(16)):
         client.insist("SELECT", database)
-        for key in client.insist("KEYS", "*").items:
-            found[database, key.text] = value(client, key.text), client.insist("PEXPIRETIME", key.text).text
+        keys = kinds(client)
+        strings = for_each(client, "GET", [key for key, kind in keys.items() if kind == b"string"])
+        for key, expiry in for_each(client, "PEXPIRETIME", list(keys)).items():
+            is_plain = key in strings and not strings[key].startswith(b"HYLL")
+            found[database, key] = strings[key] if is_plain else value(client, key), expiry
     return found

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from harness.clients import RedisClient, Word
 from harness.cluster import Cluster, eventually
-from harness.redis_server import RedisServer, contents
+from harness.redis_server import RedisServer, contents, kinds
 
 from .relay import Relay
 
@@ -119,11 +119,11 @@ def everything(client: RedisClient) -> dict[object, object]:
     found = contents(client)
     for database in reversed(range(16 if expires_fields(client) else 0)):
         client.insist("SELECT", database)
-        for key in client.insist("KEYS", "*").items:
-            if names := [name.text for name in client.call("HKEYS", key.text).items]:
-                times = client.insist("HPEXPIRETIME", key.text, "FIELDS", len(names), *names).items
+        for key, kind in kinds(client).items():
+            if kind == b"hash" and (names := [name.text for name in client.insist("HKEYS", key).items]):
+                times = client.insist("HPEXPIRETIME", key, "FIELDS", len(names), *names).items
                 pairs = zip(names, times, strict=True)
-                found.update({(database, key.text, name): time.text for name, time in pairs if time.text != b"-1"})
+                found.update({(database, key, name): time.text for name, time in pairs if time.text != b"-1"})
     return found
 
 
