@@ -80,6 +80,10 @@ def moments(options: argparse.Namespace) -> None:
             cluster.kill()
             cluster.start(options.executable.resolve())
             eventually("the level is 7", lambda: all(node.status()["level"] >= 7 for node in cluster.nodes))
+            # The status shows a level before it is committed.
+            load.await_writes()
+            for member in cluster.nodes:
+                member.await_ready()
             expect(place.state()["log"] is None, "an old schedule stores a log")
             place.schedule("--log-lag", "1s")
             load.await_writes(max(options.count // 6, 3))

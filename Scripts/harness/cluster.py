@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -21,6 +22,7 @@ from typing import Self, TypeVar
 from .clients import JSON, JSONClient, RedisClient
 
 Value = TypeVar("Value")
+RESERVATIONS: deque[socket.socket] = deque(maxlen=200)
 
 
 def eventually(what: str, condition: Callable[[], Value | None], seconds: float = 60) -> Value:
@@ -39,8 +41,14 @@ class NeverHappened(Exception):
 
 
 def free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+    """On Linux, the ports stay bound, so nobody else gets that of a stopped node. Servers can still listen on them."""
+    holders = [socket.socket() for _ in range(count)]
+    for holder in holders:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+    if sys.platform == "linux":
+        RESERVATIONS.extend(holders)
+    return [holder.getsockname()[1] for holder in holders]
 
 
 class Node:

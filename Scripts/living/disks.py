@@ -12,6 +12,7 @@ from recording.level5 import back_up
 
 from . import accounts
 from .accounts import MEBIBYTE, VALUE_BYTES, Trial
+from .space import await_quiet
 
 DISK_MEBIBYTES = 200
 
@@ -60,6 +61,8 @@ def full_disks(trial: Trial) -> None:
         trial.expect(int(client.insist("DBSIZE").text) == len(keys), "every acknowledged key is there")
         # The manual promises backups up to a sixth of a small disk.
         accounts.fill(client, DISK_MEBIBYTES // 6 - len(keys) * VALUE_BYTES // MEBIBYTE - 1)
+        for node in cluster.nodes:
+            await_quiet(node)
         eventually("the space of the deleted keys returns", lambda: all(map(has_room, cluster.nodes)), 120)
         for node in cluster.nodes[1:]:
             (node.folder / "backups").symlink_to(cluster.nodes[0].folder / "backups")
@@ -87,8 +90,9 @@ def full_cache(trial: Trial) -> None:
         trial.expect("data_full" not in problems(cluster), "the status doesn't call the cache full")
         with cluster.nodes[0].redis() as client:
             client.insist("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", "1mb")
+        eventually("the status has the limit", lambda: cluster.nodes[0].status()["data_bytes_max"] == MEBIBYTE, 10)
         is_full = eventually("the data is full", lambda: "data_full" in problems(cluster), 10)
-        trial.expect(is_full and cluster.nodes[0].status()["data_bytes_max"] == MEBIBYTE, "the status heeds maxmemory")
+        trial.expect(is_full, "the status heeds maxmemory")
 
 
 def small_member(trial: Trial) -> None:

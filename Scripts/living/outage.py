@@ -47,11 +47,15 @@ def ask(host: str, request: str) -> bytes:
         return connection.recv(1 << 16)
 
 
+def leads(host: str) -> bool:
+    return bool(json.loads(ask(host, '{"type":"status"}\n'))["role"] == "leader")
+
+
 def main() -> None:
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         start(sys.argv[1], folder, stack)
         eventually("all nodes are ready", lambda: all(ask(host, "SET ready 1\r\n") == b"+OK\r\n" for host in HOSTS))
-        leader = next(host for host in HOSTS if json.loads(ask(host, '{"type":"status"}\n'))["role"] == "leader")
+        leader = eventually("a node leads", lambda: next(filter(leads, HOSTS), None))
         # The clients ask the leader first, and have no timeout.
         nodes = [(host, PORT) for host in sorted(HOSTS, key=lambda host: host != leader)]
         sentinel = redis.Sentinel(nodes, sentinel_kwargs={"retry": Retry(NoBackoff(), 0)}).master_for("mymaster")
@@ -62,6 +66,9 @@ def main() -> None:
         def waiting(request: str, expected: bytes) -> Callable[[], bool]:
             connection = stack.enter_context(socket.create_connection((leader, PORT), 30))
             connection.sendall(request.encode())
+            # Subscriptions and watches begin with a confirmation.
+            if not request.startswith("BLPOP"):
+                connection.recv(1, socket.MSG_PEEK)
             return lambda: expected in connection.makefile("rb").read()
 
         def writing(client: "redis.Redis | redis.RedisCluster") -> Callable[[], bool]:

@@ -4,10 +4,9 @@ import random
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import suppress
 
 from harness.clients import RedisClient
-from harness.cluster import Cluster, NeverHappened, Node, eventually
+from harness.cluster import Cluster, Node, eventually
 from harness.place import Place
 from recording.level5 import back_up
 
@@ -35,9 +34,9 @@ def await_quiet(node: Node) -> None:
 def await_at_most(trial: Trial, what: str, measure: Callable[[], float], limit: float) -> None:
     """Checks that a size in MiB falls below a limit within two minutes."""
     start = time.monotonic()
-    with suppress(NeverHappened):
-        eventually(what, lambda: measure() <= limit, 120)
-    trial.at_most(f"{what}, after {time.monotonic() - start:.0f} s", measure(), limit, " MiB")
+    while (size := measure()) > limit and time.monotonic() < start + 120:
+        time.sleep(0.02)
+    trial.at_most(f"{what}, after {time.monotonic() - start:.0f} s", size, limit, " MiB")
 
 
 def mebibytes_per_minute(trial: Trial, node: Node, action: Callable[[], object]) -> float:

@@ -64,6 +64,8 @@ extension EndToEnd {
         let gone = cluster.nodes[1]
         try gone.end(by: signal)
         try cluster.awaitLeader(among: cluster.others(than: gone))
+        // A leader changes members only after it has committed an entry of its term.
+        try cluster.nodes[0].insist(on: Request.put("k", "1"))
         let report = try status([cluster.nodes[0]])
         #expect(
           report.output.contains("    raftnode member remove \(gone.address) --ip "), "\(report.output)")
@@ -243,6 +245,7 @@ extension EndToEnd {
           at: place.port, options: StoreChoice.database.options(volume: "\(folder.path)/alone"))
         defer { alone.send(SIGKILL) }
         try alone.awaitLeader()
+        try cluster.nodes[0].insist(on: Request.put("k", "1"))
         let report = try status([cluster.nodes[0]])
         #expect(report.output.contains("! The node at \(place.address) belongs to another cluster"))
         #expect(report.output.contains("the right --volume"))
@@ -322,7 +325,9 @@ extension EndToEnd {
             try node.status()?.members.first { $0.id == id }?.role == "voter"
           }
         }
-        #expect(try voters(others[1]) == cluster.nodes.map(\.address).sorted())
+        try eventually("the former member is gone") {
+          try voters(others[1]) == cluster.nodes.map(\.address).sorted()
+        }
         #expect(try new.insist(on: Request.get("k")).value == "1")
         // If the same command is repeated by address, it doesn't name the new node as the one to stop.
         let leader = try cluster.awaitLeader(among: others).node

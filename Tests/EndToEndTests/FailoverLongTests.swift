@@ -32,6 +32,8 @@ extension EndToEnd {
           try leader.node.awaitLog(StoreChoice.ofThisRun == .memory ? "joined cluster" : "back in cluster")
           try Self.awaitVote(of: leader.node, in: cluster)
         }
+        // The clients end with a request, which a node refuses while it joins.
+        for node in cluster.nodes { try node.insist(on: Request.get("k")) }
         clients.send(SIGTERM)
         #expect(try clients.awaitEnd(within: 60) == .exited(0), "\(clients.errors)")
         let report = try JSONDecoder().decode(Report.self, from: Data(clients.output.utf8))

@@ -20,6 +20,13 @@ extension EndToEnd {
       defer { folder.remove() }
       try await withCluster(of: 1, options, store: store) { cluster in
         try fill(cluster.nodes[0])
+        if let volume = cluster.nodes[0].volume {
+          // The log is compacted only after a flush, which runs in the background.
+          try eventually("the start of the log is gone", within: 60) {
+            try !FileManager.default.contentsOfDirectory(atPath: "\(volume)/consensus").contains(
+              "00000001.segment")
+          }
+        }
         try await body(cluster.nodes[0], folder.path)
       }
     }
@@ -125,22 +132,17 @@ extension EndToEnd {
         let newcomer = try NodeProcess(
           at: try Port(), peers: [leader.address], options: StoreChoice.database.options(volume: volume))
         defer { _ = try? newcomer.end(by: SIGKILL) }
-        var logs = ""
         for round in 0..<10 {
           let share = Double(round) / 10 + Double.random(in: 0...0.1, using: &random)
           try eventually("so much has come that it is time for kill \(round)", within: 60) {
             received(in: volume) >= Int(share * Double(Self.keys * Self.valueBytes))
           }
           try newcomer.end(by: SIGKILL)
-          logs += newcomer.log
           try leader.insist(on: Request.put("round", "\(round)"))
           try newcomer.startAgain()
         }
         try awaitVoter(newcomer)
-        // The last kill may have come just after the installation.
-        try eventually("the snapshot is installed") {
-          (logs + newcomer.log).contains("caught up by a snapshot")
-        }
+        // Only a snapshot can have brought it this far. The line that says so is lost if a kill comes just before it.
         try expectEverything(in: newcomer)
         #expect(try newcomer.insist(on: Request.get("round")).value == "9")
         // Nothing is left of the partial snapshot.

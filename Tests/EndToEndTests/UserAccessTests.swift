@@ -156,7 +156,9 @@ extension EndToEnd {
         #expect(try command(put, of: node).errors.contains("login_required, not_executed"))
         #expect(try node.ask(Request.status).refusal?.code == "login_required")
         #expect(try node.ask(Request.ping).refusal == nil)
-        #expect(try command(["status"], of: node, as: "viewer").end == .exited(0))
+        try eventually("the viewer sees that all nodes have caught up") {
+          try command(["status"], of: node, as: "viewer").end == .exited(0)
+        }
         #expect(try command(["get", "k"], of: node, as: "viewer").errors.contains("forbidden"))
         let session = try node.ask(#"{"type":"session","auth":["viewer","viewer-secret"]}"#)
         #expect(session.refusal?.code == "forbidden", "it could close the sessions of all others")

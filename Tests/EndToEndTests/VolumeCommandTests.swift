@@ -72,10 +72,10 @@ extension EndToEnd {
       try await withCluster(of: 3, store: .database) { cluster in
         for number in 0..<20 { try cluster.nodes[0].insist(on: Request.put("key-\(number)", "\(number)")) }
         let (survivor, lost) = (cluster.nodes[0], cluster.nodes[1])
-        try eventually("the survivor has it all") {
-          try survivor.ask(Request.get("key-19")).text.contains("19") ? () : nil
-        }
-        for node in cluster.nodes { try node.end(by: SIGKILL) }
+        // With two nodes left, a write is only acknowledged once the survivor's disk has the whole log.
+        try cluster.nodes[2].end(by: SIGKILL)
+        try survivor.insist(on: Request.put("last", "1"))
+        for node in [survivor, lost] { try node.end(by: SIGKILL) }
         let volume = try Self.volume(of: survivor)
 
         let unsure = try Self.run(["recover", "--force-new-cluster", "--volume", volume])
@@ -96,7 +96,7 @@ extension EndToEnd {
         try survivor.startAgain()
         try survivor.awaitLeader()
         for number in 0..<20 {
-          #expect(try survivor.insist(on: Request.get("key-\(number)")).text.contains("\(number)"))
+          #expect(try survivor.insist(on: Request.get("key-\(number)")).value == "\(number)")
         }
         #expect(try survivor.insist(on: Request.put("after", "1")).isSuccess)
 
@@ -113,7 +113,7 @@ extension EndToEnd {
         try eventually("it votes") {
           try survivor.status()?.members.filter { $0.role == "voter" }.count == 2 ? () : nil
         }
-        #expect(try lost.insist(on: Request.get("key-7")).text.contains("7"))
+        #expect(try lost.insist(on: Request.get("key-7")).value == "7")
       }
     }
 

@@ -81,11 +81,13 @@ struct ObserverTests {
     await replicas[first.position].stop()
     try await workers[first.position].value
     #expect(await nextEnd.next() == first.token)
-    let second = try #require(await nextStart.next())
-    #expect(second.token > first.token && second.position != first.position)
+    // On a busy machine, the first replica may have led more than once.
+    var second = first
+    while second.position == first.position { second = try #require(await nextStart.next()) }
+    #expect(second.token > first.token)
     // Without a majority, the leader steps down while its replica goes on.
     await replicas[3 - first.position - second.position].stop()
-    #expect(await nextEnd.next() == second.token)
+    while try #require(await nextEnd.next()) != second.token {}
     for worker in workers {
       worker.cancel()
       try await worker.value

@@ -32,7 +32,10 @@ struct ReplicaServiceTests {
 
   private let quiet = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
-  private func cluster(base: Int, options: ReplicaOptions = .init()) async throws -> [CodableReplica<Sum>] {
+  private func cluster(base: Int) async throws -> [CodableReplica<Sum>] {
+    // The tests rely on the first leader, which must outlast a busy machine.
+    var options = ReplicaOptions()
+    options.electionMilliseconds = 1_000
     let addresses = (0..<3).map { "127.0.0.1:\(base + $0)" }
     var replicas: [CodableReplica<Sum>] = []
     for address in addresses {

@@ -81,8 +81,12 @@ struct ClientConnectionTests {
     let idle = try await onThread { try (0..<5).map { _ in try RawClient(b.endpoint) } }
     try await onThread {
       let silent = try RawClient(b.endpoint)
-      let talking = try RawClient(b.endpoint)
-      try talking.send("{\"type\":\"ping\"}")
+      // The time for the first bytes begins when the loop accepts the connection.
+      let talking = try b.loop.run {
+        let client = try RawClient(b.endpoint)
+        try client.send("{\"type\":\"ping\"}")
+        return client
+      }
       #expect(try talking.receiveAll() == EchoHandler.noPlace)
       #expect(try silent.receiveAll().isEmpty)
     }

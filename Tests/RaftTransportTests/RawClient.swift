@@ -2,11 +2,11 @@ import Foundation
 import RaftCore
 import RaftTransport
 
-/// Unused ports of 127.0.0.1, below the range from which the system assigns ports to clients.
+/// Unused ports of 127.0.0.1, below those of other tests and those that the system assigns to clients.
 enum Ports {
   static func free() throws -> Endpoint {
     while true {
-      let endpoint = try Endpoint(host: "127.0.0.1", port: UInt16.random(in: 12_000...30_000))
+      let endpoint = try Endpoint(host: "127.0.0.1", port: UInt16.random(in: 12_000..<20_000))
       let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
       defer { close(descriptor) }
       let status = withAddress(of: endpoint) { bind(descriptor, $0, $1) }

@@ -20,6 +20,7 @@ final class Witness: Sendable {
   {
     let witness = Witness()
     let client = try node.connect()
+    _ = try client.ask(#"{"type":"ping","keep":true}"#)
     async let watching: Void = witness.watch(client)
     let result: Result<Value, any Error>
     do {
