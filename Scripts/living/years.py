@@ -70,9 +70,9 @@ def rounds(trial: Trial) -> None:
         node = cluster.await_leader()
         absent = next(other for other in cluster.nodes if other is not node)
         samples = []
+        trial.expect(absent.stop() == 0, "a member stores its state before the first write")
         for number in range(trial.scaled(36, 9)):
-            # A clean stop stores the state, which is still empty the first time.
-            (absent.kill if number else absent.stop)()
+            absent.kill()
             with node.redis() as client:
                 client.insist("SELECT", "small")
                 accounts.run_all(client, (["SET", key, number] for key in range(2_000)))

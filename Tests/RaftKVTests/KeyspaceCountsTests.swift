@@ -145,9 +145,13 @@ struct KeyspaceCountsTests {
   }
 
   @Test("a restart before the first command counts nothing")
-  func emptyRestart() {
+  func emptyRestart() throws {
+    let state = MachineState(MemoryDevice(), generation: 1)
+    state.setOwn([1], for: [1])
+    try state.flush()
+    try #require(state.estimatedBytes > 0)
     var machine = Machine()
-    machine.keep(in: MachineState(MemoryDevice(), generation: 1))
+    machine.keep(in: state)
     #expect(machine.dataBytes == 0)
   }
 

@@ -65,7 +65,10 @@ struct ObserverTests {
 
   @Test("work moves with the leadership, is cancelled behind it, and its tokens rise")
   func whileLeader() async throws {
-    let replicas = try await Ledger.cluster(of: 3, base: 27_160)
+    // Only the test may end a term, even on a busy machine.
+    var options = ReplicaOptions()
+    options.electionMilliseconds = 1_000
+    let replicas = try await Ledger.cluster(of: 3, base: 27_160, options: options)
     let (starts, started) = AsyncStream.makeStream(of: (position: Int, token: UInt64).self)
     let (ends, ended) = AsyncStream.makeStream(of: UInt64.self)
     let workers = replicas.enumerated().map { position, replica in
@@ -81,13 +84,11 @@ struct ObserverTests {
     await replicas[first.position].stop()
     try await workers[first.position].value
     #expect(await nextEnd.next() == first.token)
-    // On a busy machine, the first replica may have led more than once.
-    var second = first
-    while second.position == first.position { second = try #require(await nextStart.next()) }
-    #expect(second.token > first.token)
+    let second = try #require(await nextStart.next())
+    #expect(second.token > first.token && second.position != first.position)
     // Without a majority, the leader steps down while its replica goes on.
     await replicas[3 - first.position - second.position].stop()
-    while try #require(await nextEnd.next()) != second.token {}
+    #expect(await nextEnd.next() == second.token)
     for worker in workers {
       worker.cancel()
       try await worker.value

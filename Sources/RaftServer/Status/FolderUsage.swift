@@ -11,14 +11,14 @@ struct FolderUsage {
   /// Counter-example to asking for the free space only afterwards: a compaction removes files that were just counted.
   init(at path: String, space: (String) -> VolumeSpace? = { VolumeSpace(at: $0) }) {
     let before = space(path)
-    var linked: Set<ino_t> = []
-    bytes = Self.bytes(in: path, depth: 4, &linked)
+    var seen: Set<ino_t> = []
+    bytes = Self.bytes(in: path, depth: 4, &seen)
     self.space = [before, space(path)].compactMap { $0 }.min { $0.freeBytes < $1.freeBytes }
   }
 
   /// Counter-example to counting each name: a snapshot consists of links to the files of the database, so the disk
   /// seems to grow by the size of the data while a member joins.
-  private static func bytes(in path: String, depth: Int, _ linked: inout Set<ino_t>) -> UInt64 {
+  private static func bytes(in path: String, depth: Int, _ seen: inout Set<ino_t>) -> UInt64 {
     guard let folder = opendir(path) else { return 0 }
     defer { closedir(folder) }
     var sum: UInt64 = 0
@@ -29,9 +29,9 @@ struct FolderUsage {
       var file = stat()
       guard name != ".", name != "..", lstat("\(path)/\(name)", &file) == 0 else { continue }
       switch file.st_mode & S_IFMT {
-      case S_IFREG where file.st_nlink < 2 || linked.insert(file.st_ino).inserted:
+      case S_IFREG where seen.insert(file.st_ino).inserted:
         sum &+= UInt64(max(file.st_size, 0))
-      case S_IFDIR where depth > 0: sum &+= bytes(in: "\(path)/\(name)", depth: depth - 1, &linked)
+      case S_IFDIR where depth > 0: sum &+= bytes(in: "\(path)/\(name)", depth: depth - 1, &seen)
       default: break
       }
     }
