@@ -28,9 +28,12 @@ extension Bytes {
     return String(decoding: text, as: UTF8.self) + (position < count ? "…" : "")
   }
 
-  /// The bytes as a name in a sentence. They can't close their own quotes, and so can't forge the rest.
-  package var quotedName: String {
-    let parts = legible(upTo: 64).unicodeScalars.map { $0 == "\"" ? "\\x22" : String($0) }
+  /// The bytes as a name in a sentence.
+  package var quotedName: String { quoted(upTo: 64) }
+
+  /// Returns the bytes in quotes. They can't close those, and so can't forge the text around them.
+  package func quoted(upTo limit: Int) -> String {
+    let parts = legible(upTo: limit).unicodeScalars.map { $0 == "\"" ? "\\x22" : String($0) }
     return "\"\(parts.joined())\""
   }
 

@@ -1,7 +1,6 @@
 import RaftBackup
 import RaftCore
 import RaftKV
-import RaftRDB
 import RaftServer
 
 /// A line of `raftnode history`.
@@ -75,7 +74,7 @@ struct LoggedChange {
       text.unicodeScalars.allSatisfy({
         (0x21..<0x7F).contains($0.value) ? $0 != "\"" : $0.properties.isAlphabetic
       })
-    else { return RDBKey(name, in: 0).quoted }
+    else { return name.quoted(upTo: 200) }
     return text
   }
 
