@@ -238,7 +238,7 @@ def outage(options: argparse.Namespace) -> None:
 
 
 def rotation(options: argparse.Namespace) -> None:
-    """The backup and the log before a flush outlast the rotation, until they are dismissed."""
+    """The backup and the log before a flush outlast the rotation and a change of place, until they are dismissed."""
     with Cluster(options.executable, 1, store="memory") as cluster, cluster.nodes[0].redis() as client:
         place = Place(cluster)
         client.insist("SET", "early", bytes(100_000))
@@ -249,8 +249,12 @@ def rotation(options: argparse.Namespace) -> None:
         place.await_stored()
         for _ in range(4):
             place.run("backup", "now")
+        place.run("backup", "schedule", place.address + "-mistyped")
+        elsewhere = place.run("backup").stdout
+        place.schedule("--keep", "3", "--log-lag", "1s")
         sizes = json.loads(place.run("backup", "list", place.address, "--json").stdout)["bytes"]
         expect(len(sizes) == 4 and sizes[0] > 100_000, sizes)
+        expect(f"kept       {place.address}/" in elsewhere, elsewhere)
         expect("the data shrank" in place.run("status", status=1).stdout, "status misses the kept backup")
         flush = json.loads(place.run("history", place.address, "late", "--command", "FLUSHALL", "--json").stdout)
         place.run("import", cluster.folder / "saved")

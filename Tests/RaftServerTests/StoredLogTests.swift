@@ -86,6 +86,33 @@ struct StoredLogTests {
     }
   }
 
+  @Test(
+    "a change of place, at any step of an accident, doesn't end the keeping", arguments: 1...3, [false, true])
+  func moved(step: Int, returns: Bool) throws {
+    var (state, revision) = (BackupState(), 0 as UInt64)
+    func make(_ change: BackupChange) throws {
+      revision += 1
+      let isMade = state.make(change, at: revision, revision, datesRetries: true, keepsHistory: true)
+      try #require(isMade)
+      state = try BackupState(decoding: state.encoded())
+    }
+    func schedule(_ place: String) throws { try make(.schedule(.init(place: place, seconds: 60, keep: 3))) }
+    try schedule("a")
+    for (number, bytes) in [1_000 as UInt64, 10, 10, 10].enumerated() {
+      if number == step {
+        try schedule("b")
+        #expect(state.history?.referenceHere == nil, "the log can't continue a backup in another place")
+        if returns { try schedule("a") }
+      }
+      try make(.now)
+      try make(.assign(NodeID(1), revision: state.revision))
+      try make(
+        .succeed(
+          run: revision, .init(name: "\(number)", index: revision, time: 0, bytes: bytes, complaint: "")))
+    }
+    #expect(state.history?.kept.map { [$0.place, $0.backup.name] } == [["a", "0"]])
+  }
+
   @Test("notes survive encoding, need level 7, and change only their own span")
   func notes() throws {
     var state = BackupState()

@@ -101,7 +101,7 @@ final class LogUploader: @unchecked Sendable {
     var start = range.upperBound.rawValue
     if history.span.cluster == cluster.rawValue {
       tell("backup of the log: entries after \(history.span.stored) were dropped; a new span begins", true)
-    } else if let backup = history.reference, backup.name.hasPrefix("\(cluster)/"),
+    } else if let backup = history.referenceHere, backup.name.hasPrefix("\(cluster)/"),
       range.contains(LogIndex(backup.index))
     {
       start = backup.index

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// The replicated facts about one place that help to undo an accident: how far the log is stored there, and which
+/// The replicated facts that help to undo an accident: how far the log is stored in the current place, and which
 /// backups outlast their rotation. It exists once a schedule has been set at feature level 7.
 struct BackupHistory: Hashable, Sendable {
   /// A part of the log that is stored without a gap.
@@ -19,6 +19,8 @@ struct BackupHistory: Hashable, Sendable {
 
   /// The last backup before the data shrank, and the one that showed it.
   struct Kept: Hashable, Sendable {
+    /// The place of the earlier one.
+    var place: String
     var backup: BackupState.Success
     var shrunk: BackupState.Success
 
@@ -33,10 +35,14 @@ struct BackupHistory: Hashable, Sendable {
   var failure = ""
   /// The last time at which entries were dropped before they were stored; 0 if none were.
   var droppedAt: UInt64 = 0
-  /// The backup that later ones are compared with, and the number of those.
+  /// The backup that later ones are compared with, its place, and the number of those.
   var reference: BackupState.Success?
+  var referencePlace = ""
   var referenceAge: UInt32 = 0
   var kept: [Kept] = []
+
+  /// The backup that a new span may continue.
+  var referenceHere: BackupState.Success? { referencePlace == place ? reference : nil }
 
   func kept(at time: UInt64) -> [Kept] { kept.filter { $0.until > time } }
 
@@ -52,11 +58,11 @@ struct BackupHistory: Hashable, Sendable {
       if kept.count >= Self.keptMax, let least = kept.min(by: { $0.backup.bytes < $1.backup.bytes }) {
         kept.removeAll { $0 == least }
       }
-      kept.append(Kept(backup: reference, shrunk: backup))
+      kept.append(Kept(place: referencePlace, backup: reference, shrunk: backup))
     } else if let reference, backup.bytes < reference.bytes / 20 * 19, referenceAge &+ 1 < count {
       return
     }
-    (reference, referenceAge) = (backup, 0)
+    (reference, referencePlace, referenceAge) = (backup, place, 0)
   }
 }
 
@@ -65,12 +71,19 @@ extension BackupState {
   var storedSpan: BackupHistory.Span? { schedule?.logSeconds ?? 0 > 0 && !isPaused ? history?.span : nil }
 
   /// Prepares the history for a schedule that is about to replace the current one.
+  ///
+  /// Counter-example to starting afresh in each place: after an accident, the operator mistypes the place and corrects it,
+  /// and the only good backup rotates away. A restored cluster does start afresh, because it can't keep those of its origin.
   mutating func prepareHistory(for new: Schedule, at revision: UInt64) {
-    if history?.place != new.place {
-      let isSamePlace = schedule?.place == new.place && !isPaused && run == nil
+    let isMoving = history?.place != new.place
+    if history == nil || isMoving && isPaused {
+      let former = isPaused || run != nil ? nil : schedule
       history = BackupHistory(
-        place: new.place, span: .init(id: revision), reference: isSamePlace ? success : nil)
-    } else if storedSpan == nil {
+        place: new.place, span: .init(id: revision), reference: former == nil ? nil : success,
+        referencePlace: former?.place ?? "")
+    } else if isMoving || storedSpan == nil {
+      if isMoving { history?.droppedAt = 0 }
+      history?.place = new.place
       history?.span = .init(id: revision)
       history?.failure = ""
     }
@@ -85,7 +98,7 @@ extension BackupState {
       guard span == storedSpan?.id else { return false }
       if history.span.cluster == cluster { history.droppedAt = time }
       history.span = .init(id: revision, cluster: cluster, start: start, stored: start)
-      if let backup = history.reference, backup.index >= start { history.span.from = backup.time }
+      if let backup = history.referenceHere, backup.index >= start { history.span.from = backup.time }
     case .stored(let span, let index, let through):
       guard span == storedSpan?.id, index > history.span.stored else { return false }
       // The place works again, so a backup that has failed there needn't wait.
@@ -118,9 +131,11 @@ extension BackupHistory: ByteCodable {
     }
     writer.write(text: failure)
     writer.write(optional: reference)
+    writer.write(text: referencePlace)
     writer.write(referenceAge)
     writer.write(UInt8(clamping: kept.count))
     for pair in kept {
+      writer.write(text: pair.place)
       pair.backup.encode(into: &writer)
       pair.shrunk.encode(into: &writer)
     }
@@ -134,9 +149,11 @@ extension BackupHistory: ByteCodable {
     droppedAt = try reader.readUInt64()
     failure = try reader.readBackupText()
     reference = try reader.readOptional(BackupState.Success.self)
+    referencePlace = try reader.readBackupText()
     referenceAge = try reader.readUInt32()
     for _ in 0..<(try reader.readUInt8()) {
-      kept.append(try Kept(backup: .init(from: &reader), shrunk: .init(from: &reader)))
+      kept.append(
+        try Kept(place: reader.readBackupText(), backup: .init(from: &reader), shrunk: .init(from: &reader)))
     }
   }
 }

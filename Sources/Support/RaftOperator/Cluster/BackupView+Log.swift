@@ -14,7 +14,7 @@ extension BackupView {
     if let lag = log["lag"]?.integer(UInt64.self) {
       let span = time(log["from"]).map { from in
         time(log["through"]).flatMap { $0 > from ? "any moment from \(from) to \($0)" : nil }
-          ?? "the backup of \(from); no later change is stored yet"
+          ?? "the backups from \(from) on; no change since then is stored"
       }
       lines.append("restorable \(span ?? "the next backup, and any moment after it")")
       let state = log["failure"]?.string.map { "not being stored: \($0)" }
@@ -29,7 +29,8 @@ extension BackupView {
   var keptBackups: [String] {
     kept.map { backup in
       let sizes = ["bytes", "shrunk_to"].map { Words.bytes(backup[$0]?.integer(UInt64.self) ?? 0) }
-      return "\(backup["name"]?.string ?? "") until \(time(backup["until"]) ?? ""), "
+      let elsewhere = backup["to"]?.string.flatMap { $0 == place ? nil : $0 + "/" } ?? ""
+      return "\(elsewhere)\(backup["name"]?.string ?? "") until \(time(backup["until"]) ?? ""), "
         + "because the data shrank from \(sizes[0]) to \(sizes[1])"
     }
   }
@@ -38,12 +39,12 @@ extension BackupView {
 extension ClusterReport {
   var troublesOfStoredLog: [Trouble] {
     guard let backup, let place = backup.place else { return [] }
-    var troubles = backup.keptBackups.map {
+    var troubles = zip(backup.keptBackups, backup.kept).map {
       Trouble(
         code: "data_shrunk", node: nil, what: "The cluster keeps the backup \($0).",
         advice: "To see what happened, or to dismiss this if it was intended:",
         commands: [
-          Words.command("raftnode", "history", place),
+          Words.command("raftnode", "history", $1["to"]?.string ?? place),
           Words.command("raftnode", "backup", "dismiss", "--ip", askedAt),
         ])
     }
