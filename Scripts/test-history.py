@@ -266,8 +266,19 @@ def rotation(options: argparse.Namespace) -> None:
         expect(len(list(place.folder.glob("*/*.snapshot"))) == 3 and not first.exists(), "old objects stay")
 
 
+def fewer(options: argparse.Namespace) -> None:
+    """A lower `--keep` spares the backup from before the data began to shrink."""
+    with Cluster(options.executable, 1, store="memory") as cluster, cluster.nodes[0].redis() as client:
+        place = Place(cluster)
+        for size, keep in ((100_000, "48"), (80_000, "48"), (60_000, "48"), (40_000, "3")):
+            client.insist("SET", "shrinking", bytes(size))
+            place.schedule("--keep", keep)
+        [kept] = eventually("a backup is kept", lambda: place.state()["kept"])
+        expect(kept["bytes"] > 100_000 and (place.folder / kept["name"]).exists(), f"{kept} is gone")
+
+
 def main() -> None:
-    scenes = {scene.__name__: scene for scene in (moments, accident, damage, clones, outage, rotation)}
+    scenes = {scene.__name__: scene for scene in (moments, accident, damage, clones, outage, rotation, fewer)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("executable", type=Path)
     parser.add_argument("--only", nargs="+", choices=list(scenes), default=list(scenes), help="the scenes to run")

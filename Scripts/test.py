@@ -220,7 +220,7 @@ def plan(options):
     server = ["Scripts/test-embedding.py", "--build", ".build/embedding"]
     embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
     life = ["Scripts/life.py", ".build/release/raftnode", "--short"]
-    history = "--count 4 --only moments accident damage rotation".split()
+    history = "--count 4 --only moments accident damage rotation fewer".split()
     imports = ("appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
                "busy full_buffer crash functions high_database dead_leader cut_load planted early_client "
                "shards_in_turn wrong_shard few_rights few_forks shared_file role_write hosted").split()

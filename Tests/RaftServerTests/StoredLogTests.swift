@@ -111,6 +111,17 @@ struct StoredLogTests {
           run: revision, .init(name: "\(number)", index: revision, time: 0, bytes: bytes, complaint: "")))
     }
     #expect(state.history?.kept.map { [$0.place, $0.backup.name] } == [["a", "0"]])
+    try make(.schedule(nil))
+    _ = state.pause()
+    #expect(state.history?.spared(at: 0).isEmpty == true, "a restored cluster can't keep those of its origin")
+  }
+
+  @Test("the last backup of level 6 counts, even if its schedule was turned off")
+  func upgraded() {
+    var state = BackupState()
+    state.success = .init(name: "good", index: 1, time: 0, bytes: 1_000, complaint: "")
+    state.prepareHistory(for: .init(place: "p", seconds: 60, keep: 3), at: 2)
+    #expect(state.history?.spared(at: 0).map(\.name) == ["good"] && state.history?.referenceHere == nil)
   }
 
   @Test("notes survive encoding, need level 7, and change only their own span")

@@ -38,9 +38,8 @@ extension KeyValueMachine: MachineWithBackups {
       state: { if case .backups(let state) = $0 { state } else { BackupState() } },
       pause: { state in
         var reader = ByteReader(state.get(StoredTable.backups.prefix) ?? [])
-        guard var backups = try? BackupState(from: &reader), let schedule = backups.pause() else {
-          return nil
-        }
+        guard var backups = try? BackupState(from: &reader) else { return nil }
+        let schedule = backups.pause()
         state.put(backups.encoded(), for: StoredTable.backups.prefix)
         return schedule
       }, isHousekeeping: { KeyValueCommand.isHousekeeping($0) })

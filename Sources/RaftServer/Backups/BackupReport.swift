@@ -62,7 +62,7 @@ extension BackupState {
     (history?.kept(at: now) ?? []).map {
       JSONValue([
         "name": $0.backup.name, "bytes": $0.backup.bytes, "shrunk_to": $0.shrunk.bytes, "until": $0.until,
-        "to": $0.place,
+        "to": $0.place.isEmpty ? JSONValue.null : $0.place.json,
       ])
     }.json
   }

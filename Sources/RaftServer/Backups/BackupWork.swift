@@ -44,9 +44,7 @@ final class BackupWork: @unchecked Sendable {
       let store = try BackupAddress(schedule.place).open()
       var upload = BackupUpload(name, head, keep: Int(schedule.keep))
       upload.obstacleToDeleting = obstacleToDeleting
-      upload.kept = { [self] in
-        (history?.kept(at: run.begin) ?? []).map { ($0.backup.name, $0.backup.index, $0.shrunk.index) }
-      }
+      upload.kept = { [self] in history?.spared(at: run.begin) ?? [] }
       let result = try upload.perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
         confirm: { () throws(BackupError) in try confirm() })

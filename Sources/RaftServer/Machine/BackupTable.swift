@@ -31,7 +31,8 @@ struct BackupTable: Sendable {
 
   /// Pauses the schedule, and returns it.
   mutating func pause(in state: MachineState?) -> BackupState.Schedule? {
-    guard var backups = current, let schedule = backups.pause() else { return nil }
+    guard var backups = current else { return nil }
+    let schedule = backups.pause()
     set(backups, in: state)
     return schedule
   }

@@ -19,7 +19,7 @@ struct BackupHistory: Hashable, Sendable {
 
   /// The last backup before the data shrank, and the one that showed it.
   struct Kept: Hashable, Sendable {
-    /// The place of the earlier one.
+    /// The place of the earlier one; empty if it is unknown.
     var place: String
     var backup: BackupState.Success
     var shrunk: BackupState.Success
@@ -45,6 +45,16 @@ struct BackupHistory: Hashable, Sendable {
   var referenceHere: BackupState.Success? { referencePlace == place ? reference : nil }
 
   func kept(at time: UInt64) -> [Kept] { kept.filter { $0.until > time } }
+
+  /// Returns the backups that a rotation must spare, each with the entries that stay with it.
+  ///
+  /// Counter-example to sparing only the kept ones: the operator lowers `keep`, and the backup that shows the shrinking
+  /// deletes the reference just before it would be kept.
+  func spared(at time: UInt64) -> [(name: String, after: UInt64, through: UInt64)] {
+    var spared = kept(at: time).map { ($0.backup.name, $0.backup.index, $0.shrunk.index) }
+    if let reference { spared.append((reference.name, reference.index, .max)) }
+    return spared
+  }
 
   /// Records a complete backup.
   ///
@@ -73,13 +83,14 @@ extension BackupState {
   /// Prepares the history for a schedule that is about to replace the current one.
   ///
   /// Counter-example to starting afresh in each place: after an accident, the operator mistypes the place and corrects it,
-  /// and the only good backup rotates away. A restored cluster does start afresh, because it can't keep those of its origin.
+  /// and the only good backup rotates away.
   mutating func prepareHistory(for new: Schedule, at revision: UInt64) {
     let isMoving = history?.place != new.place
-    if history == nil || isMoving && isPaused {
-      let former = isPaused || run != nil ? nil : schedule
+    if history == nil {
+      // During a run, the last success may be that of an earlier schedule.
+      let former = run == nil ? schedule : nil
       history = BackupHistory(
-        place: new.place, span: .init(id: revision), reference: former == nil ? nil : success,
+        place: new.place, span: .init(id: revision), reference: isPaused ? nil : success,
         referencePlace: former?.place ?? "")
     } else if isMoving || storedSpan == nil {
       if isMoving { history?.droppedAt = 0 }
