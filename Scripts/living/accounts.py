@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from harness.clients import Command, RedisClient, Refused
-from harness.cluster import NeverHappened, Node, eventually
+from harness.cluster import Node, eventually
 from harness.state import contents
 
 MEBIBYTE = 1 << 20
 VALUE_BYTES = 4_000
-# The table of values, as in Docs/internals/disk-format.md.
-VALUES = 1
+# The tables of values and of members, as in Docs/internals/disk-format.md.
+VALUES, MEMBERS = 1, 8
 
 
 @dataclass
@@ -82,16 +82,17 @@ def holdings(node: Node) -> dict[str, float]:
     }
 
 
-def miscounted_bytes(node: Node) -> int:
-    """The difference between the size that a node without collections reports, and that of its snapshot's values.
-
-    Members of removed collections count until they are reclaimed, which can happen between snapshot and status."""
+def recounted_bytes(node: Node, *tables: int) -> int:
     with node.json() as client:
-        snapshot = client.snapshot()[1]
-    recounted = sum(len(key) + len(value) for key, value in contents(snapshot)[1] if key[4] == VALUES)
-    with suppress(NeverHappened):
-        eventually("all members are reclaimed", lambda: node.status()["data_bytes"] <= recounted)
-    return abs(int(node.status()["data_bytes"]) - recounted)
+        return sum(len(key) + len(value) for key, value in contents(client.snapshot()[1])[1] if key[4] in tables)
+
+
+def miscounted_bytes(node: Node) -> int:
+    """The difference between the size that a node without collections reports, and that of its snapshot's pairs."""
+    # Without this wait, members of removed collections could go between the snapshot and the status.
+    values = recounted_bytes(node, VALUES)
+    eventually(f"only {values} bytes of values count", lambda: node.status()["data_bytes"] <= values)
+    return abs(int(node.status()["data_bytes"]) - recounted_bytes(node, VALUES, MEMBERS))
 
 
 def run_all(client: RedisClient, commands: Iterable[Command], depth: int = 200) -> None:
