@@ -268,6 +268,6 @@ struct HelpTests {
 
   @Test("the version is one line")
   func version() {
-    #expect(printed(["--version"]) == "raftnode 0.5.0")
+    #expect(printed(["--version"]) == "raftnode 0.6.0")
   }
 }

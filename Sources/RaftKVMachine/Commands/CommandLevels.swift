@@ -38,8 +38,9 @@ extension FeatureLevel {
       geosearch geosearchstore hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime
       hpttl httl monitor replconf role sentinel spublish ssubscribe sunsubscribe sync
       """
+    let seventh = "delex delifeq digest hgetdel hgetex hsetex waitaof"
     let lists: [(String, UInt8)] = [
-      (first, lowest), (connections, lowest), (scripts, 4), (collections, 5), (sixth, 6),
+      (first, lowest), (connections, lowest), (scripts, 4), (collections, 5), (sixth, 6), (seventh, 7),
     ]
     let levels = lists.flatMap { names, level in names.split { $0.isWhitespace }.map { (String($0), level) } }
     return Dictionary(levels) { level, _ in level }
