@@ -73,12 +73,12 @@ test-sanitized: ## Run code with pointers under the address sanitizer, and nodes
 
 test-history: release ## Restore a hundred moments of a cluster, undo an accident, and damage the stored log
 	@Scripts/prerequisites.sh python3
-	@Scripts/test-history.py .build/release/raftnode
+	@Scripts/python.sh Tests/Scenarios/test-history.py .build/release/raftnode
 
 test-upgrade: ## Upgrade clusters under load from earlier releases, which it builds once, and take them back; OLD=PATH names the executable of one
 	@Scripts/prerequisites.sh python3
 	Scripts/build.sh --product raftnode
-	@Scripts/test-upgrade.py .build/debug/raftnode $(if $(OLD),--old "$(OLD)")
+	@Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode $(if $(OLD),--old "$(OLD)")
 
 api: ## Check that programs written for the releases still work: compare the build with the lists in API/
 	@Scripts/prerequisites.sh python3
@@ -99,7 +99,7 @@ test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk
 	Scripts/build.sh --product raftnode
 	Scripts/build.sh --package-path Examples/ReplicatedSQLite --build-tests
 	swift test --package-path Examples/ReplicatedSQLite --skip-build --disable-xctest
-	@Scripts/test-sqlite.py Examples/ReplicatedSQLite/.build/debug/ReplicatedSQLite $(ARGUMENTS)
+	@Scripts/python.sh Tests/Scenarios/test-sqlite.py Examples/ReplicatedSQLite/.build/debug/ReplicatedSQLite $(ARGUMENTS)
 
 redis-tests: release ## Run the Redis 7.0 tests for its data types against three nodes, with each store; UNITS="type/hash" selects some
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
@@ -107,10 +107,10 @@ redis-tests: release ## Run the Redis 7.0 tests for its data types against three
 
 redis-compare: release ## Compare with Redis 7.0, and the newest Redis and Valkey (needs micromamba), on 100,000 generated commands and 2,000 scripts; SEED is the first of ten seeds
 	@Scripts/prerequisites.sh python3 redis-server
-	@Scripts/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1)
+	@Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1)
 	@for name in redis-server valkey-server; do \
 	  [ -x .build/$$name/bin/$$name ] || micromamba create --quiet --yes --prefix "$$PWD/.build/$$name" --channel conda-forge $$name || exit 1; \
-	  Scripts/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1) --newer .build/$$name/bin/$$name || exit 1; \
+	  Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1) --newer .build/$$name/bin/$$name || exit 1; \
 	done
 
 apps: release ## Run Redis libraries and whole programs (needs micromamba) against three nodes, and kill a node halfway; ONLY=NAME runs one
@@ -119,7 +119,7 @@ apps: release ## Run Redis libraries and whole programs (needs micromamba) again
 
 life: release ## Check that a node's writes, files and memory follow its clients' work, with 1 GiB (needs root); ARGUMENTS: --short, --only SCENE
 	@Scripts/prerequisites.sh python3 python3-venv ip=iproute2
-	@Scripts/life.py .build/release/raftnode $(ARGUMENTS)
+	@Scripts/python.sh Tests/Scenarios/life.py .build/release/raftnode $(ARGUMENTS)
 
 ##@ Search for bugs
 
@@ -170,7 +170,7 @@ classics: ## Check that the explorer of small worlds finds five classic bugs, an
 ##@ Measure
 
 bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections; ARGUMENTS
-	@Scripts/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
+	@Benchmarks/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
 
 # `make bench-core` is short for `make bench WHAT=core`.
 bench-core bench-store bench-sketches bench-backup bench-verify bench-import bench-large mutants-simulated mutants-explored mutants-machine:

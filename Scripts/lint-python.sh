@@ -6,12 +6,12 @@ cd "$(dirname "$0")/.."
 tools=.build/lint/bin
 if [ ! -x $tools/ruff ] || [ ! -x $tools/mypy ]; then
   python3 -m venv .build/lint
-  $tools/pip install --quiet --disable-pip-version-check ruff mypy
+  $tools/pip install --quiet --disable-pip-version-check ruff mypy pytest
 fi
 
 older=$(git ls-tree -r --name-only cb5f903)
 mapfile -t new < <(git ls-files -co --exclude-standard '*.py' | grep -vxF "$older")
-mapfile -t sources < <(printf '%s\n' "${new[@]}" | grep -vE '^Tests/|/test_[^/]*$')
+mapfile -t sources < <(printf '%s\n' "${new[@]}" | grep -vE '^Tests/EndToEndTests/|/test_[^/]*$')
 $tools/ruff check --quiet --cache-dir .build/lint/ruff --line-length 120 --select E,F,W,I,B,UP "${new[@]}"
-MYPYPATH=Scripts $tools/mypy --strict --cache-dir .build/lint/mypy --explicit-package-bases --follow-imports silent \
+MYPYPATH=Scripts:Tests/Scenarios $tools/mypy --strict --cache-dir .build/lint/mypy --explicit-package-bases --follow-imports silent \
   --ignore-missing-imports --no-error-summary "${sources[@]}"

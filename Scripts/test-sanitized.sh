@@ -53,7 +53,7 @@ build_thread() {
     -Xlinker '--wrap=$s15Synchronization12_MutexHandleV11_unlockSlowyyF'
 }
 
-run_thread() { TSAN_OPTIONS=log_path=$reports/thread Scripts/storm.py "$programs/raftnode"; }
+run_thread() { TSAN_OPTIONS=log_path=$reports/thread Scripts/python.sh Tests/Scenarios/storm.py "$programs/raftnode"; }
 
 for sanitizer in "$@"; do
   case $sanitizer in

@@ -217,9 +217,9 @@ def plan(options):
     shells = [test for test in tests if re.match(r"RaftTransportTests|RaftSmokeTests\.EndToEnd/RestartTests", test)]
     processes = [test for test in tests if ".EndToEnd/" in test and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
     release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
-    server = ["Scripts/test-embedding.py", "--build", ".build/embedding"]
+    server = ["Scripts/python.sh", "Tests/Scenarios/test-embedding.py", "--build", ".build/embedding"]
     embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
-    life = ["Scripts/life.py", ".build/release/raftnode", "--short"]
+    life = ["Scripts/python.sh", "Tests/Scenarios/life.py", ".build/release/raftnode", "--short"]
     history = "--count 4 --only moments accident damage rotation fewer".split()
     imports = ("appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
                "busy full_buffer crash functions high_database dead_leader cut_load planted early_client "
@@ -227,8 +227,8 @@ def plan(options):
     # Most jobs wait for this one.
     release.niceness = 2
     durable = [Job("life", prefix + life, seconds_max=2_400, after=release),
-               Job("history", prefix + ["Scripts/test-history.py", ".build/release/raftnode", *history], after=release),
-               Job("imports", prefix + ["Scripts/test-importing.py", ".build/release/raftnode", *imports], after=release),
+               Job("history", prefix + ["Scripts/python.sh", "Tests/Scenarios/test-history.py", ".build/release/raftnode", *history], after=release),
+               Job("imports", prefix + ["Scripts/python.sh", "Tests/Scenarios/test-importing.py", ".build/release/raftnode", *imports], after=release),
                *test_jobs(processes, prefix, "database", release=release)]
     # The soak's clients also wait for the restart of a single node. That takes some twenty syncs, and each of them would
     # wait for the writes of the other jobs.
@@ -237,7 +237,7 @@ def plan(options):
         job.behind = soak if job is not soak else None
     return (
         [release, embedding,
-         Job("EmbeddingTests", prefix + ["Scripts/test-embedding.py", "--run", ".build/embedding"], after=embedding),
+         Job("EmbeddingTests", prefix + ["Scripts/python.sh", "Tests/Scenarios/test-embedding.py", "--run", ".build/embedding"], after=embedding),
          Job("async frames", ["Scripts/check-frames.py", ".build/release/raftnode"], is_calm=True, after=release),
          Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
          Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]

@@ -4,7 +4,7 @@
         with cluster.await_leader().redis() as client:
             client.insist("SET", "a", 1)
 
-A script in `Scripts` imports this module as `harness.cluster`.
+`Scripts/python.sh` runs a program so that it can import this module as `harness.cluster`.
 """
 
 import os

@@ -12,8 +12,8 @@ extension EndToEnd {
     func scenario(_ name: String) throws { try Self.run(name) }
 
     static func run(_ scenario: String) throws {
-      let path = "\(BuiltProduct.packageFolder.path)/Scripts/test-moving.py"
-      let script = try ChildProcess("python3", [path, try BuiltProduct.path("raftnode"), scenario])
+      let path = "\(BuiltProduct.packageFolder.path)/Tests/Scenarios/test-moving.py"
+      let script = try ChildProcess(scenarioPython, [path, try BuiltProduct.path("raftnode"), scenario])
       #expect(try script.awaitEnd(within: 300) == .exited(0), "\(script.errors)")
       #expect(script.output.contains("no difference"))
     }

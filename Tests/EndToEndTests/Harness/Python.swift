@@ -11,3 +11,6 @@ func findPython(with modules: String...) -> String? {
     (try? ChildProcess($0, ["-c", search] + modules).awaitEnd()) == .exited(0)
   }
 }
+
+/// The Python that finds the modules of `Tests/Scenarios` and their harness.
+let scenarioPython = BuiltProduct.packageFolder.path + "/Scripts/python.sh"

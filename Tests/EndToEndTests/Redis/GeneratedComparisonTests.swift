@@ -13,9 +13,9 @@ extension EndToEnd {
   @Suite("Generated commands and scripts beside Redis", .enabled(if: hasRedis))
   struct GeneratedComparisonTests {
     static func compare(seeds: Int, commands: Int, scripts: Int) throws {
-      let program = BuiltProduct.packageFolder.appendingPathComponent("Scripts/compare-redis.py").path
+      let program = BuiltProduct.packageFolder.appendingPathComponent("Tests/Scenarios/compare-redis.py").path
       let sizes = ["--seeds", "\(seeds)", "--commands", "\(commands)", "--scripts", "\(scripts)"]
-      let process = try ChildProcess("python3", [program, try BuiltProduct.path("raftnode")] + sizes)
+      let process = try ChildProcess(scenarioPython, [program, try BuiltProduct.path("raftnode")] + sizes)
       #expect(try process.awaitEnd(within: 900) == .exited(0), "\(process.output)\(process.errors)")
       #expect(process.output.contains("\(seeds * commands) commands and \(seeds * scripts) scripts"))
     }

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks with real servers that `raftnode import` reports success only if the cluster has the source's data."""
 
 import argparse
@@ -31,7 +30,7 @@ def scenes(options: argparse.Namespace) -> dict[str, Callable[[Stage], None]]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("raftnode", type=Path, help="the executable")
-    parser.add_argument("scenes", nargs="*", help="functions in Scripts/importing; by default, all")
+    parser.add_argument("scenes", nargs="*", help="functions in Tests/Scenarios/importing; by default, all")
     parser.add_argument("--server", default="redis-server", help="the executable of Redis or Valkey")
     parser.add_argument("--seed", type=int, default=1, help="for generated commands and faults")
     parser.add_argument("--rounds", type=int, default=2, help="of the scene `seeded`")

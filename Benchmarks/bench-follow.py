@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures the pause of clients that switch from a Redis under constant writes to three nodes with databases.
 
 It ends with status 1 if "safe to switch" comes more than five seconds after the last write, or the command takes more

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures what storing the log costs: at most a tenth of the throughput, and 64 MiB of a node's memory."""
 
 import argparse

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks that a node's costs follow its clients' work, for as long as it runs. It needs root."""
 
 import argparse
@@ -16,7 +15,7 @@ from harness.cluster import NeverHappened
 from living import disks, memory, space, years
 from living.accounts import Trial
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def python_with_redis() -> Path:
@@ -32,7 +31,7 @@ def python_with_redis() -> Path:
 def outage(trial: Trial) -> None:
     """A leader that is cut off from its peers sends its clients away."""
     command = ["unshare", "--net", "--mount", str(python_with_redis()), "-m", "living.outage", str(trial.executable)]
-    done = subprocess.run(command, cwd=ROOT / "Scripts", stdout=subprocess.PIPE, check=True, timeout=300)
+    done = subprocess.run(command, stdout=subprocess.PIPE, check=True, timeout=300)
     for what, seconds in json.loads(done.stdout).items():
         trial.at_most(what, seconds, 15, " s")
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares the memory of small collections on one memory node with that on Redis. Exits with 1 if a kind needs more
 than 1.2 times as much."""
 

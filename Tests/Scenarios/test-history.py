@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks that real clusters can return to any moment, and that an operator can undo an accident."""
 
 import argparse

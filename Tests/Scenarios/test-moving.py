@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Moves data between a real Redis and real nodes, and compares it.
 
-Usage: Scripts/test-moving.py RAFTNODE SCENARIO [REDIS_SERVER]
+Usage: Scripts/python.sh Tests/Scenarios/test-moving.py RAFTNODE SCENARIO [REDIS_SERVER]
 """
 
 import itertools
@@ -21,7 +20,7 @@ from harness.clients import Command, RedisClient
 from harness.cluster import Cluster, Node, eventually, free_ports
 from harness.redis_server import FAR_FUTURE, LIBRARY, RedisServer, contents, insist_all, sample, value
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 RAFTNODE = str(Path(sys.argv[1]).resolve())
 SERVER = sys.argv[3] if len(sys.argv) > 3 else "redis-server"
 # A dump of Redis 8.8, of a hash whose field "a" expires.

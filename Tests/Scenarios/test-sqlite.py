@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Tries Examples/ReplicatedSQLite as real processes: kills and a join under load, a full disk, and a restore."""
 
 import argparse

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Uses the library as a Swift server does: outside the checkout, from a git URL, beside other packages.
 
 It operates the example with the debug build of raftnode.
@@ -24,7 +23,7 @@ from typing import Any
 from harness.cluster import eventually, free_ports
 from harness.operating import operate
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 VERSION = "0.4.0"
 # The repository of each package, its lowest version, and one of its products.
 NEIGHBOURS = (

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Tests the status page in Chromium, the rights to its data, and the log lines that name who changed what.
 
-Scripts/test-page.py .build/debug/raftnode
+Scripts/python.sh Tests/Scenarios/test-page.py .build/debug/raftnode
 """
 
 import base64

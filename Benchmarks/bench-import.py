@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares `raftnode import` with `redis-cli --pipe`, each with the same data and three new nodes with databases.
 
 It ends with status 1 if the import is slower, or takes 256 MiB of memory.

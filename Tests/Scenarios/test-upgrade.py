@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Upgrades clusters from earlier releases while clients write, and takes them back.
 
 No acknowledged write may be lost, and all replicas must end with the same data.
@@ -20,7 +19,7 @@ from pathlib import Path
 from harness.cluster import Cluster, NeverHappened, Node, eventually
 from harness.load import Load, Violation
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 ROLES = ("leader", "follower 1", "follower 2")
 
 

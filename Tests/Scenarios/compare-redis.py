@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares a node with redis-server 7.0 on generated commands and scripts. Exits with 1 if they differ in a way that
 the manual doesn't list. The course of a run depends only on the seeds and the servers' versions. The last line has a
 digest of it: the commands, Redis's replies and events, the differences, and when the data was cleared.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures what checks of the data cost a cluster: the memory of its nodes, and the latency of clients.
 
 Fills three nodes with databases, and puts a steady load on them, alternating between no checks and continuous ones.

@@ -52,13 +52,16 @@ case $name in
   backup | verify)
     Scripts/prerequisites.sh python3
     build raftnode
-    "Scripts/bench-$name.py" "$@"
-    if [ "$name" = backup ]; then Scripts/bench-log.py "$@"; fi
+    if [ "$name" = backup ]; then
+      Scripts/bench-backup.py "$@"
+      name=log
+    fi
+    Scripts/python.sh "Benchmarks/bench-$name.py" "$@"
     ;;
   import | follow | large | eviction | collections)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
     build raftnode
-    "Scripts/bench-$name.py" $raftnode "$@"
+    Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
     echo "there is no benchmark '$name': choose peers, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs situations in which a cache evicts on Redis, and on nodes with each store. Fails if the nodes miss a target."""
 
 import argparse

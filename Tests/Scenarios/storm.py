@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Makes all threads of real nodes work at once, for a sanitizer to watch.
 
 Clients send slow commands, long reads, large values and pipelines to three nodes. Meanwhile, the nodes compare their

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Checks work of real size on three nodes: memory, growth, long reads, eviction, slow commands and failover.
 
 A line with a verdict begins with `ok` or `MISS`. After a miss, the status is 1.

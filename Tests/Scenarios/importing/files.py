@@ -12,7 +12,7 @@ from harness.redis_server import LIBRARY, RedisServer, insist_all, sample
 from .proofs import generate
 from .stage import Stage, await_info, expires_fields, same
 
-RECORDED = Path(__file__).resolve().parents[2] / "Tests/RaftRDBTests/Files"
+RECORDED = Path(__file__).resolve().parents[3] / "Tests/RaftRDBTests/Files"
 # The refusals for limits that the manual states.
 LIMITS = r"belongs to a module|has the unknown type|release candidate|key is (too long|longer)"
 

@@ -1,0 +1,15 @@
+"""The fixtures of the files `test_*.py`. `Scripts/python.sh -m pytest FILE` runs one of them."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+
+@pytest.fixture(scope="session")
+def raftnode() -> Path:
+    """The executable under test: the one that RAFTNODE names, or the debug build."""
+    path = Path(os.environ.get("RAFTNODE") or Path(__file__).parents[2] / ".build/debug/raftnode").resolve()
+    if not path.is_file():
+        pytest.exit(f"{path} doesn't exist: run 'make build', or set RAFTNODE to an executable", returncode=1)
+    return path
