@@ -4,6 +4,7 @@ import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 /// The outcome of the command line together with the environment and the file of `--config`.

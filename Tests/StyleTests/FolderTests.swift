@@ -7,7 +7,7 @@ struct FolderTests {
   static let orders = [
     (
       "RaftServer",
-      "Model Status Batches Machine|Codable Checks Disk Driving Cluster Host Operations Backups Monitoring Requests Replica"
+      "Model Status Batches Rescue Machine|Codable Checks Disk Driving Cluster Host Operations Backups Monitoring Requests Replica"
     ),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),
     ("RaftKV", "Users Clients Backups Redis|JSON|HTTP Node API"),

@@ -11,7 +11,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   public init(_ state: State) { self.state = state }
 
   /// One of your commands, with its encoding.
-  public struct Command: ByteCodable, CustomStringConvertible {
+  public struct Command: ByteCodable, CustomStringConvertible, NamedCommand {
     /// The command.
     public let value: State.Command
     /// The fields that its bytes have lacked.
@@ -21,6 +21,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     public init(_ value: State.Command) { self.value = value }
 
     public var description: String { "\(value)" }
+
+    package var nameForOperators: String { nameOfCommand(value) }
 
     public func encode(into writer: inout ByteWriter) { CodableBytes.write(value, into: &writer) }
 

@@ -13,7 +13,7 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   /// The state that the node starts from; nil if it isn't in a cluster yet.
   let recovered: RecoveredState<Bytes>?
   /// The applier as of `recovered.appliedIndex`.
-  let applier: Applier<Machine>
+  var applier: Applier<Machine>
   let keepsLogBehindSnapshot: Bool
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.

@@ -1,6 +1,7 @@
 import Dispatch
 import RaftCore
 import RaftStore
+import RaftSystem
 
 extension ReplicaStore {
   private var kind: StoreKind {
@@ -58,8 +59,14 @@ extension ReplicaStore {
         case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: blank)
         case .custom(_, let open): try open()
         }
-      let opened = try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)
+      var opened = try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)
       try machineFile?.claim(holding: opened.recovered)
+      if case .durable(let volume) = self, let log = opened.recovered {
+        opened.applier.witness = ApplyWitness(
+          in: volume.path, applied: opened.applier.last.index,
+          end: log.base.index.advanced(by: log.entries.count)
+        ) { StandardError.write("raftnode: \($0)") }
+      }
       return opened
     }
     let parcel: Parcel<Result<OpenedStore<Machine>, any Error>> = await withCheckedContinuation { done in

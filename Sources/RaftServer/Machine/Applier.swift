@@ -30,6 +30,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   private(set) var state: MachineState?
   /// The way to change a machine that lives in its own files; nil for any other.
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
+  /// The witness of the entries that the node had when it started; nil once they are applied.
+  var witness: ApplyWitness?
 
   /// The effect of an operation.
   package enum Effect {
@@ -115,7 +117,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return nil
     }
     let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time)
+    witness?.willRun(in: underway, as: next)
     let effect = try run(operation, as: next, at: underway.index, known)
+    witness?.didRun()
     if case .part = effect { return (.none, effect) }
     return (operation.stamp, effect)
   }
@@ -190,6 +194,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case .execute: break
     }
     revision = next
+    witness?.didDecode(command)
     var context = ApplyContext(revision: revision.number, time: time, level: level)
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)

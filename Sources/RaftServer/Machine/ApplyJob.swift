@@ -48,6 +48,7 @@ package struct ApplyJob<Machine: StateMachine>: Sendable {
     } catch {
       fault = error
     }
+    if applier.witness?.pause(after: applier.last.index) == false { applier.witness = nil }
     if endedCount > 0, applier.isBetweenEntries { applier.commit() }
   }
 

@@ -54,7 +54,7 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   func apply(_ command: Machine.Command, at context: ApplyContext) throws(MalformedBytes) -> Machine.Outcome {
-    try change("apply a command") { try machine.apply(command, at: context) }
+    try change("apply a command (revision \(context.revision))") { try machine.apply(command, at: context) }
   }
 
   func restore(from next: () throws -> Bytes?) throws(MalformedBytes) {
@@ -93,11 +93,13 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   /// Runs a step of a transaction. After a failure, nothing runs any more, so that no half entry is committed.
-  private func change<Value>(_ action: String, _ body: () throws -> Value) throws(MalformedBytes) -> Value {
+  private func change<Value>(_ action: @autoclosure () -> String, _ body: () throws -> Value)
+    throws(MalformedBytes) -> Value
+  {
     do throws(StoreError) {
       if let failure = state.failure { throw failure }
       try folder.place.willChange()
-      return try Self.calling(action, in: folder.place.path) {
+      return try Self.calling(action(), in: folder.place.path) {
         if !isInTransaction { try machine.begin() }
         isInTransaction = true
         return try body()
@@ -110,8 +112,10 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   private static func calling<Value>(
-    _ action: String, in path: String, _ body: () throws -> Value
+    _ action: @autoclosure () -> String, in path: String, _ body: () throws -> Value
   ) throws(StoreError) -> Value {
-    do { return try body() } catch { throw .failed("\(Machine.self) cannot \(action) in \(path): \(error)") }
+    do { return try body() } catch {
+      throw .failed("\(Machine.self) cannot \(action()) in \(path): \(error)")
+    }
   }
 }

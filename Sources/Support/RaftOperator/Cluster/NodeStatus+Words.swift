@@ -87,13 +87,7 @@ enum Words {
 
   /// Returns a command line, quoted for a shell.
   static func command(_ words: String...) -> String {
-    words.map { word in
-      let isPlain = word.utf8.allSatisfy {
-        (0x30...0x39).contains($0) || (0x41...0x5A).contains($0) || (0x61...0x7A).contains($0)
-          || "-_.,:/=".utf8.contains($0)
-      }
-      return isPlain && !word.isEmpty ? word : "'\(word.replacing("'", with: #"'\''"#))'"
-    }.joined(separator: " ")
+    words.map(\.shellWord).joined(separator: " ")
   }
 
   static func progress(_ transfer: NodeStatus.SnapshotTransfer) -> String {

@@ -2,6 +2,7 @@ import ArgumentParser
 import RaftBench
 import RaftProcess
 import RaftServer
+import RaftSystem
 import RaftTransport
 
 /// Puts a load on nodes, and reports how fast they answer.

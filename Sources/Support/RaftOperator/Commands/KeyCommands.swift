@@ -3,6 +3,7 @@ import RaftCore
 import RaftKV
 import RaftProcess
 import RaftServer
+import RaftSystem
 
 struct GetCommand: OperatorCommand {
   static let configuration = CommandConfiguration(

@@ -6,17 +6,24 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-/// Starts a new cluster with the data of one node, after the majority is lost for good.
+/// Starts a new cluster with the data of one node, after the majority is lost for good or a command ends all nodes.
 struct RecoverCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "recover", abstract: "Make a stopped node the only voter of a new cluster, with its data.",
     discussion: """
-      Use this only if a majority of the voters is lost for good. Data that only the lost voters held is gone, including \
-      acknowledged writes. Stop the node first, and keep a copy of its directory.
+      Use --force-new-cluster only if a majority of the voters is lost for good. Data that only the lost voters held is \
+      gone, including acknowledged writes. Use --before only if one command ends every node that applies it. If no node \
+      could apply it, no acknowledged write is lost. Run either on one node only. Stop the node first, and keep a copy of its directory.
       """)
 
-  @Flag(help: "Required. The node leaves its cluster, and forms a new one with itself as the only voter.")
+  @Flag(help: "The node leaves its cluster, and forms a new one with itself as the only voter.")
   var forceNewCluster = false
+
+  @Option(
+    help: ArgumentHelp(
+      "Form the new cluster without the command that the node names when it starts, and without what follows it.",
+      valueName: "revision"))
+  var before: UInt64?
 
   @Option(
     name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
@@ -40,7 +47,7 @@ struct RecoverCommand: OperatorCommand {
   }
 
   func perform() throws {
-    guard forceNewCluster else {
+    guard forceNewCluster || before != nil else {
       throw UsageError(
         "--force-new-cluster is missing; it makes the node the only voter of a new cluster")
     }
@@ -55,21 +62,25 @@ struct RecoverCommand: OperatorCommand {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
     let new = NodeIdentity(foundingAt: endpoint ?? known.address)
+    let cut = try before.map { try LogCut(before: $0, in: report) }
     if !json {
       print(report.text)
-      print(Self.warning(report, known, new, last: last))
+      print(Self.warning(report, known))
+      print(cut.map(consequences) ?? Self.consequences(report, last: last))
     }
     guard try yes || isConfirmed(known.address) else {
       StandardError.write("raftnode: nothing was changed")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
-    let entry = try ForcedCluster.form(at: volume, new)
+    if let cut { try RemovedCommands.save(cut.removed, as: savedPath(of: cut)) }
+    let entry = try cut?.form(at: volume, new) ?? ForcedCluster.form(at: volume, new)
     guard !json else {
-      return print(
-        JSONLine.text([
-          "volume": volume, "index": entry.index.rawValue, "term": entry.term.rawValue, "addr": new.address,
-          "id": "\(new.node)", "cluster": new.cluster.map { "\($0)" } ?? "", "former_id": "\(known.node)",
-        ]))
+      var fields: [String: any JSONConvertible] = [
+        "volume": volume, "index": entry.index.rawValue, "term": entry.term.rawValue, "addr": new.address,
+        "id": "\(new.node)", "cluster": new.cluster.map { "\($0)" } ?? "", "former_id": "\(known.node)",
+      ]
+      if let cut { (fields["before"], fields["saved"]) = (cut.mark.revision, savedPath(of: cut)) }
+      return print(JSONLine.text(fields))
     }
     print(
       """
@@ -78,18 +89,33 @@ struct RecoverCommand: OperatorCommand {
       """)
   }
 
-  private static func warning(
-    _ report: VolumeReport, _ known: NodeIdentity, _ new: NodeIdentity, last: EntryID
-  ) -> String {
+  private func savedPath(of cut: LogCut) -> String { "\(volume)/cut-\(cut.mark.revision).jsonl" }
+
+  private static func warning(_ report: VolumeReport, _ known: NodeIdentity) -> String {
     let others =
       report.configuration?.configuration.members.map(\.address).filter { $0 != known.address } ?? []
-    let committed = max(report.commitIndex ?? .zero, report.applied?.index ?? .zero)
-    let open = committed.distance(to: last.index)
     return """
 
       The node becomes the only voter of a NEW cluster:
       - It leaves cluster \(known.cluster.map { "\($0)" } ?? ""). \
       \(others.isEmpty ? "It has no other members." : "From now on, it rejects the other members: \(others.joined(separator: ", ")).")
+      """
+  }
+
+  private func consequences(_ cut: LogCut) -> String {
+    """
+    - It keeps every command before \(cut.mark.title). That command and the rest of the log, from entry \
+    \(cut.mark.entry.index) on, move to \(savedPath(of: cut)).
+    - If no node could apply that command, no client had a reply to it or to a later one, and nothing acknowledged is lost. \
+    If any node did apply it, acknowledged writes are lost: continue with that node instead.
+    - Do not recover the other members: each would form a cluster of its own. Stop them, and move their directories aside.
+    """
+  }
+
+  private static func consequences(_ report: VolumeReport, last: EntryID) -> String {
+    let committed = max(report.commitIndex ?? .zero, report.applied?.index ?? .zero)
+    let open = committed.distance(to: last.index)
+    return """
       - It keeps all entries of its log, up to \(last.index). Those up to \(committed) are known to be committed. \
       The old cluster may have rejected or dropped the \(open) entries after that, but now all of them become committed.
       - Writes that only the lost members held are gone, including acknowledged ones.

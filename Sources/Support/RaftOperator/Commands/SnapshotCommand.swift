@@ -4,6 +4,7 @@ import RaftKV
 import RaftProcess
 import RaftServer
 import RaftStore
+import RaftSystem
 import RaftTransport
 
 /// Saves the data of a cluster to a file, and starts a new cluster from one.

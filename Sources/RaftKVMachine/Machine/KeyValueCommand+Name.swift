@@ -1,0 +1,31 @@
+import RaftCore
+import RaftServer
+
+extension KeyValueCommand: NamedCommand {
+  package var nameForOperators: String {
+    switch self {
+    case .put: "put"
+    case .delete: "delete"
+    case .tick: "the expiry of keys"
+    case .change: "a change of keys"
+    case .users: "a change of users"
+    case .backup: "a change of backups"
+    case .by(let login, let command): "\(command.nameForOperators), by user \(login.user.quotedName)"
+    case .run(let calls, _): Self.names(of: calls)
+    }
+  }
+
+  /// Returns the first few distinct names. A transaction, or the short writes of several clients, can have many.
+  private static func names(of calls: [KeyValueCall]) -> String {
+    var names: [String] = []
+    func add(_ info: CommandInfo?) {
+      if let name = info?.name, names.count <= 8, !names.contains(name) { names.append(name) }
+    }
+    for call in calls {
+      add(call.info)
+      if let bundle = CallBundle(call) { for info in bundle.commands { add(info) } }
+    }
+    guard !names.isEmpty else { return "a setting or an eviction" }
+    return names.prefix(8).joined(separator: ", ").uppercased() + (names.count > 8 ? " and more" : "")
+  }
+}

@@ -1,0 +1,76 @@
+import RaftCore
+import RaftSystem
+
+/// Notes each operation before a node applies it, so that the next start can name the one that ended the node.
+///
+/// A command that ends a node is in the log at the next start. So the witness leaves once the node has applied more than
+/// that log, and normal operation pays nothing.
+///
+/// It is `@unchecked Sendable` because, like its applier, it is used by one thread at a time.
+final class ApplyWitness: @unchecked Sendable {
+  private let file: ApplyingFile
+  private let end: LogIndex
+  private let tell: (String) -> Void
+  private var fatal: ApplyingMark?
+  private var current = ApplyingMark(entry: .zero, position: 0, revision: 0)
+  private var isRunning = false
+
+  /// Reports the operation that has ended an earlier run, if there is one. Returns nil if the file can't be opened.
+  ///
+  /// - Parameters:
+  ///   - folder: The node's folder.
+  ///   - applied: The last entry in the state that the node starts from.
+  ///   - end: The last entry of its log.
+  ///   - tell: Writes a line before it returns. Counter-example to an event: the process traps again before a task has
+  ///     logged it.
+  init?(in folder: String, applied: LogIndex, end: LogIndex, tell: @escaping (String) -> Void) {
+    guard let file = try? ApplyingFile(in: folder) else { return nil }
+    fatal = [file[.current], file[.fatal]].compactMap { $0 }.first { $0.entry.index > applied }
+    (self.file, self.end, self.tell) = (file, max(end, fatal?.entry.index ?? .zero), tell)
+    file[.fatal] = fatal
+    file[.current] = nil
+    if let fatal { tell(Self.advice(on: fatal, in: folder)) }
+  }
+
+  private static func advice(on mark: ApplyingMark, in folder: String) -> String {
+    var resolved = [CChar](repeating: 0, count: Int(PATH_MAX))
+    let path = resolved.withUnsafeMutableBufferPointer {
+      realpath(folder, $0.baseAddress).map { String(cString: $0) }
+    }
+    return """
+      this node has ended while it applied \(mark.title), and now tries that command again. \
+      If other nodes still accept writes, mend or replace only this one. \
+      If the command ends every node that applies it, start a version that can apply it. \
+      Or go on without it: stop the client that sent it and all nodes, and then run this on ONE node only: \
+      raftnode recover --before \(mark.revision) --volume \((path ?? folder).shellWord)
+      """
+  }
+
+  /// Notes the next operation of an entry. That comes before its decoding, which can trap too.
+  func willRun(in entry: EntryID, as revision: Revision) {
+    let position = entry == current.entry ? current.position + 1 : 0
+    current = ApplyingMark(entry: entry, position: position, revision: revision.number)
+    (file[.current], isRunning) = (current, true)
+  }
+
+  func didDecode(_ command: Any) {
+    current.name = Bytes(nameOfCommand(command).utf8.prefix(ApplyingMark.nameBytesMax))
+    file[.current] = current
+  }
+
+  func didRun() {
+    isRunning = false
+    guard let mark = fatal, (mark.entry.index, mark.position) <= (current.entry.index, current.position)
+    else {
+      return
+    }
+    (fatal, file[.fatal]) = (nil, nil)
+    tell("this node has now applied \(mark.title), so there is nothing to recover")
+  }
+
+  /// Removes the mark, unless its operation has failed. Returns whether the witness is still needed.
+  func pause(after applied: LogIndex) -> Bool {
+    if !isRunning { file[.current] = nil }
+    return applied <= end
+  }
+}

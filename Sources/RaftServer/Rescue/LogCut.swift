@@ -1,0 +1,60 @@
+import RaftCore
+import RaftStore
+
+/// The log of a stopped node, divided before a command that has ended the node.
+package struct LogCut {
+  package let mark: ApplyingMark
+  /// The command's entry, with only the operations before the command; nil if there are none. Counter-example to
+  /// dropping the whole entry: its first writes took a whole turn, so their clients had replies before the node died.
+  package let kept: Entry<Bytes>?
+  /// The rest of that entry, and all later entries.
+  package let removed: [Entry<Bytes>]
+
+  /// Divides the log in a sound folder, and changes nothing in it.
+  ///
+  /// Only the revision that has ended this node is accepted. Counter-example to any other: a digit is mistyped, and an hour
+  /// of acknowledged writes is cut off.
+  package init(before revision: UInt64, in report: VolumeReport) throws {
+    let file = try ApplyingFile(in: report.path)
+    let applied = max(report.applied?.index ?? .zero, report.snapshot?.last.index ?? .zero)
+    let marks = ApplyingFile.Slot.allCases.compactMap { file[$0] }.filter { $0.entry.index > applied }
+    guard let mark = marks.first(where: { $0.revision == revision }) else {
+      throw VolumeRefusal.unfit(
+        marks.first.map { "the node in \(report.path) has ended at \($0.title), not at revision \(revision)" }
+          ?? "no command is known to end the node in \(report.path); choose a node that names revision \(revision) "
+          + "when it starts")
+    }
+    var entries = try ForcedCluster.entries(at: report.path, from: mark.entry.index)
+    // A node may apply committed entries before it has stored them, and then it may lack earlier ones too.
+    guard entries.first?.id == mark.entry, case .payload(let payload) = entries[0].content else {
+      throw VolumeRefusal.unfit(
+        "the node in \(report.path) ended before it had stored \(mark.title); choose another node that names it"
+      )
+    }
+    self.mark = mark
+    if mark.position > 0 {
+      var reader = ByteReader(payload)
+      _ = try reader.readRaw(BatchLayout.headerBytes)
+      for _ in 0..<mark.position { _ = try reader.readPart() }
+      func entry(_ bytes: ArraySlice<UInt8>) -> Entry<Bytes> {
+        Entry(id: mark.entry, content: .payload(Bytes(bytes)), bytes: UInt32(bytes.count))
+      }
+      kept = entry(payload.dropLast(reader.remaining))
+      entries[0] = entry(payload.prefix(BatchLayout.headerBytes) + payload.suffix(reader.remaining))
+    } else {
+      kept = nil
+    }
+    removed = entries
+  }
+
+  /// Makes the node the only voter of a new cluster, without the removed operations. Returns the entry that says so.
+  ///
+  /// Counter-example to staying in the old cluster: one member was down meanwhile. It returns, and takes its copy of the
+  /// command for committed.
+  package func form(at path: String, _ identity: NodeIdentity) throws -> EntryID {
+    let file = try ApplyingFile(in: path)
+    let entry = try ForcedCluster.form(at: path, identity, replacingFrom: mark.entry.index, with: kept)
+    for slot in ApplyingFile.Slot.allCases { file[slot] = nil }
+    return entry
+  }
+}

@@ -1,0 +1,51 @@
+import RaftCore
+import RaftKV
+import RaftServer
+import RaftStore
+
+/// The file in which `raftnode recover --before` saves what it cuts off, with a JSON object on each line.
+enum RemovedCommands {
+  /// Writes the file durably.
+  static func save(_ entries: [Entry<Bytes>], as path: String) throws(StoreError) {
+    try PrivateFile.replace(path, with: entries.map { line(of: $0) + "\n" }.joined())
+  }
+
+  private static func line(of entry: Entry<Bytes>) -> String {
+    var commands: [JSONValue] = []
+    if case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) {
+      while var operation = try? batch.next() {
+        guard operation.kind == .command,
+          let bytes = try? operation.command.readRaw(operation.command.remaining)
+        else { continue }
+        commands.append(json(ofCommand: Bytes(bytes)))
+      }
+    }
+    return JSONLine.text([
+      "index": entry.id.index.rawValue, "term": entry.id.term.rawValue, "commands": commands,
+      "entry": String(decoding: entry.encoded().base64, as: UTF8.self),
+    ])
+  }
+
+  /// Returns the words of Redis commands, and the encoding of any other command.
+  private static func json(ofCommand bytes: Bytes) -> JSONValue {
+    var command = try? KeyValueCommand(decoding: bytes)
+    var fields: [String: any JSONConvertible] = [:]
+    if case .by(let login, let inner) = command {
+      (command, fields["user"]) = (inner, LoggedChange.json(login.user))
+    }
+    func call(_ words: [Bytes], in namespace: Bytes) -> JSONValue {
+      JSONValue(["namespace": LoggedChange.json(namespace), "words": words.map(LoggedChange.json)])
+    }
+    switch command {
+    case .run(let calls, _):
+      let single = calls.flatMap { CallBundle($0).map { Array($0.calls) } ?? [$0] }
+      fields["calls"] = single.filter { $0.info != nil }.map { call(Array($0.arguments), in: $0.namespace) }
+    case .put(let namespace, let key, let value):
+      fields["calls"] = [call([Bytes("put".utf8), key, value], in: namespace)]
+    case .delete(let namespace, let key):
+      fields["calls"] = [call([Bytes("delete".utf8), key], in: namespace)]
+    default: fields["encoded"] = LoggedChange.json(bytes)
+    }
+    return JSONValue(fields)
+  }
+}

@@ -1,0 +1,93 @@
+"""A command ends every node that applies it, and the operator has only the message in the log."""
+
+import json
+import re
+import shlex
+import subprocess
+from contextlib import suppress
+
+import pytest
+
+from harness.cluster import Cluster, eventually
+from harness.load import Load
+
+# Plants a trap in an unchanged executable: scripts compute digests with OpenSSL.
+TRAP = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <string.h>
+int EVP_Digest(void *text, size_t count, void *digest, void *size, void *kind, void *engine) {
+  if (count == 5 && !memcmp(text, "fatal", 5)) __builtin_trap();
+  return ((typeof(EVP_Digest) *)dlsym(RTLD_NEXT, "EVP_Digest"))(text, count, digest, size, kind, engine);
+}
+"""
+SCRIPT = "redis.call('set', 'app:half', 1) return redis.sha1hex('fatal')"
+ADVICE = re.compile(r"while it applied revision (\d+) \((.*?)\).*ONE node only: raftnode (.*)")
+
+
+@pytest.fixture
+def trapping(tmp_path):
+    library = tmp_path / "trap.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=TRAP.encode(), check=True)
+    return {"LD_PRELOAD": str(library), "SWIFT_BACKTRACE": "enable=no"}
+
+
+def end(cluster):
+    """Sends the command, and restarts nodes as a service manager would. Returns the first one that gives advice."""
+    with cluster.nodes[0].redis(seconds=1) as client, suppress(OSError):
+        client.call("EVAL", SCRIPT, 0)
+
+    def advisor():
+        for node in cluster.nodes:
+            if not node.is_running:
+                node.start()
+        return next((node for node in cluster.nodes if ADVICE.search(node.log)), None)
+
+    node = eventually("a node names the command", advisor, 120)
+    cluster.kill()
+    return node
+
+
+def run(raftnode, *words):
+    return subprocess.run([raftnode, *words], capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=120)
+
+
+def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
+    with Cluster(raftnode, 3, environment=trapping) as cluster:
+        with Load(cluster) as load:
+            load.await_writes(20)
+            survivor = end(cluster)
+        revision, name, command = ADVICE.search(survivor.log).groups()
+        assert name.startswith("EVAL")
+
+        mistyped = run(raftnode, *shlex.split(command.replace(revision, revision[:-1])), "--yes")
+        assert mistyped.returncode == 1 and "not at revision" in mistyped.stderr
+        unconfirmed = run(raftnode, *shlex.split(command))
+        assert unconfirmed.returncode == 64 and "nothing acknowledged is lost" in unconfirmed.stdout
+        done = run(raftnode, *shlex.split(command), "--yes", "--json")
+        assert done.returncode == 0, done.stderr
+        with open(json.loads(done.stdout)["saved"]) as saved:
+            assert json.loads(next(saved))["commands"][0]["calls"][0]["words"] == ["EVAL", SCRIPT, "0"]
+        assert "no command is known" in run(raftnode, *shlex.split(command), "--yes").stderr
+        assert run(raftnode, "check", survivor.volume).returncode == 0
+
+        for node in cluster.nodes:
+            if node is not survivor:
+                node.volume.rename(node.folder / "aside")
+        cluster.start()
+        assert load.check() >= 60
+        with survivor.redis() as client:
+            assert client.insist("EXISTS", "app:half").text == b"0"
+
+
+def test_a_mended_version_applies_the_command(raftnode, trapping):
+    with Cluster(raftnode, 1, environment=trapping) as cluster:
+        node = end(cluster)
+        del node.environment["LD_PRELOAD"]
+        cluster.start()
+        assert "there is nothing to recover" in node.log
+        with node.redis() as client:
+            assert client.insist("EXISTS", "app:half").text == b"1"
+        node.kill()
+        late = run(raftnode, *shlex.split(ADVICE.search(node.log)[3]), "--yes")
+        assert late.returncode == 1 and "no command is known" in late.stderr
