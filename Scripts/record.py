@@ -11,16 +11,24 @@ from functools import partial
 from pathlib import Path
 
 from harness.cluster import Cluster
-from recording import cases, files, level5, level6, limits
+from recording import cases, files, level5, level6, level7, limits
 from recording.recorder import Recorder
 
 # The commit of each release.
-RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903", "0.4.0": "11ef28f1"}
-SCENES = {"0.2.0": limits.SCENES, "0.3.0": limits.SCENES + level5.SCENES, "0.4.0": level6.SCENES}
+RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903", "0.4.0": "11ef28f1", "0.5.0": "bef4f81b"}
+SCENES = {
+    "0.2.0": limits.SCENES,
+    "0.3.0": limits.SCENES + level5.SCENES,
+    "0.4.0": level6.SCENES,
+    "0.5.0": level7.SCENES,
+}
+# The first release that has each kind of file.
+FILES = {"volume": "0.2.0", "snapshot": "0.2.0", "backup": "0.3.0", "stored-log": "0.5.0"}
 # The scenes that need a node below its highest level.
 ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level5.level_4: {"RAFTNODE_FEATURE_LEVEL": "4"},
     level6.held_level: {"RAFTNODE_HOLD_LEVEL": "5"},
+    level7.held_at_level_6: {"RAFTNODE_HOLD_LEVEL": "6"},
 }
 
 
@@ -40,14 +48,13 @@ def main() -> None:
     with Cluster(executable, 1, store="memory") as cluster:
         if (version := cluster.nodes[0].status().get("version", "0.2.0")) != options.version:
             parser.error(f"{executable} is version {version}")
-    is_first = options.version == "0.2.0"
 
     jobs: dict[str, Callable[[Path], None]] = {}
     for name, text in cases.files(RELEASES[options.version]):
         jobs[f"redis-{name}.entries.gz"] = partial(record_log, executable, partial(cases.record, text=text))
     for scene in SCENES[options.version]:
         jobs[scene.__name__.replace("_", "-") + ".entries.gz"] = partial(record_log, executable, scene)
-    for kind in ["volume", "snapshot"] + ([] if is_first else ["backup"]):
+    for kind in (kind for kind, since in FILES.items() if since <= options.version):
         jobs[f"{kind}.tar.gz"] = partial(files.record, executable, kind)
 
     folder = cases.ROOT / "Tests/Recorded" / options.version

@@ -12,6 +12,7 @@ from harness.cluster import Cluster, Node
 from harness.state import data_digest
 
 from .level5 import LIBRARY, back_up
+from .level7 import await_stored_log
 from .limits import many_keys
 from .recorder import config_requests
 
@@ -72,12 +73,18 @@ def expectation(archive: Path) -> Path:
 
 
 def record(executable: Path, kind: str, path: Path) -> None:
-    """Writes a `volume`, a `snapshot` or a `backup`. The volume has entries that are only in its log."""
+    """Writes a `volume`, a `snapshot`, a `backup`, or a backup with a `stored-log`.
+
+    The first and the last have entries that are only in their log.
+    """
     with Cluster(executable, 1) as cluster:
         node = cluster.nodes[0]
         write(node, 1)
         node.stop()
         cluster.start()
+        if kind == "stored-log":
+            with node.json() as operator:
+                back_up(node, operator)
         write(node, 2)
         with node.redis() as client:
             questions = commands(READS)
@@ -99,12 +106,15 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 client.call(*many_keys(20_000))
             client.insist("SET", "after", 1)
         expected = observe(node, questions)
-        source = node.folder / {"volume": "data", "snapshot": "saved", "backup": "backups"}[kind]
+        source = node.folder / {"volume": "data", "snapshot": "saved"}.get(kind, "backups")
         if kind == "snapshot":
             run(executable, "snapshot", "save", source, "--ip", node.address, *["--user", "app"] * has_users)
         elif kind == "backup":
             with administrator(node) as operator:
                 back_up(node, operator)
+        elif kind == "stored-log":
+            with administrator(node) as operator:
+                await_stored_log(operator)
         node.kill()
         pack(source, expected, path)
 
@@ -121,7 +131,8 @@ def reopen(executable: Path, path: Path) -> list[str]:
             run(executable, "check", node.volume)
         else:
             source = content.as_uri() if content.is_dir() else content
-            run(executable, "snapshot", "restore", source, "--volume", node.volume, "--ip", node.address)
+            moment = ["--at", "latest"] if path.name.startswith("stored-log") else []
+            run(executable, "snapshot", "restore", source, *moment, "--volume", node.volume, "--ip", node.address)
         cluster.start()
         found = observe(node, list(expected["replies"]))
     compared = [(question, reply, found["replies"][question]) for question, reply in expected["replies"].items()]

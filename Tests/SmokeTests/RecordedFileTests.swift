@@ -8,7 +8,8 @@ extension EndToEnd {
       "open with all of their data, also that of entries that are only in the log",
       arguments: [
         "0.2.0/volume", "0.2.0/snapshot", "0.3.0/volume", "0.3.0/snapshot", "0.3.0/backup", "0.4.0/volume",
-        "0.4.0/snapshot", "0.4.0/backup",
+        "0.4.0/snapshot", "0.4.0/backup", "0.5.0/volume", "0.5.0/snapshot", "0.5.0/backup",
+        "0.5.0/stored-log",
       ])
     func reopen(_ name: String) throws {
       let root = BuiltProduct.packageFolder.path
