@@ -134,12 +134,12 @@ soak: ## Simulate clusters with new seeds until interrupted, or until a rule is 
 soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory or database
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakLongTests'
+	SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
 
 torture: ## Cut the power of nodes with databases while clients write, ROUNDS times (200)
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureLongTests'
+	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
 	@python3 Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)

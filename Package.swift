@@ -53,14 +53,15 @@ let asWhole = SwiftSetting.unsafeFlags(
 /// With `isLarge`, an edit compiles only the files that it affects, because the module would take a minute.
 func tests(_ folder: String, _ imports: String, exclude: [String] = [], isLarge: Bool = false) -> Target {
   .testTarget(
-    name: name(folder), dependencies: dependencies(imports), path: "Tests/" + folder, exclude: exclude,
+    name: name(folder), dependencies: dependencies(imports + " RaftTestSupport"), path: "Tests/" + folder,
+    exclude: exclude,
     swiftSettings: settings + (isLarge ? [] : [asWhole]))
 }
 
 /// SwiftPM links all tests into one program. To build fewer, a script lists their folders in `RAFTNODE_TESTS`.
 func isWanted(_ target: Target) -> Bool {
   guard target.isTest, let folders = Context.environment["RAFTNODE_TESTS"] else { return true }
-  return folders.split(separator: " ").contains { target.path == "Tests/" + $0 }
+  return (folders + " TestSupport").split(separator: " ").contains { target.path == "Tests/" + $0 }
 }
 
 /// For `make docs` alone: every other build would compile the plugin first.
@@ -176,6 +177,7 @@ let package = Package(
     program("Examples/SimulateYourMachine", "RaftCore RaftServer RaftSimulation"),
     program("Examples/ReadmeExample", "RaftCore RaftServer"),
 
+    .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),

@@ -32,10 +32,10 @@ SECONDS_MAX = 600
 # Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
 CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftStyleTests")
 # These suites have deadlines for clusters, so the other suites yield to them.
-TIMED_SUITES = ("SoakLongTests", "FailoverLongTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
+TIMED_SUITES = ("SoakTests", "FailoverTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
                 "EmbeddingTests", "RaftTransportTests")
 # These suites compile for minutes, and the others shouldn't wait for that.
-BUILDING_SUITES = ("ReadmeLongTests",)
+BUILDING_SUITES = ("ReadmePackageTests",)
 # `make test-long` tests the release builds of these programs. They are what people run, and need far less CPU time.
 OPTIMIZED = ("raftnode", "raftfuzz")
 # These tests need modules, packages and programs that no others do, which take minutes to build.
@@ -43,7 +43,7 @@ LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests
 # The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
 PARTS = {"RaftKVTests": 3}
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("release builds", "embedding builds", "simulations", "life", "imports", "history", "NewcomerLongTests", "RedisComparisonTests", "RaftKVTests",
+FIRST = ("release builds", "embedding builds", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RaftKVTests",
          "RaftSimulationTests", "Raft", "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "BackupTests", "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
@@ -63,7 +63,7 @@ class Job:
         self.environment = environment or {}
         is_building = any(suite in name for suite in BUILDING_SUITES)
         is_timed = any(suite in name for suite in TIMED_SUITES)
-        self.lane = "soak" if "SoakLongTests" in name else "timed" if is_timed else "calm" if is_calm else "other"
+        self.lane = "soak" if "SoakTests" in name else "timed" if is_timed else "calm" if is_calm else "other"
         self.niceness = 0 if is_timed else 15 if is_calm or is_building else 5
         self.seconds_max = 3 * seconds_max if is_calm or is_building else seconds_max
         self.log = LOGS / (re.sub(r"[^\w.-]+", "-", name) + ".log")

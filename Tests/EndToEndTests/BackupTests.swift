@@ -25,11 +25,11 @@ extension EndToEnd {
     }
 
     @Test(
-      "go to object stores that verify signatures, and can start a new cluster",
+      "go to object stores that verify signatures, and can start a new cluster", .tags(.heavy),
       arguments: ObjectStore.Kind.allCases)
-    func scheduleLongTest(_ kind: ObjectStore.Kind) async throws {
+    func schedule(_ kind: ObjectStore.Kind) async throws {
       let store = try ObjectStore(kind)
-      try await withCluster(of: 3, ["--election-timeout", "1"], environment: store.environment) { cluster in
+      try await withCluster(of: 3, environment: store.environment) { cluster in
         let node = cluster.nodes[0]
         let ip = ["--ip", node.address]
         try node.insist(on: Request.put("a", "1"))
@@ -39,7 +39,6 @@ extension EndToEnd {
         #expect(test.end == .exited(0) && test.output.matches(of: /work/).count == 3, "\(test)")
         #expect(try store.objects().isEmpty)
 
-        let term = try cluster.awaitLeader().term
         let schedule = try operate(["backup", "schedule", place, "--every", "1h", "--keep", "3"] + ip)
         #expect(schedule.end == .exited(0), "\(schedule.errors)")
         let first = try eventually("the first backup is complete") { try BackupFacts(of: node).lastName }
@@ -54,11 +53,8 @@ extension EndToEnd {
         let oldest = try #require(listed.output.split(separator: "\n").first)
         #expect(try Self.restore(String(oldest), keys: ["a"], environment: store.environment) == ["3"])
         #expect(objects.count == 3 && !objects.keys.contains { $0.hasSuffix(first) }, "\(objects)")
-        let leader = try cluster.awaitLeader()
-        // A later leader may have made one as a follower.
-        #expect(
-          leader.term > term || !leader.node.log.contains("backup c"),
-          "a leader with followers makes no backups")
+        let leader = try cluster.awaitLeader().node
+        #expect(!leader.log.contains("backup c"), "a leader with followers makes no backups")
         for node in cluster.nodes { #expect(!node.log.contains(store.secret)) }
         try expectFigures(of: node)
         #expect(try Self.restore(place, keys: ["a"], environment: store.environment) == ["5"])
@@ -78,17 +74,15 @@ extension EndToEnd {
       let time = try #require(text.firstMatch(of: /\nraftnode_backup_last_success_timestamp_seconds (\d+)\n/))
       #expect(abs((Double(time.output.1) ?? 0) - Date().timeIntervalSince1970) < 600)
       #expect(text.contains(#""backup":{"to":"s3://default"#))
-      let status = try eventually("the cluster is well") {
-        let status = try operate(["status", "--ip", node.address])
-        return status.end == .exited(0) ? status : nil
-      }
-      #expect(status.output.contains("- The last good backup is "), "\(status)")
+      let status = try operate(["status", "--ip", node.address])
+      #expect(status.end == .exited(0) && status.output.contains("- The last good backup is "), "\(status)")
     }
 
     @Test(
-      "survive a broken connection, a busy server, errors disguised as success, and lost responses"
+      "survive a broken connection, a busy server, errors disguised as success, and lost responses",
+      .tags(.heavy)
     )
-    func faultsLongTest() async throws {
+    func faults() async throws {
       let store = try ObjectStore(
         .moto, faults: ["cut:PUT", "503:PUT", "error:PUT", "lose:PUT", "503:HEAD", "error:list-type"])
       try await withCluster(of: 1, environment: store.environment) { cluster in

@@ -9,13 +9,13 @@ extension EndToEnd {
   struct BadClientTests {
     /// Bytes that aren't a request, with the response after which the node closes the connection.
     @Test(
-      "get an error that explains malformed bytes",
+      "get an error that explains malformed bytes", .tags(.heavy),
       arguments: [
         ("{\"type\":\"put\",}", "bad_json"), ("{\"type\": nope}", "bad_json"), ("{'type':'get'}", "bad_json"),
         ("{\"type\":\"put\",\"key\":\"\u{1}\"}", "bad_json"), ("[1,2,3]", "not_an_object"),
         ("\"text\"", "not_an_object"), ("42", "not_an_object"), ("-1 ", "not_an_object"),
       ])
-    func malformedRequestsLongTest(request: String, code: String) async throws {
+    func malformedRequests(request: String, code: String) async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let answer = try node.ask(request)
@@ -28,7 +28,7 @@ extension EndToEnd {
 
     /// Valid requests that the node rejects without closing the connection.
     @Test(
-      "get an error that explains an invalid request, and may continue",
+      "get an error that explains an invalid request, and may continue", .tags(.heavy),
       arguments: [
         (#"{"type":"explode"}"#, "unknown_type"), (#"{"type":7}"#, "bad_type"), (#"{}"#, "bad_type"),
         (#"{"type":"get"}"#, "missing_key"), (#"{"type":"put","value":1}"#, "missing_key"),
@@ -38,7 +38,7 @@ extension EndToEnd {
         (Request.put(String(repeating: "k", count: 65), "1"), "key_too_large"),
         (Request.put("k", "\"\(String(repeating: "v", count: 1_023))\""), "value_too_large"),
       ])
-    func refusedRequestsLongTest(request: String, code: String) async throws {
+    func refusedRequests(request: String, code: String) async throws {
       try await withNode(["--key-bytes-max", "64", "--value-bytes-max", "1024"]) { node in
         try await Witness.watching(node) {
           let client = try node.connect()
@@ -63,8 +63,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("cannot send an endless object, fast or slowly")
-    func endlessObjectLongTest() async throws {
+    @Test("cannot send an endless object, fast or slowly", .tags(.heavy))
+    func endlessObject() async throws {
       try await withNode(["--request-timeout", "1", "--request-bytes-max", "4194304"]) { node in
         try await Witness.watching(node) {
           let fast = try node.connect()
@@ -106,7 +106,7 @@ extension EndToEnd {
     @Test("may send random bytes, and disconnect in any way")
     func randomBytes() async throws {
       var random = SeededRandom(seed: 42)
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           for round in 0..<300 {
             let client = try cluster.nodes[0].connect()

@@ -22,7 +22,7 @@ extension EndToEnd {
 
     @Test("are rejected if their frame has an unknown version")
     func wrongVersion() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let refusal = try refusal(by: cluster.nodes[0]) { peer in
             var hello = peer.hello()
@@ -38,7 +38,7 @@ extension EndToEnd {
 
     @Test("are rejected if their frame exceeds the size limit")
     func wrongLength() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let refusal = try refusal(by: cluster.nodes[0]) { peer in
             var hello = peer.hello()
@@ -54,7 +54,7 @@ extension EndToEnd {
 
     @Test("are rejected if their frame announces too few bytes, and time out if it announces too many")
     func lengthsThatAreNotTrue() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let short = try refusal(by: cluster.nodes[0]) { peer in
             var hello = peer.hello()
@@ -75,7 +75,7 @@ extension EndToEnd {
 
     @Test("are rejected if any byte of their frame was corrupted")
     func wrongChecksum() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let length = try PeerSocket(to: cluster.nodes[0]).hello().count
           for position in [12, 15, FrameHeader.byteCount, length - 1] {
@@ -93,7 +93,7 @@ extension EndToEnd {
 
     @Test("are rejected if they belong to another cluster; the log names both clusters")
     func anotherCluster() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let peer = try PeerSocket(to: cluster.nodes[0], cluster: 4_242)
           try peer.send(peer.hello())
@@ -108,7 +108,7 @@ extension EndToEnd {
 
     @Test("are rejected if they ask for another node")
     func helloForAnotherNode() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let peer = try PeerSocket(to: cluster.nodes[0])
           try peer.send(peer.hello(target: 77))
@@ -121,7 +121,7 @@ extension EndToEnd {
 
     @Test("cannot change anything with a message for another node, however high its term")
     func messageForAnotherNode() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader()
         try await Witness.watching(cluster.nodes[0]) {
           let peer = try PeerSocket(to: cluster.nodes[0])
@@ -144,7 +144,7 @@ extension EndToEnd {
 
     @Test("are ignored if they aren't members, and cannot end a member's term")
     func strangersWithMessages() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader()
         let target = try #require(try leader.node.status())
         try await Witness.watching(cluster.nodes[0]) {
@@ -161,7 +161,7 @@ extension EndToEnd {
 
     @Test("are disconnected if they violate the protocol after the handshake")
     func garbageAfterTheHandshake() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try await Witness.watching(cluster.nodes[0]) {
           let peer = try PeerSocket(to: cluster.nodes[0])
           try peer.send(peer.hello())

@@ -11,9 +11,9 @@ extension EndToEnd {
       try #require(try JSONSerialization.jsonObject(with: Data(output.utf8)) as? [String: Any], "\(output)")
     }
 
-    @Test("loads all nodes, over both protocols", arguments: ["resp", "json"])
-    func loadLongTest(_ wireProtocol: String) async throws {
-      try await withSteadyCluster { cluster in
+    @Test("loads all nodes, over both protocols", .tags(.heavy), arguments: ["resp", "json"])
+    func load(_ wireProtocol: String) async throws {
+      try await withCluster(of: 3) { cluster in
         let addresses = cluster.nodes.map(\.address).joined(separator: ",")
         let ended = try EndedCommand([
           "bench", "--ip", addresses, "--protocol", wireProtocol, "--requests", "600", "--clients", "6",
@@ -42,8 +42,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("connects over TLS and logs in, over both protocols", arguments: ["resp", "json"])
-    func securityLongTest(_ wireProtocol: String) async throws {
+    @Test("connects over TLS and logs in, over both protocols", .tags(.heavy), arguments: ["resp", "json"])
+    func security(_ wireProtocol: String) async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let (key, authority) = (folder.path + "/cluster.key", folder.path + "/ca.pem")
@@ -74,8 +74,10 @@ extension EndToEnd {
       }
     }
 
-    @Test("reports the longest write outage after a node is killed, and continues on the other nodes")
-    func failoverLongTest() async throws {
+    @Test(
+      "reports the longest write outage after a node is killed, and continues on the other nodes",
+      .tags(.heavy))
+    func failover() async throws {
       try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let bench = try ChildProcess(

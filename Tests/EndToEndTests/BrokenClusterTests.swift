@@ -11,9 +11,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "two of three nodes were killed: no majority, the missing nodes, and the remedy",
+      "two of three nodes were killed: no majority, the missing nodes, and the remedy", .tags(.heavy),
       arguments: StoreChoice.allCases)
-    func noQuorumLongTest(store: StoreChoice) async throws {
+    func noQuorum(store: StoreChoice) async throws {
       try await withCluster(of: 3, store: store) { cluster in
         for node in cluster.nodes[1...] { try node.end(by: SIGKILL) }
         let report = try status([cluster.nodes[0]])
@@ -57,15 +57,13 @@ extension EndToEnd {
     }
 
     @Test(
-      "one node has stopped: the suggested commands remove or replace it, exactly as printed",
+      "one node has stopped: the suggested commands remove or replace it, exactly as printed", .tags(.heavy),
       arguments: [SIGKILL, SIGTERM], StoreChoice.allCases)
-    func suggestionsLongTest(signal: Int32, store: StoreChoice) async throws {
+    func suggestions(signal: Int32, store: StoreChoice) async throws {
       try await withCluster(of: 3, store: store) { cluster in
         let gone = cluster.nodes[1]
         try gone.end(by: signal)
         try cluster.awaitLeader(among: cluster.others(than: gone))
-        // A leader changes members only after it has committed an entry of its term.
-        try cluster.nodes[0].insist(on: Request.put("k", "1"))
         let report = try status([cluster.nodes[0]])
         #expect(
           report.output.contains("    raftnode member remove \(gone.address) --ip "), "\(report.output)")
@@ -129,8 +127,10 @@ extension EndToEnd {
       #expect(try node.ask(Request.put("k", "1")).isSuccess)
     }
 
-    @Test("a paused node, which accepts connections without responding, is told apart from a stopped one")
-    func pausedLongTest() async throws {
+    @Test(
+      "a paused node, which accepts connections without responding, is told apart from a stopped one",
+      .tags(.heavy))
+    func paused() async throws {
       try await withCluster(of: 3) { cluster in
         let paused = cluster.nodes[2]
         paused.send(SIGSTOP)
@@ -196,12 +196,13 @@ extension EndToEnd {
 
     @Test(
       "an isolated node still responds: the report names its broken links and its clients' plight",
+      .tags(.heavy),
       .enabled("networks can be made") { SeparateHosts.isPossible }, arguments: [false, true])
-    func partitionedLongTest(isLeaderCutOff: Bool) async throws {
+    func partitioned(isLeaderCutOff: Bool) async throws {
       let hosts = try SeparateHosts(3)
       defer { hosts.remove() }
       let addresses = hosts.addresses
-      let processes = try hosts.startNodes(["--election-timeout", "1"])
+      let processes = try hosts.startNodes()
       defer { for process in processes { process.send(SIGKILL) } }
       func report(_ asked: Int) throws -> EndedCommand {
         try EndedCommand(["status", "--ip", addresses[asked]])
@@ -234,8 +235,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("one belongs to another cluster, and one still waits for its peers")
-    func strangersLongTest() async throws {
+    @Test("one belongs to another cluster, and one still waits for its peers", .tags(.heavy))
+    func strangers() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
@@ -294,7 +295,7 @@ extension EndToEnd {
 
     @Test("a durable member that lost its disk is replaced at its address, through any node")
     func replaceAtSameAddress() async throws {
-      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
+      try await withCluster(of: 3, store: .database) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
         try cluster.nodes[0].insist(on: Request.put("k", "1"))
@@ -344,8 +345,10 @@ extension EndToEnd {
       }
     }
 
-    @Test("a node at another address replaces a member, even if it joins after the command started")
-    func replaceElsewhereLongTest() async throws {
+    @Test(
+      "a node at another address replaces a member, even if it joins after the command started", .tags(.heavy)
+    )
+    func replaceElsewhere() async throws {
       try await withCluster(of: 3, store: .database) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }

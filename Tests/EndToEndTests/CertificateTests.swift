@@ -28,13 +28,15 @@ extension EndToEnd {
           at: port, peers: peers.map(\.address),
           options: [
             "--certificate", "\(folder.path)/\(name).pem", "--authority", "\(folder.path)/ca.pem",
-            "--revoked", "\(folder.path)/revoked.pem", "--plain-clients", "local", "--election-timeout", "1",
+            "--revoked", "\(folder.path)/revoked.pem", "--plain-clients", "local",
           ])
       }
     }
 
-    @Test("keeps out a node with a revoked certificate, even a connected one, until it has a new one")
-    func revocationLongTest() async throws {
+    @Test(
+      "keeps out a node with a revoked certificate, even a connected one, until it has a new one",
+      .tags(.heavy))
+    func revocation() async throws {
       let authority = try Authority()
       let names = ["node-0", "node-1", "node-2"]
       for name in names + ["former"] { try authority.run("issue", name) }

@@ -38,7 +38,7 @@ extension EndToEnd {
     private func drive(
       unreachable: Int32 = 1, _ program: @Sendable (_ port: Port) -> [String]
     ) async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let key = #"a "quoted" \ key, é"#
         for (number, node) in cluster.nodes.enumerated() {
           let (here, next) = (program(node.port), program(cluster.nodes[(number + 1) % 3].port))
@@ -79,9 +79,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "the Python client works against every node",
+      "the Python client works against every node", .tags(.heavy),
       .enabled(if: Interpreter.isInstalled("python3"), "client.py is not tested: there is no python3"))
-    func pythonLongTest() async throws {
+    func python() async throws {
       try await drive { ["python3", Interpreter.example("client.py"), $0.address] }
       // Given several nodes, it uses the first one that it can reach.
       try await withNode { node in
@@ -91,9 +91,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "the shell client works against every node",
+      "the shell client works against every node", .tags(.heavy),
       .enabled(if: Interpreter.isInstalled("nc"), "client.sh is not tested: there is no nc"))
-    func shellLongTest() async throws {
+    func shell() async throws {
       // It can't tell whether nc sent anything before it failed.
       try await drive(unreachable: 2) {
         ["sh", Interpreter.example("client.sh"), "127.0.0.1", "\($0.number)"]
@@ -101,9 +101,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "the Node.js client works against every node",
+      "the Node.js client works against every node", .tags(.heavy),
       .enabled(if: Interpreter.isInstalled("node"), "client.js is not tested: there is no node"))
-    func nodeJSLongTest() async throws {
+    func nodeJS() async throws {
       try await drive { ["node", Interpreter.example("client.js"), $0.address] }
     }
 
@@ -127,7 +127,7 @@ extension EndToEnd {
     }
 
     private func driveDocumentedClient(_ python: [String], expecting line: String) async throws {
-      try await withSteadyCluster { cluster async throws in
+      try await withCluster(of: 3) { cluster async throws in
         let leader = try cluster.awaitLeader().node
         let ports = try cluster.nodes.map { _ in try Port() }
         let fronts = try zip(cluster.nodes, ports).map { node, port in

@@ -8,7 +8,7 @@ extension EndToEnd {
   struct ClientProtocolTests {
     @Test("write through any node and read through any other, in isolated namespaces")
     func anyNodeTakesEveryRequest() async throws {
-      try await withSteadyCluster { cluster async throws in
+      try await withCluster(of: 3) { cluster async throws in
         for (number, writer) in cluster.nodes.enumerated() {
           #expect(try writer.ask(Request.put("k", "\(number)")).text == #"{"type":"put","data":true}"#)
           #expect(try writer.ask(Request.put("k", "\"other\"", namespace: "n\(number)")).isSuccess)
@@ -24,7 +24,7 @@ extension EndToEnd {
 
     @Test("delete through any node, in the reference's form and in the documented client's")
     func anyNodeDeletes() async throws {
-      try await withSteadyCluster { cluster async throws in
+      try await withCluster(of: 3) { cluster async throws in
         for node in cluster.nodes {
           for request in [
             #"{"type":"delete","key":"k"}"#,
@@ -42,7 +42,7 @@ extension EndToEnd {
 
     @Test("can list the members, and check that a node is alive")
     func nodesDescribeThemselves() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         for node in cluster.nodes {
           let peers = try node.ask(Request.peers).fields["peers"] as? [String] ?? []
@@ -66,7 +66,7 @@ extension EndToEnd {
         "true", "false", "null", "0", "[]", "{}", "[1,[2,[3,null]],\"4\"]",
         #"{"z":1,"a":{"y":[true,false]},"b":null}"#,
       ]
-      try await withSteadyCluster { cluster async throws in
+      try await withCluster(of: 3) { cluster async throws in
         for (number, value) in values.enumerated() {
           let writer = cluster.nodes[number % 3]
           let reader = cluster.nodes[(number + 1) % 3]
@@ -78,15 +78,15 @@ extension EndToEnd {
 
     @Test("can write the same key raw or escaped")
     func keysAreUnicode() async throws {
-      try await withSteadyCluster { cluster async throws in
+      try await withCluster(of: 3) { cluster async throws in
         #expect(
           try cluster.nodes[0].ask(#" {"type":"put","key":"caf\u00e9 \ud83d\ude00","value":1}"#).isSuccess)
         #expect(try cluster.nodes[1].ask(Request.get("café 😀")).value == "1")
       }
     }
 
-    @Test("put values of up to 1 MiB through any node")
-    func largeValuesLongTest() async throws {
+    @Test("put values of up to 1 MiB through any node", .tags(.heavy))
+    func largeValues() async throws {
       // A debug build needs some time for a megabyte.
       try await withCluster(of: 3, ["--election-timeout", "2"]) { cluster async throws in
         for bytes in [850, 1_000, 1_025, 65_536, (1 << 20) - 2] {
@@ -101,7 +101,7 @@ extension EndToEnd {
 
     @Test("receive a response of up to 1,024 bytes with one recv")
     func smallAnswersComeInOnePiece() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         for bytes in [0, 100, 900, 960] {
           #expect(
             try cluster.nodes[0].ask(Request.put("k", "\"\(String(repeating: "v", count: bytes))\""))
@@ -118,9 +118,11 @@ extension EndToEnd {
       }
     }
 
-    @Test("keep a connection open and pipeline requests, which are answered line by line, in order")
-    func pipeliningLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test(
+      "keep a connection open and pipeline requests, which are answered line by line, in order", .tags(.heavy)
+    )
+    func pipelining() async throws {
+      try await withCluster(of: 3) { cluster in
         for node in cluster.nodes {
           try await pipeline(over: try node.connect()) { $0 + "\n" }
           try await pipeline(over: try node.connect()) { $0 + " \r\n" }

@@ -7,7 +7,7 @@ extension EndToEnd {
   @Suite("The command line, as seen from a shell")
   struct CommandLineTests {
     @Test(
-      "wrong or contradictory options exit with status 64 and exactly one line",
+      "wrong or contradictory options exit with status 64 and exactly one line", .tags(.heavy),
       arguments: [
         [], ["--ip", "nonsense"], ["--ip", "127.0.0.1:0x10"], ["--ip", "127.0.0.1:70000"],
         ["--ip", "127.0.0.1:1", "--peers", "a,,b"], ["--ip", "127.0.0.1:1", "--peers", "127.0.0.1"],
@@ -19,7 +19,7 @@ extension EndToEnd {
         ["--ip", "127.0.0.1:1", "--request-bytes-max", "1024", "--value-bytes-max", "1048576"],
         ["--ip", "127.0.0.1:1", "--colour"], ["--ip", "127.0.0.1:1", "stray"], ["--ip"],
       ])
-    func usageErrorsLongTest(arguments: [String]) throws {
+    func usageErrors(arguments: [String]) throws {
       let process = try ChildProcess(try BuiltProduct.path("raftnode"), arguments)
       #expect(try process.awaitEnd() == .exited(64))
       #expect(process.errors.hasPrefix("raftnode: ") && process.errors.hasSuffix("\n"), "\(process.errors)")
@@ -37,8 +37,8 @@ extension EndToEnd {
       #expect(process.errors.isEmpty)
     }
 
-    @Test("the manual page and the completions are installed where systems look for them")
-    func installationLongTest() throws {
+    @Test("the manual page and the completions are installed where systems look for them", .tags(.heavy))
+    func installation() throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
@@ -158,9 +158,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "can restart immediately on the same port, however it exited",
+      "can restart immediately on the same port, however it exited", .tags(.heavy),
       arguments: [SIGTERM, SIGINT, SIGKILL])
-    func restartsAtOnceLongTest(signal: Int32) async throws {
+    func restartsAtOnce(signal: Int32) async throws {
       try await withNode(store: .memory) { node in
         for _ in 0..<3 {
           // The node closes these connections itself. Without SO_REUSEADDR, the restarted node couldn't bind

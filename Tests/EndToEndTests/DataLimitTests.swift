@@ -22,10 +22,11 @@ extension EndToEnd {
 
     @Test(
       "applies to all nodes and both protocols; deletions free space; a restarted node counts the same size",
+      .tags(.heavy),
       arguments: StoreChoice.allCases)
-    func fullClusterLongTest(store: StoreChoice) async throws {
+    func fullCluster(store: StoreChoice) async throws {
       try await withCluster(
-        of: 3, ["--election-timeout", "1", "--data-bytes-max", "\(Self.limit)"], store: store
+        of: 3, ["--data-bytes-max", "\(Self.limit)"], store: store
       ) { cluster in
         let value = String(repeating: "v", count: 30_000)
         let clients = try cluster.nodes.map { try RedisSocket(to: $0.port.number) }

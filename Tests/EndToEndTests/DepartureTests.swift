@@ -40,7 +40,7 @@ extension EndToEnd {
 
     @Test("learn of their removal when they come back, even if no node remembers to notify them")
     func removedWhileAway() async throws {
-      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
+      try await withCluster(of: 3, store: .database) { cluster in
         let away = cluster.nodes[0]
         let rest = cluster.others(than: away)
         try away.end(by: SIGKILL)
@@ -63,7 +63,7 @@ extension EndToEnd {
 
     @Test("are removed after a long silence, but at least three voters always remain")
     func removeDead() async throws {
-      try await withCluster(of: 4, ["--remove-dead-after", "1.5"]) { cluster in
+      try await withCluster(of: 4, quickElections + ["--remove-dead-after", "1.5"]) { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.others(than: leader)
         try others[0].end(by: SIGKILL)

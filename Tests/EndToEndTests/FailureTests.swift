@@ -57,9 +57,9 @@ extension EndToEnd {
       }
     }
 
-    @Test("a resumed follower catches up, and returns what was written during its pause")
-    func pausedFollowerLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test("a resumed follower catches up, and returns what was written during its pause", .tags(.heavy))
+    func pausedFollower() async throws {
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let follower = try #require(cluster.others(than: leader).first)
         follower.send(SIGSTOP)
@@ -78,9 +78,9 @@ extension EndToEnd {
       }
     }
 
-    @Test("each other node reports a frozen node as lost once, and as found once")
-    func hangingNodeLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test("each other node reports a frozen node as lost once, and as found once", .tags(.heavy))
+    func hangingNode() async throws {
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let hanging = cluster.others(than: leader)[0]
         let others = cluster.others(than: hanging)
@@ -107,8 +107,10 @@ extension EndToEnd {
       }
     }
 
-    @Test("two of five nodes acknowledge nothing, and never execute what they reported as not executed")
-    func minorityLongTest() async throws {
+    @Test(
+      "two of five nodes acknowledge nothing, and never execute what they reported as not executed",
+      .tags(.heavy))
+    func minority() async throws {
       try await withCluster(of: 5, ["--request-timeout", "1"]) { cluster in
         let leader = try cluster.awaitLeader().node
         let follower = cluster.others(than: leader)[0]

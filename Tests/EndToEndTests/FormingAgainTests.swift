@@ -79,11 +79,13 @@ extension EndToEnd {
       }
     }
 
-    @Test("come to life even if the node that bootstraps them is killed right after", arguments: [2, 3])
-    func founderKilledLongTest(count: Int) async throws {
+    @Test(
+      "come to life even if the node that bootstraps them is killed right after", .tags(.heavy),
+      arguments: [2, 3])
+    func founderKilled(count: Int) async throws {
       for _ in 0..<4 {
         // Two nodes survive the kill only if it comes before their first election.
-        try withFounders(count, count == 2 ? ["--election-timeout", "1"] : []) { nodes in
+        try withFounders(count) { nodes in
           try nodes[0].awaitLog("founded cluster")
           try nodes[0].end(by: SIGKILL)
           try nodes[0].startAgain()

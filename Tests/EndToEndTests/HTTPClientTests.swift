@@ -21,7 +21,7 @@ extension EndToEnd {
 
     @Test("can check whether a node is alive and ready; it stays alive without a majority")
     func probes() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try awaitReadiness(of: cluster.nodes)
         let first = try cluster.awaitLeader()
         try first.node.end(by: SIGKILL)
@@ -59,7 +59,7 @@ extension EndToEnd {
     @Test("get every metric that the manual's alerts and charts use")
     func metrics() async throws {
       try await withCluster(
-        of: 3, ["--election-timeout", "1", "--data-bytes-max", "100000000"], store: .database
+        of: 3, ["--data-bytes-max", "100000000"], store: .database
       ) { cluster in
         let leader = try cluster.awaitLeader()
         for number in 0..<20 {

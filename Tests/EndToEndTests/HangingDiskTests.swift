@@ -20,7 +20,7 @@ extension EndToEnd {
       let nodes = try (0..<3).map { number in
         try NodeProcess(
           at: ports[number], peers: ports.map(\.address),
-          options: StoreChoice.database.options(volume: volumes[number]) + options,
+          options: StoreChoice.database.options(volume: volumes[number]) + quickElections + options,
           environment: disks[number].environment)
       }
       defer {

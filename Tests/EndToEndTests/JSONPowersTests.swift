@@ -19,7 +19,7 @@ extension EndToEnd {
   struct JSONPowersTests {
     @Test("conditions, counters, expiry and batches")
     func writes() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         for (number, node) in cluster.nodes.enumerated() {
           let other = cluster.nodes[(number + 1) % 3]
           let key = "key-\(number)"
@@ -54,9 +54,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "an expired key is gone on every node, and never comes back, whichever node leads",
+      "an expired key is gone on every node, and never comes back, whichever node leads", .tags(.heavy),
       arguments: StoreChoice.allCases)
-    func expiryLongTest(_ store: StoreChoice) async throws {
+    func expiry(_ store: StoreChoice) async throws {
       try await withCluster(of: 3, store: store) { cluster in
         try cluster.nodes[0].insist(on: #"{"type":"put","key":"short","value":1,"ttl":0.3}"#)
         try cluster.nodes[0].insist(on: #"{"type":"put","key":"long","value":1,"ttl":3600}"#)
@@ -93,7 +93,7 @@ extension EndToEnd {
 
     @Test("scans in key order, each page from another node, and namespaces")
     func scans() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let ops = (0..<250).map { #"{"type":"put","key":"k\#(1_000 + $0)","value":\#($0)}"# }
         #expect(
           try cluster.nodes[0].ask(#"{"type":"batch","ops":[\#(ops.joined(separator: ","))]}"#).isSuccess)
@@ -120,7 +120,7 @@ extension EndToEnd {
 
     @Test("an increment in a session runs once, however often it is sent, even after the leader was killed")
     func sessions() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.others(than: leader)
         let session = try #require(try others[0].insist(on: #"{"type":"session"}"#).fields["session"] as? Int)
@@ -140,7 +140,7 @@ extension EndToEnd {
 
     @Test("an isolated node serves stale reads, and reports their maximum age")
     func stale() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try cluster.nodes[0].insist(on: Request.put("k", "1"))
         let stale = #"{"type":"get","key":"k","consistency":"stale"}"#
         for node in cluster.nodes {
@@ -165,7 +165,7 @@ extension EndToEnd {
 
     @Test("lease reads: enabled at bootstrap, then disabled and enabled through the leader")
     func leases() async throws {
-      try await withSteadyCluster(["--lease-reads"]) { cluster in
+      try await withCluster(of: 3, ["--lease-reads"]) { cluster in
         func isOn(_ node: NodeProcess) throws -> Bool? {
           try node.ask(#"{"type":"lease"}"#).fields["on"] as? Bool
         }

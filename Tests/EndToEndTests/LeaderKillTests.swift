@@ -12,9 +12,10 @@ extension EndToEnd {
     private static let killCount = 3
 
     @Test(
-      "lose no acknowledged write, serve no stale read, and never execute a write reported as not executed")
-    func nothingIsLostLongTest() async throws {
-      try await withCluster(of: Self.nodeCount, ["--request-timeout", "5"]) { cluster in
+      "lose no acknowledged write, serve no stale read, and never execute a write reported as not executed",
+      .tags(.heavy))
+    func nothingIsLost() async throws {
+      try await withCluster(of: Self.nodeCount, quickElections + ["--request-timeout", "5"]) { cluster in
         let workload = Workload(on: cluster, keys: (0..<32).map { "key-\($0)" })
         async let history = workload.run(clients: Self.clientCount)
         let killed: Result<[NodeProcess], any Error> = Result { try killLeaders(of: cluster, workload) }

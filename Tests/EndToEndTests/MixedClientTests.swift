@@ -8,9 +8,9 @@ extension EndToEnd {
   struct MixedClientTests {
     private static let clientCount = 12
 
-    @Test("see a single order of operations while leaders are killed and paused")
-    func killsAndPausesLongTest() async throws {
-      try await withCluster(of: 5, ["--request-timeout", "5"]) { cluster in
+    @Test("see a single order of operations while leaders are killed and paused", .tags(.heavy))
+    func killsAndPauses() async throws {
+      try await withCluster(of: 5, quickElections + ["--request-timeout", "5"]) { cluster in
         let endpoints = cluster.nodes.map { MixedWorkload.Endpoint(port: $0.port.number) }
         let workload = MixedWorkload(endpoints)
         async let history = workload.run(clients: Self.clientCount)
@@ -47,12 +47,13 @@ extension EndToEnd {
 
     @Test(
       "see a single order of operations while leaders are isolated from the other nodes but not from clients",
+      .tags(.heavy),
       .enabled("networks can be made") { SeparateHosts.isPossible })
-    func partitionsLongTest() async throws {
+    func partitions() async throws {
       let hosts = try SeparateHosts(3)
       defer { hosts.remove() }
       let addresses = hosts.addresses
-      let processes = try hosts.startNodes(["--request-timeout", "5"])
+      let processes = try hosts.startNodes(quickElections + ["--request-timeout", "5"])
       let endpoints = (0..<3).map { MixedWorkload.Endpoint(host: hosts.host($0), port: 5000) }
       let workload = MixedWorkload(endpoints)
       _ = try Self.awaitLeader(endpoints, addresses, among: [0, 1, 2], after: -1)

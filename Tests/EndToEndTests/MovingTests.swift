@@ -19,8 +19,8 @@ extension EndToEnd {
     }
   }
 
-  @Suite("Following a Redis")
-  struct MovingLongTests {
+  @Suite("Following a Redis", .tags(.heavy))
+  struct FollowingTests {
     @Test(
       "under constant writes leaves no difference, and neither does the way back",
       .enabled("there is a redis-server 7.0") { RedisComparisonTests.hasRedis })

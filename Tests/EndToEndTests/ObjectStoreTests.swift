@@ -19,11 +19,11 @@ extension EndToEnd {
     }
 
     @Test("restore to a mount point, whose lost+found and parent are out of reach")
-    func mountPoint() throws { try VolumeLongTests.run("mount_point") }
+    func mountPoint() throws { try ProvidedVolumeTests.run("mount_point") }
   }
 
-  @Suite("Volumes and buckets as operators provide them")
-  struct VolumeLongTests {
+  @Suite("Volumes and buckets as operators provide them", .tags(.heavy))
+  struct ProvidedVolumeTests {
     @Test("an idle node returns the disk space of removed keys within a minute")
     func idleDisk() throws { try Self.run("idle_disk") }
 

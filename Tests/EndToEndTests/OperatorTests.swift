@@ -24,7 +24,7 @@ extension EndToEnd {
 
     @Test("write, read and delete through any node")
     func keys() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let addresses = cluster.nodes.map(\.address)
         #expect(try run(["put", "a", #"{"x":[1,null]}"#, "--ip", addresses[0]]).end == .exited(0))
         #expect(try run(["put", "b", "plain words", "--ip", addresses[1], "-n", "other"]).end == .exited(0))
@@ -68,7 +68,7 @@ extension EndToEnd {
 
     @Test("show the state of a cluster, and explain its problems")
     func status() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let well = try eventually("every check has run") {
           let report = try run(["status", "--ip", cluster.nodes[0].address])
           return report.output.contains("No problems found.") ? report : nil
@@ -124,7 +124,7 @@ extension EndToEnd {
 
     @Test("transfer leadership, and remove, demote and promote members, through any node")
     func members() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.nodes.filter { $0 !== leader }
         let (first, second) = (others[0], others[1])

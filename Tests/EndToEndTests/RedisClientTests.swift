@@ -21,7 +21,7 @@ extension EndToEnd {
 
     @Test("redis-cli works against any node", .enabled("there is a redis-cli") { hasCommandLine })
     func commandLine() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         func redis(_ node: Int, _ words: String...) throws -> String {
           try run("redis-cli", ["-p", "\(cluster.nodes[node].port.number)"] + words)
         }
@@ -42,11 +42,11 @@ extension EndToEnd {
     }
 
     @Test(
-      "redis-py works with every node of a cluster, including with a user and password",
+      "redis-py works with every node of a cluster, including with a user and password", .tags(.heavy),
       .enabled("there is redis-py") { pythonWithRedis != nil },
       arguments: ["redis_py.py", "redis_py_users.py"])
-    func pythonLongTest(program: String) async throws {
-      try await withSteadyCluster { cluster in
+    func python(program: String) async throws {
+      try await withCluster(of: 3) { cluster in
         let script = BuiltProduct.packageFolder.appendingPathComponent(
           "Tests/EndToEndTests/Programs/\(program)"
         ).path
@@ -66,7 +66,7 @@ extension EndToEnd {
       let program = try BuiltProduct.path("raftnode")
       _ = try run(program, ["key", "new", key])
       try Data(try run(program, ["key", "authority", key]).utf8).write(to: URL(filePath: authority))
-      try await withSteadyCluster(["--key", key, "--plain-clients", "local"]) { cluster in
+      try await withCluster(of: 3, ["--key", key, "--plain-clients", "local"]) { cluster in
         let add = "user add root --role admin --ip \(cluster.nodes[0].address) --key \(key)"
         _ = try run("sh", ["-c", "echo root-secret | \(program) \(add)"])
         let script = BuiltProduct.packageFolder.appending(
@@ -82,7 +82,7 @@ extension EndToEnd {
       "valkey-py works with every node of a cluster",
       .enabled("there is valkey-py") { pythonWithValkey != nil })
     func valkey() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let script = BuiltProduct.packageFolder.appendingPathComponent(
           "Tests/EndToEndTests/Programs/valkey_py.py"
         ).path
@@ -93,10 +93,10 @@ extension EndToEnd {
     }
 
     @Test(
-      "redis-benchmark works with every node, with and without a pipeline",
+      "redis-benchmark works with every node, with and without a pipeline", .tags(.heavy),
       .enabled("there is a redis-benchmark") { Interpreter.isInstalled("redis-benchmark") })
-    func benchmarkLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    func benchmark() async throws {
+      try await withCluster(of: 3) { cluster in
         for node in cluster.nodes {
           for pipeline in [["-n", "500"], ["-n", "3200", "-P", "32"]] {
             let output = try run(

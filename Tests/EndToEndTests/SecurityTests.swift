@@ -43,7 +43,7 @@ extension EndToEnd {
       let revoked = try files.key.issue(nodeAt: ["127.0.0.1"], days: 1)
       try files.write(revoked, to: "revoked.pem")
       let host = "127.0.0.1"
-      try await withSteadyCluster(options(files)) { cluster in
+      try await withCluster(of: 3, options(files)) { cluster in
         let node = cluster.nodes[0]
         func refuses(_ options: [String], because reason: String) throws {
           let stranger = try NodeProcess(at: try Port(), peers: [node.address], options: options)
@@ -157,10 +157,10 @@ extension EndToEnd {
       """
     }
 
-    @Test("lets nodes with the key join, and survives its leader, which comes back")
-    func membershipLongTest() async throws {
+    @Test("lets nodes with the key join, and survives its leader, which comes back", .tags(.heavy))
+    func membership() async throws {
       let files = try Files()
-      try await withSteadyCluster(options(files)) { cluster in
+      try await withCluster(of: 3, options(files)) { cluster in
         let newcomer = try NodeProcess(
           at: try Port(), peers: [cluster.nodes[1].address],
           options: options(files) + StoreChoice.ofThisRun.options(volume: files.path("newcomer")))
@@ -183,13 +183,15 @@ extension EndToEnd {
       }
     }
 
-    @Test("admits a node that an operator permits, before or after it asks", arguments: [true, false])
-    func admissionLongTest(hasKey: Bool) async throws {
+    @Test(
+      "admits a node that an operator permits, before or after it asks", .tags(.heavy),
+      arguments: [true, false])
+    func admission(hasKey: Bool) async throws {
       let files = try Files()
       let options = hasKey ? options(files) : ["--admission", "ask"]
       let folder = try TemporaryFolder()
       defer { folder.remove() }
-      try await withCluster(of: 1, ["--election-timeout", "1"] + options) { cluster in
+      try await withCluster(of: 1, options) { cluster in
         let first = cluster.nodes[0]
         func run(_ command: String..., at node: NodeProcess) throws -> EndedCommand {
           try EndedCommand(
@@ -198,7 +200,7 @@ extension EndToEnd {
         func start(at port: Port, through peer: NodeProcess) throws -> NodeProcess {
           try NodeProcess(
             at: port, peers: [peer.address],
-            options: options + ["--election-timeout", "1"]
+            options: options
               + StoreChoice.ofThisRun.options(volume: "\(folder.path)/\(port.number)"))
         }
         let second = try start(at: try Port(), through: first)
@@ -226,15 +228,14 @@ extension EndToEnd {
       }
     }
 
-    @Test("gets a key while it runs, one node at a time")
-    func firstKeyLongTest() async throws {
+    @Test("gets a key while it runs, one node at a time", .tags(.heavy))
+    func firstKey() async throws {
       let files = try Files()
       let ports = try (0..<3).map { _ in try Port() }
       func start(_ port: Port, _ options: [String]) throws -> NodeProcess {
         try NodeProcess(
           at: port, peers: ports.map(\.address).filter { $0 != port.address },
-          options: StoreChoice.database.options(volume: files.path("\(port.number)")) + options
-            + ["--election-timeout", "1"])
+          options: StoreChoice.database.options(volume: files.path("\(port.number)")) + options)
       }
       var nodes = try ports.map { try start($0, []) }
       defer { nodes.kill() }
@@ -261,15 +262,17 @@ extension EndToEnd {
       #expect(try nodes[0].insist(on: Request.get("count")).value == "\(count)")
     }
 
-    @Test("stays available during key renewal, whatever the order in which nodes get the new files")
-    func renewalLongTest() async throws {
+    @Test(
+      "stays available during key renewal, whatever the order in which nodes get the new files", .tags(.heavy)
+    )
+    func renewal() async throws {
       let files = try Files()
       let ports = try (0..<3).map { _ in try Port() }
       for port in ports { try files.write(try files.key.text, to: "\(port.number).key") }
       let nodes = try ports.map { port in
         try NodeProcess(
           at: port, peers: ports.map(\.address).filter { $0 != port.address },
-          options: options(files, key: "\(port.number).key") + ["--election-timeout", "1"])
+          options: options(files, key: "\(port.number).key"))
       }
       defer { nodes.kill() }
       for node in nodes { try node.awaitLeader() }
@@ -316,8 +319,8 @@ extension EndToEnd {
       return count
     }
 
-    @Test("keeps its leader under 4,000 concurrent handshakes that strangers never finish")
-    func stormLongTest() async throws {
+    @Test("keeps its leader under 4,000 concurrent handshakes that strangers never finish", .tags(.heavy))
+    func storm() async throws {
       var limit = rlimit()
       getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
       limit.rlim_cur = limit.rlim_max
@@ -326,7 +329,7 @@ extension EndToEnd {
       let session = TLSSession(try ClusterKey().context(hosts: []), .dialing(host: nil))
       session.shakeHands()
       let message = session.takeOutput()
-      try await withSteadyCluster(options(files)) { cluster in
+      try await withCluster(of: 3, options(files)) { cluster in
         let leader = try cluster.awaitLeader()
         let strangers = try (0..<4_000).map { _ in try leader.node.connect() }
         for stranger in strangers { try stranger.send(message) }

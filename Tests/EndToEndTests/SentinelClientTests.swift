@@ -30,7 +30,7 @@ extension EndToEnd {
 
     @Test("redis-py carries on when its node is killed", .enabled("there is redis-py") { python != nil })
     func plain() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try cluster.awaitLeader()
         try failOver(cluster, named: "mymaster")
       }
@@ -46,7 +46,7 @@ extension EndToEnd {
       let program = try BuiltProduct.path("raftnode")
       try run(program, ["key", "new", key])
       try Data(try run(program, ["key", "authority", key]).utf8).write(to: URL(filePath: authority))
-      try await withSteadyCluster(["--key", key, "--plain-clients", "local", "--master-name", "shop"]) {
+      try await withCluster(of: 3, ["--key", key, "--plain-clients", "local", "--master-name", "shop"]) {
         cluster in
         let place = "--ip \(try cluster.awaitLeader().node.address) --key \(key)"
         for (user, role) in [("root", "admin"), ("app", "write")] {

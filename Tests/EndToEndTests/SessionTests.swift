@@ -16,7 +16,7 @@ extension EndToEnd {
 
     @Test("run once, however often they are sent, even through other nodes after the leader was killed")
     func once() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.others(than: leader)
         let session = try open(at: others[0])
@@ -39,7 +39,7 @@ extension EndToEnd {
 
     @Test("are rejected without effect if the session is closed or never existed")
     func closed() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let node = cluster.nodes[0]
         let session = try open(at: node)
         try node.insist(on: put(1, session, 1))

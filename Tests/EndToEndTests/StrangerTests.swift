@@ -49,7 +49,7 @@ extension EndToEnd {
     @Test(
       "and have lost their disk, count for nothing until an operator has removed who they were (scenario 76)")
     func lostDisk() async throws {
-      let options = ["--request-timeout", "2", "--election-timeout", "1"]
+      let options = ["--request-timeout", "2"]
       try await withCluster(of: 3, options, store: .database) { cluster in
         try cluster.nodes[0].insist(on: Request.put("kept", "1"))
         let leader = try cluster.awaitLeader().node

@@ -115,8 +115,8 @@ extension EndToEnd {
     }
   }
 
-  @Suite("Deployments")
-  struct DeploymentLongTests {
+  @Suite("Deployments", .tags(.heavy))
+  struct DeploymentTests {
     private static let python = SeparateHosts.isPossible ? findPython(with: "yaml") : nil
 
     @Test(

@@ -127,7 +127,7 @@ extension EndToEnd {
 
     @Test("leaves a frozen node and a killed one; no write runs twice, and a watch misses none")
     func failover() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let addresses = cluster.nodes.map(\.address)
         let (writer, watcher) = (
           try await KeyValueStore.connect(to: addresses, options: options),

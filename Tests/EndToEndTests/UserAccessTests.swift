@@ -38,9 +38,11 @@ extension EndToEnd {
       return writer
     }
 
-    @Test("a user who is disabled while 50 connections write through all nodes writes nothing more")
-    func switchedOffLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test(
+      "a user who is disabled while 50 connections write through all nodes writes nothing more", .tags(.heavy)
+    )
+    func switchedOff() async throws {
+      try await withCluster(of: 3) { cluster in
         let admin = try RedisSocket(to: cluster.nodes[0].port.number)
         #expect(try admin.ask("ACL", "SETUSER", "app", "on", ">secret", "~n*", "+incr") == "+OK\r\n")
         // A read waits until the node knows the user.
@@ -133,9 +135,9 @@ extension EndToEnd {
       #expect(try shell.awaitEnd() == .exited(0), "\(shell.errors)")
     }
 
-    @Test("have roles that operators assign; only admins manage members, users and snapshots")
-    func rolesLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test("have roles that operators assign; only admins manage members, users and snapshots", .tags(.heavy))
+    func roles() async throws {
+      try await withCluster(of: 3) { cluster in
         let (node, other) = (cluster.nodes[0], cluster.nodes[1])
         try add(["app", "--role", "write", "--namespace", "shop"], of: node)
         let put = ["put", "k", "1"]
@@ -156,9 +158,7 @@ extension EndToEnd {
         #expect(try command(put, of: node).errors.contains("login_required, not_executed"))
         #expect(try node.ask(Request.status).refusal?.code == "login_required")
         #expect(try node.ask(Request.ping).refusal == nil)
-        try eventually("the viewer sees that all nodes have caught up") {
-          try command(["status"], of: node, as: "viewer").end == .exited(0)
-        }
+        #expect(try command(["status"], of: node, as: "viewer").end == .exited(0))
         #expect(try command(["get", "k"], of: node, as: "viewer").errors.contains("forbidden"))
         let session = try node.ask(#"{"type":"session","auth":["viewer","viewer-secret"]}"#)
         #expect(session.refusal?.code == "forbidden", "it could close the sessions of all others")
@@ -186,7 +186,7 @@ extension EndToEnd {
 
     @Test("can log in without a leader, hundreds at once")
     func withoutLeader() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let node = cluster.nodes[0]
         let redis = try RedisSocket(to: node.port.number)
         #expect(try redis.ask("ACL", "SETUSER", "app", "on", ">secret", "+@all") == "+OK\r\n")

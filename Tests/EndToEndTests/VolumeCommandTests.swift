@@ -139,13 +139,14 @@ extension EndToEnd {
 
     @Test(
       "snapshot: saved from a running cluster, verified, and restored as a new cluster that others join",
+      .tags(.heavy),
       arguments: StoreChoice.allCases)
-    func snapshotLongTest(_ store: StoreChoice) async throws {
+    func snapshot(_ store: StoreChoice) async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       let file = "\(folder.path)/copy"
       let large = String(repeating: "0123456789abcdef", count: 12_000)
-      try await withCluster(of: 3, ["--election-timeout", "1"], store: store) { cluster in
+      try await withCluster(of: 3, store: store) { cluster in
         for number in 0..<10 {
           let value = "\"\(number)-\(large)\""
           try cluster.nodes[0].insist(on: Request.put("key-\(number)", value, namespace: "n"))

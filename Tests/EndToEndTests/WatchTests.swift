@@ -66,7 +66,7 @@ extension EndToEnd {
   struct WatchTests {
     @Test("every node reports the same changes in the same order, wherever they were made")
     func everyNode() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let watches = try cluster.nodes.map { node in
           let client = try node.connect()
           #expect(try client.ask(#"{"type":"watch","prefix":"a","id":"w"}"#).isSuccess)
@@ -101,7 +101,7 @@ extension EndToEnd {
 
     @Test("every node reports an expiry once")
     func expiry() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let watches = try cluster.nodes.map { node in
           let client = try node.connect()
           #expect(try client.ask(#"{"type":"watch","key":"k"}"#).isSuccess)
@@ -117,8 +117,9 @@ extension EndToEnd {
       }
     }
 
-    @Test("no change is lost or repeated while leaders are killed and the client changes nodes")
-    func failoverLongTest() async throws {
+    @Test(
+      "no change is lost or repeated while leaders are killed and the client changes nodes", .tags(.heavy))
+    func failover() async throws {
       try await withCluster(of: 3) { cluster in
         let session = try #require(
           try cluster.nodes[0].insist(on: #"{"type":"session"}"#).fields["session"] as? Int)
@@ -163,9 +164,10 @@ extension EndToEnd {
       }
     }
 
-    @Test("a scan and a watch from the index after it leave no gap, whatever is written meanwhile")
-    func scanAndWatchLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test(
+      "a scan and a watch from the index after it leave no gap, whatever is written meanwhile", .tags(.heavy))
+    func scanAndWatch() async throws {
+      try await withCluster(of: 3) { cluster in
         let rounds = 40
         async let writing: Void = Task {
           let writer = try cluster.nodes[0].connect()
@@ -193,8 +195,10 @@ extension EndToEnd {
       }
     }
 
-    @Test("a client that does not read loses its watch, learns where to resume, and delays no other client")
-    func slowClientLongTest() async throws {
+    @Test(
+      "a client that does not read loses its watch, learns where to resume, and delays no other client",
+      .tags(.heavy))
+    func slowClient() async throws {
       // A client that reads nothing for longer than the request timeout is disconnected, which is a different
       // rule.
       try await withNode(["--request-timeout", "60"]) { node in
@@ -229,8 +233,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("watches of other keys, however many, don't slow down a write")
-    func idleWatchesLongTest() async throws {
+    @Test("watches of other keys, however many, don't slow down a write", .tags(.heavy))
+    func idleWatches() async throws {
       try await withNode { node in
         let writer = try node.connect()
         func duration(_ client: SocketClient) throws -> UInt64 {

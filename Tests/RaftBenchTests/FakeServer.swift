@@ -1,4 +1,5 @@
 import Foundation
+import RaftTestSupport
 
 /// A server that counts requests and responds as each test needs. It uses one thread per connection.
 final class FakeServer: @unchecked Sendable {
@@ -23,7 +24,7 @@ final class FakeServer: @unchecked Sendable {
 
   init(_ behaviour: @escaping Behaviour) throws {
     self.behaviour = behaviour
-    listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+    listener = socket(AF_INET, streamSocketType, 0)
     var address = sockaddr_in()
     address.sin_family = sa_family_t(AF_INET)
     address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian

@@ -1,9 +1,10 @@
 import Foundation
+import RaftTestSupport
 import Testing
 
 @testable import RaftBench
 
-@Suite("Load generation", .timeLimit(.minutes(1)))
+@Suite("Load generation", .realTime, .timeLimit(.minutes(1)))
 struct LoadGeneratorTests {
   private func plan(_ server: FakeServer, _ change: (inout BenchPlan) -> Void) -> BenchPlan {
     var plan = BenchPlan()
@@ -151,8 +152,9 @@ struct LoadGeneratorTests {
     #expect(report.longestGap >= 400_000_000)
   }
 
-  @Test("at a fixed rate, the client continues after an error, with as many pending requests as before")
-  func refusalsAtAFixedRateLongTest() throws {
+  @Test(
+    "at a fixed rate, the client continues after an error, with as many pending requests as before", .long)
+  func refusalsAtAFixedRate() throws {
     let server = try FakeServer { number, isRead in
       number % 7 == 3 ? .answer("-TRYAGAIN\r\n") : Self.ok(number, isRead)
     }

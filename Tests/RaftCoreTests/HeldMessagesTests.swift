@@ -1,10 +1,11 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @Suite("Replies that wait for a disk")
 struct HeldMessagesTests {
-  @Test("a follower with a hanging disk does not accumulate replies without limit")
-  func hangingDiskLongTest() throws {
+  @Test("a follower with a hanging disk does not accumulate replies without limit", .long)
+  func hangingDisk() throws {
     var network = try Network(3)
     network.elect(0)
     network.run(ticks: 12)
@@ -49,8 +50,8 @@ struct HeldMessagesTests {
     #expect(matches.count <= 2)
   }
 
-  @Test("replies that cannot replace an earlier one are limited in number")
-  func limitLongTest() throws {
+  @Test("replies that cannot replace an earlier one are limited in number", .long)
+  func limit() throws {
     var network = try Network(3)
     network.elect(0)
     network.run(ticks: 12)

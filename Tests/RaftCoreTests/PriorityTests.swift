@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @Suite("Preferred leaders that cannot lead")
@@ -23,8 +24,9 @@ struct PriorityTests {
     return network
   }
 
-  @Test("a preferred voter that only the leader hears is tried ever less often, whoever led in between")
-  func unconnectedLongTest() throws {
+  @Test(
+    "a preferred voter that only the leader hears is tried ever less often, whoever led in between", .long)
+  func unconnected() throws {
     var network = try preferring()
     let term = network.nodes[0].term
     var ticksWithoutLeader = 0
@@ -38,8 +40,8 @@ struct PriorityTests {
   }
 
   @Test(
-    "a configuration change, such as a new priority, takes effect at once despite earlier failures")
-  func afterChangeLongTest() throws {
+    "a configuration change, such as a new priority, takes effect at once despite earlier failures", .long)
+  func afterChange() throws {
     var network = try preferring()
     network.run(ticks: 10_000, isConnected)
     for _ in 0..<200 where !network.nodes[0].isLeader { network.run(ticks: 1, isConnected) }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 /// Messages are lost, repeated, delayed and reordered. Clocks run at different speeds. Nodes stall, crash and
@@ -9,8 +10,8 @@ struct RandomRunTests {
   private static let seeds: UInt64 = 200
   private static let batch: UInt64 = 20
 
-  @Test("a batch of seeds, starting at this one", arguments: (0..<seeds / batch).map { $0 * batch })
-  func runsLongTest(first: UInt64) throws {
+  @Test("a batch of seeds, starting at this one", .long, arguments: (0..<seeds / batch).map { $0 * batch })
+  func runs(first: UInt64) throws {
     var elections = 0
     var entries = 0
     var reads = 0

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @Suite("Thesis §3.5, §10.2.1: windows, losses and compaction")
@@ -119,8 +120,8 @@ struct WindowTests {
     #expect(sizes == [1, 4, 2, 2, 1, 1], "\(sizes)")
   }
 
-  @Test("lost, repeated and delayed messages change nothing in the end", arguments: 1...8)
-  func badNetworkLongTest(seed: UInt64) throws {
+  @Test("lost, repeated and delayed messages change nothing in the end", .long, arguments: 1...8)
+  func badNetwork(seed: UInt64) throws {
     var options = RaftOptions()
     options.inflightMessagesMax = 4
     options.messageEntriesMax = 3

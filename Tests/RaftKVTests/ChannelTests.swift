@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -6,8 +7,10 @@ import Testing
 
 @Suite("Channel subscriptions")
 struct ChannelTests {
-  @Test("patterns that are slow to match cost little, however many there are", .timeLimit(.minutes(1)))
-  func slowPatternsLongTest() {
+  @Test(
+    "patterns that are slow to match cost little, however many there are", .long, .realTime,
+    .timeLimit(.minutes(1)))
+  func slowPatterns() {
     let channels = Channels()
     let letters = Bytes(repeating: UInt8(ascii: "a"), count: 1_000)
     for number in 0..<300 {

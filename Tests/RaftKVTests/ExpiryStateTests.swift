@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 @testable import RaftKVMachine
 @testable import RaftServer
 
-@Suite("Expiry as replicated state")
+@Suite("Expiry as replicated state", .realTime)
 struct ExpiryStateTests {
   private static let namespace = Bytes("default".utf8)
 
@@ -87,7 +88,7 @@ struct ExpiryStateTests {
 
   @Test("the clock and the runner of backups may outlive their replica")
   func withoutReplica() async throws {
-    let port = try HeldPort()
+    let port = try ReservedPort()
     var replica: KeyValueReplica? = try await Replica.start(KeyValueMachine(), at: port.address)
     weak let released = replica
     let (loop, duties) = try #require(

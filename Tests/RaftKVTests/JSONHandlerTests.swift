@@ -1,6 +1,7 @@
-import Glibc
+import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -12,16 +13,8 @@ private struct SocketClient: ~Copyable {
   private let descriptor: Int32
 
   init(port: UInt16) throws {
-    descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_port = port.bigEndian
-    address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-    let result = withUnsafePointer(to: &address) {
-      $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-      }
-    }
+    descriptor = socket(AF_INET, streamSocketType, 0)
+    let result = sockaddr_in(localPort: port).withPointer { connect(descriptor, $0, $1) }
     try #require(result == 0)
     // A missing response must not hang the test.
     var limit = timeval(tv_sec: 20, tv_usec: 0)
@@ -32,7 +25,7 @@ private struct SocketClient: ~Copyable {
 
   func send(_ text: String) throws {
     let bytes = Bytes(text.utf8)
-    try #require(Glibc.send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count)
+    try #require(Foundation.send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count)
   }
 
   func endOutput() { shutdown(descriptor, Int32(SHUT_WR)) }
@@ -57,22 +50,23 @@ private struct SocketClient: ~Copyable {
 
 /// Runs a cluster of one that serves JSON clients.
 private func withNode(
-  port: UInt16, options: JSONProtocolOptions = JSONProtocolOptions(), _ body: () throws -> Void
+  options: JSONProtocolOptions = JSONProtocolOptions(), _ body: (_ port: UInt16) throws -> Void
 ) async throws {
+  let port = try ReservedPort.lasting().number
   let replica = try await Replica.start(
     TestMachine(), at: "127.0.0.1:\(port)",
     clients: try ClientPort(options).accept)
-  let result = Result { try body() }
+  let result = Result { try body(port) }
   await replica.stop()
   try result.get()
 }
 
-@Suite("JSON clients of a running replica", .serialized)
+@Suite("JSON clients of a running replica", .realTime, .serialized)
 struct JSONHandlerTests {
   @Test("the documented client: one connection per request, one recv of 1,024 bytes")
   func documentedClient() async throws {
     let value = String(repeating: "x", count: 900)
-    try await withNode(port: 23_411) {
+    try await withNode { port in
       for (request, answer) in [
         (
           #"{"type":"put","key":"k","value":"\#(value)","namespace":"default"}"#,
@@ -87,9 +81,9 @@ struct JSONHandlerTests {
           #"{"type":"delete","data":true}"#
         ),
         (#"{"type":"peers"}"#, #"{"type":"peers","peers":[],"roles":[],"reachable":[]}"#),
-        (#"{"type":"ping"}"#, #"{"type":"ping","is_alive":true,"addr":"127.0.0.1:23411"}"#),
+        (#"{"type":"ping"}"#, #"{"type":"ping","is_alive":true,"addr":"127.0.0.1:\#(port)"}"#),
       ] {
-        let client = try SocketClient(port: 23_411)
+        let client = try SocketClient(port: port)
         try client.send(request)
         #expect(try client.receive() == answer + "\n")
         #expect(try client.receive() == "", "the node closes")
@@ -99,12 +93,12 @@ struct JSONHandlerTests {
 
   @Test("white space before the first request has no meaning, however it arrives")
   func whiteSpace() async throws {
-    try await withNode(port: 23_416) {
+    try await withNode { port in
       for (spaces, request, answer) in [
-        (" \r\n\t", "\n{\"type\":\"ping\"}", #"{"type":"ping","is_alive":true,"addr":"127.0.0.1:23416"}"#),
+        (" \r\n\t", "\n{\"type\":\"ping\"}", #"{"type":"ping","is_alive":true,"addr":"127.0.0.1:\#(port)"}"#),
         ("\n", "PING\r\n", "+PONG\r"), ("\r\n", "GET /livez HTTP/1.0\r\n\r\n", "HTTP/1.1 200 OK\r"),
       ] {
-        let client = try SocketClient(port: 23_416)
+        let client = try SocketClient(port: port)
         try client.send(spaces)
         usleep(1_000)
         try client.send(request)
@@ -113,10 +107,10 @@ struct JSONHandlerTests {
     }
   }
 
-  @Test("a connection that stays open: 2,000 pipelined requests, one response line each, in order")
-  func pipelinedLongTest() async throws {
-    try await withNode(port: 23_412) {
-      let client = try SocketClient(port: 23_412)
+  @Test("a connection that stays open: 2,000 pipelined requests, one response line each, in order", .long)
+  func pipelined() async throws {
+    try await withNode { port in
+      let client = try SocketClient(port: port)
       var requests = ""
       var answers = ""
       for number in 0..<1_000 {
@@ -133,9 +127,9 @@ struct JSONHandlerTests {
 
   @Test("a megabyte can be written and read, and an idle connection stays open")
   func largeValue() async throws {
-    try await withNode(port: 23_413) {
+    try await withNode { port in
       let value = "\"" + String(repeating: "é", count: 500_000) + "\""
-      let client = try SocketClient(port: 23_413)
+      let client = try SocketClient(port: port)
       try client.send("{\"type\":\"put\",\"key\":\"k\",\"value\":\(value),\"keep\":true}")
       #expect(try client.receive() == #"{"type":"put","data":true}"# + "\n")
       try client.send(#"{"type":"get","key":"k"}"#)
@@ -149,14 +143,14 @@ struct JSONHandlerTests {
   func badClients() async throws {
     var options = JSONProtocolOptions()
     options.receiveMillisecondsMax = 50
-    try await withNode(port: 23_414, options: options) {
-      let good = try SocketClient(port: 23_414)
-      let endless = try SocketClient(port: 23_414)
+    try await withNode(options: options) { port in
+      let good = try SocketClient(port: port)
+      let endless = try SocketClient(port: port)
       try endless.send(#"{"type":"put","key":"#)
-      let rubbish = try SocketClient(port: 23_414)
+      let rubbish = try SocketClient(port: port)
       try rubbish.send("[1,2]")
       do {
-        let leaving = try SocketClient(port: 23_414)
+        let leaving = try SocketClient(port: port)
         try leaving.send(#"{"type":"put","key":"k","value":1}"#)
       }
       #expect(try rubbish.receiveToEnd().contains(#""code":"not_an_object""#))
@@ -172,9 +166,9 @@ struct JSONHandlerTests {
   func commonLimit() async throws {
     var options = JSONProtocolOptions()
     options.clientBytesMax = 100_000
-    try await withNode(port: 23_415, options: options) {
-      let greedy = try SocketClient(port: 23_415)
-      let modest = try SocketClient(port: 23_415)
+    try await withNode(options: options) { port in
+      let greedy = try SocketClient(port: port)
+      let modest = try SocketClient(port: port)
       let start = #"{"type":"put","key":"k","value":""#
       try modest.send(start + String(repeating: "m", count: 30_000))
       try greedy.send(start + String(repeating: "g", count: 80_000))

@@ -1,8 +1,9 @@
 import RaftNodeSimulation
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Whole nodes in the simulator")
+@Suite("Whole nodes in the simulator", .long)
 struct NodeSimulationTests {
   @Test("a seed repeats exactly, and another one differs")
   func repeating() {

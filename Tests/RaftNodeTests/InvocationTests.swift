@@ -4,6 +4,7 @@ import RaftKV
 import RaftOperator
 import RaftServer
 import RaftStore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -141,12 +142,12 @@ struct OptionValueTests {
   }
 
   @Test(
-    "times out of range are rejected, and the error names the range",
+    "times out of range are rejected, and the error names the range", .long,
     arguments: [
       "0", "0.009", "3600.001", "-1", "1e3", "inf", "nan", "0x1", "1,5", ".", "2h", "1x",
       "99999999999999999999",
     ])
-  func badSecondsLongTest(_ text: String) {
+  func badSeconds(_ text: String) {
     let line = refusal("--ip", "h:1", "--timeout=\(text)") ?? ""
     #expect(line.hasPrefix("raftnode: --timeout is '\(text)'"))
     #expect(line.contains("; it must be 0.01 to 3600 seconds"))
@@ -193,7 +194,7 @@ struct OptionValueTests {
 @Suite("Wrong options")
 struct RefusalTests {
   @Test(
-    "an error is one line that names the option and the help to read",
+    "an error is one line that names the option and the help to read", .long,
     arguments: [
       ([], "--ip is missing"),
       (["--peers", "a:1"], "--ip is missing"),
@@ -230,7 +231,7 @@ struct RefusalTests {
         "--max-clients is 'none'; it must be 1 to 1000000 connections"
       ),
     ])
-  func oneLineLongTest(_ arguments: [String], _ part: String) throws {
+  func oneLine(_ arguments: [String], _ part: String) throws {
     let line = try #require(refusal(arguments))
     #expect(line.hasPrefix("raftnode: "))
     #expect(line.contains(part))

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import RaftProcess
+import RaftTestSupport
 import Testing
 
 @testable import RaftOperator
@@ -21,8 +22,8 @@ struct ManualPageTests {
     }
   }
 
-  @Test("the manual page lists every command, option and exit status")
-  func everythingLongTest() throws {
+  @Test("the manual page lists every command, option and exit status", .long)
+  func everything() throws {
     let page = try Self.page()
     let manual = ManualPage(of: DescribedCommand.self)
     let all = Self.commands(below: manual.root)
@@ -123,9 +124,9 @@ struct ManualPageTests {
   }
 
   @Test(
-    "every shell completes the commands, and a node's options even without `run`",
+    "every shell completes the commands, and a node's options even without `run`", .long,
     arguments: ["bash", "zsh", "fish"])
-  func completionsLongTest(_ name: String) throws {
+  func completions(_ name: String) throws {
     let shell = try #require(CompletionShell(rawValue: name))
     let script = DescribedCommand.completionScript(for: shell)
     let words = ["status", "member", "replace", "scan", "peers", "log-level", "volume", "watch", "critical"]
@@ -149,8 +150,8 @@ struct ManualPageTests {
     #expect(try Self.complaints(of: "/bin/bash", ["-c", question]).contains("--peers"))
   }
 
-  @Test("the help describes all commands, and each command's help lists its exit statuses")
-  func helpLongTest() throws {
+  @Test("the help describes all commands, and each command's help lists its exit statuses", .long)
+  func help() throws {
     let help = try #require(printed(["--help"]))
     for command in DescribedCommand.operatorCommands {
       #expect(help.contains("  \(command._commandName) "))
@@ -163,7 +164,7 @@ struct ManualPageTests {
   }
 
   @Test(
-    "an invalid command line causes a one-line error with the allowed values",
+    "an invalid command line causes a one-line error with the allowed values", .long,
     arguments: [
       (["stauts"], "there is no command 'stauts'"), (["status", "--patience", "0"], "1 to 86400"),
       (["status", "--patience", "x"], "--patience"), (["status", "--watch", "0"], "1 to 3600"),
@@ -175,7 +176,7 @@ struct ManualPageTests {
       (["recover", "--volume", "v", "--json", "--force-new-cluster"], "--yes"),
       (["--generate-completion-script", "tcsh"], "bash, zsh or fish"),
     ] as [([String], String)])
-  func refusalsLongTest(_ arguments: [String], _ words: String) throws {
+  func refusals(_ arguments: [String], _ words: String) throws {
     let line = try #require(refusal(arguments))
     #expect(line.hasPrefix("raftnode: ") && line.contains(words) && !line.contains("\n"), "\(line)")
   }

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftOperator
@@ -15,7 +16,7 @@ private final class Stranger: @unchecked Sendable {
 
   /// - Parameter answer: Handles a connection on which data has arrived. The connection is closed afterwards.
   init(_ answer: @escaping @Sendable (Int32) -> Void) throws {
-    let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+    let listener = socket(AF_INET, streamSocketType, 0)
     var place = sockaddr_in()
     place.sin_family = sa_family_t(AF_INET)
     place.sin_addr = in_addr(s_addr: UInt32(0x7F00_0001).bigEndian)

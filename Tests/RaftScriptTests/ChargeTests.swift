@@ -1,5 +1,6 @@
 import RaftCore
 import RaftScript
+import RaftTestSupport
 import Testing
 
 /// A script with its result and charges in the first edition, as recorded from an interpreter that walks the tree.
@@ -129,8 +130,9 @@ struct ChargeTests {
 @Suite("The registers of running functions")
 struct RegisterTests {
   // With all registers of each call in the stack, the deepest call would need 600 MiB.
-  @Test("a recursion holds only the registers that it has paid for", arguments: ["f(n - 1)", "o[n - 1]"])
-  func unusedRegistersLongTest(_ call: String) throws {
+  @Test(
+    "a recursion holds only the registers that it has paid for", .long, arguments: ["f(n - 1)", "o[n - 1]"])
+  func unusedRegisters(_ call: String) throws {
     let script = """
       local o = {}
       local function f(n)

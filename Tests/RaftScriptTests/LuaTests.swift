@@ -1,5 +1,6 @@
 import RaftCore
 import RaftScript
+import RaftTestSupport
 import Testing
 
 private let library = LuaLibrary()
@@ -220,8 +221,8 @@ struct ScriptBudgetTests {
     #expect(result(of: "return tostring((\(expression)))") != "exhausted")
   }
 
-  @Test("a script that declares many names, or nests functions deeply, is rejected quickly")
-  func manyNamesLongTest() {
+  @Test("a script that declares many names, or nests functions deeply, is rejected quickly", .long)
+  func manyNames() {
     let names = (0..<30_000).map { "a\($0)" }.joined(separator: ",")
     let uses = String(repeating: "x=a1 ", count: 30_000)
     #expect(result(of: "for \(names) in x do \(uses) end").hasPrefix("syntax: "))

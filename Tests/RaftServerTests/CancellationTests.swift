@@ -1,13 +1,14 @@
 import Dispatch
 import RaftServer
+import RaftTestSupport
 import RaftTransport
 import Testing
 
-@Suite("Cancelled calls", .timeLimit(.minutes(1)))
+@Suite("Cancelled calls", .realTime, .timeLimit(.minutes(1)))
 struct CancellationTests {
   /// Options under which a call that ignored its cancellation would outlast the test.
   private var patient: ReplicaOptions {
-    var options = ReplicaOptions()
+    var options = ReplicaOptions.steady
     (options.requestTimeout, options.transferTimeout) = (.seconds(3_600), .seconds(3_600))
     return options
   }
@@ -25,7 +26,7 @@ struct CancellationTests {
 
   @Test("without a majority, each call ends, and a write that never left the node never runs")
   func withoutMajority() async throws {
-    let replicas = try await Ledger.cluster(of: 3, base: 27_100, options: patient)
+    let replicas = try await Ledger.cluster(of: 3, options: patient)
     let last = replicas[0]
     let session = try await last.openSession()
     for replica in replicas.dropFirst() { await replica.stop(timeout: .milliseconds(100)) }
@@ -60,7 +61,7 @@ struct CancellationTests {
   func sentWrite() async throws {
     var options = patient
     options.electionTimeout = .seconds(2)
-    let replicas = try await Ledger.cluster(of: 2, base: 27_110, options: options)
+    let replicas = try await Ledger.cluster(of: 2, options: options)
     let leader = try #require(replicas.first { $0.isLeader })
     try await leader.propose(.add("a"))
     let stored = leader.currentStatus.lastIndex
@@ -79,7 +80,7 @@ struct CancellationTests {
 
   @Test("a call ends even while the replica's thread is busy")
   func busyLoop() async throws {
-    let replica = try await Ledger.cluster(of: 1, base: 27_120, options: patient)[0]
+    let replica = try await Ledger.cluster(of: 1, options: patient)[0]
     let release = DispatchSemaphore(value: 0)
     replica.loop.async { release.wait() }
     #expect(

@@ -1,12 +1,13 @@
 import Foundation
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Synchronization
 import Testing
 
 @testable import RaftServer
 
-@Suite("Clusters and folders of Codable machines", .timeLimit(.minutes(1)))
+@Suite("Clusters and folders of Codable machines", .realTime, .timeLimit(.minutes(1)))
 struct CodableClusterTests {
   /// A machine that takes the commands of ``Ledger``, and decodes from any fields.
   struct Motto: CodableStateMachine {
@@ -34,12 +35,9 @@ struct CodableClusterTests {
         if Self.calls.add(1, ordering: .relaxed).newValue == 1 { wasFirst = true }
       }
     }
-    let addresses = (27_840...27_842).map { "127.0.0.1:\($0)" }
-    var replicas: [CodableReplica<Drifting>] = []
-    for address in addresses {
-      replicas.append(try await Replica.start(Drifting(), at: address, peers: addresses))
+    let replicas = try await startCluster(of: 3) {
+      try await Replica.start(Drifting(), at: $0, peers: $1, options: .steady)
     }
-    for replica in replicas { try await replica.ready() }
     try await replicas[0].propose(1)
     // If the leader changes just now, the next one starts a check by itself.
     for replica in replicas { _ = try? await replica.checkStates() }
@@ -98,7 +96,7 @@ struct CodableClusterTests {
     }
     var options = ReplicaOptions()
     options.servesOperators = true
-    let replica = try await Replica.start(Spoiled(), at: "127.0.0.1:27843", options: options)
+    let replica = try await Replica.start(Spoiled(), at: reservedAddress(), options: options)
     try await replica.ready()
     try await replica.propose(1)
     try await replica.checkStates()
@@ -113,7 +111,7 @@ struct CodableClusterTests {
   func folder() async throws {
     let path = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
     defer { try? FileManager.default.removeItem(atPath: path) }
-    let address = "127.0.0.1:27844"
+    let address = try reservedAddress()
     let first = try await Replica.start(Ledger(), at: address, store: .folder(path))
     try await first.ready()
     try await first.propose(.add("a"))
@@ -133,7 +131,7 @@ struct CodableClusterTests {
   @Test(
     "another machine neither founds nor joins a cluster, but a renamed one does", arguments: [true, false])
   func peers(isFounding: Bool) async throws {
-    let addresses = (isFounding ? [27_845, 27_846] : [27_847, 27_848]).map { "127.0.0.1:\($0)" }
+    let addresses = try reservedAddresses(2)
     let first = try await Replica.start(Ledger(), at: addresses[0], peers: isFounding ? addresses : [])
     let other = try await Replica.start(Motto(), at: addresses[1], peers: addresses)
     let refusal = await other.events.first { if case .refused = $0 { true } else { false } }

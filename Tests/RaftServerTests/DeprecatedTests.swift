@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 /// A machine as it was written for version 0.2.
@@ -18,11 +19,11 @@ private struct FormerMachine: StateMachine {
   }
 }
 
-@Suite("Programs for version 0.2")
+@Suite("Programs for version 0.2", .realTime)
 struct DeprecatedTests {
   @Test("a machine is told the position of each command and of each read, and where it resumes")
   func machine() async throws {
-    let replica = try await Replica.start(FormerMachine(), at: "127.0.0.1:27071")
+    let replica = try await Replica.start(FormerMachine(), at: reservedAddress())
     try await replica.ready()
     let (first, second) = (try await replica.propose(1), try await replica.propose(2))
     #expect(first < second)

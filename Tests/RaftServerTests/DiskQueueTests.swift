@@ -1,11 +1,12 @@
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
 @testable import RaftServer
 
-@Suite("The queues of the store's tasks", .timeLimit(.minutes(1)))
+@Suite("The queues of the store's tasks", .realTime, .timeLimit(.minutes(1)))
 struct DiskQueueTests {
   @Test(
     "closing waits for a snapshot that is on its way from queue to queue, because its draft holds the folder")

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -60,8 +61,8 @@ struct DriverLimitTests {
     #expect(network.drivers[0].core.reads.ask(now: Ticks(network.now + 1_000)) == nil)
   }
 
-  @Test("large commands are compacted by size, whatever their number")
-  func logIsBoundedByBytesLongTest() throws {
+  @Test("large commands are compacted by size, whatever their number", .long)
+  func logIsBoundedByBytes() throws {
     var options = ReplicaOptions()
     options.retainedBytesMax = 10_000
     var network = try DriverNetwork(3, options: options)

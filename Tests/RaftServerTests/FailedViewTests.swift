@@ -1,9 +1,10 @@
 import RaftCore
 import RaftServer
 import RaftStore
+import RaftTestSupport
 import Testing
 
-@Suite("A long read whose frozen view fails")
+@Suite("A long read whose frozen view fails", .realTime)
 struct FailedViewTests {
   private static let damagedKey = Bytes("damaged".utf8)
 
@@ -73,7 +74,7 @@ struct FailedViewTests {
     let store = ReplicaStore.custom(.durable) {
       DurableStore(consensus: MemoryBackend(), data: MemoryBackend(), states: Home())
     }
-    let replica = try await Replica.start(Lookup(), at: "127.0.0.1:27033", store: store)
+    let replica = try await Replica.start(Lookup(), at: reservedAddress(), store: store)
     let events = replica.events()
     try await replica.ready()
     #expect(try await replica.read(Bytes("absent".utf8)) == false)

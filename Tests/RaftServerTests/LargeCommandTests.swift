@@ -1,6 +1,7 @@
 import Dispatch
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -49,7 +50,7 @@ private func whenApplied(
   }
 }
 
-@Suite("Commands that are larger than an entry")
+@Suite("Commands that are larger than an entry", .realTime)
 struct LargeCommandTests {
   private func cluster(_ options: ReplicaOptions = DriverNetwork.tinyParts) throws -> (
     DriverNetwork, Int, Int
@@ -271,11 +272,11 @@ struct LargeCommandTests {
 
   @Test("real replicas that lose their leader in the middle run the command once")
   func realReplicas() async throws {
-    var options = ReplicaOptions()
+    var options = ReplicaOptions.steady
     (options.commandBytesMax, options.largeCommandBytesMax) = (1_000, 1 << 20)
     // The leader stops without handing over.
     options.handoverMilliseconds = 1
-    let cluster = try await LocalCluster(3, base: 27_400, options: options)
+    let cluster = try await LocalCluster(3, options: options)
     let leader = try await cluster.leader()
     let others = [cluster.replicas[(leader + 1) % 3], cluster.replicas[(leader + 2) % 3]]
     _ = try await others[0].propose(Register.Add(0), within: 60_000)

@@ -18,22 +18,11 @@ struct Ledger: CodableStateMachine {
     return words.count
   }
 
-  /// Starts replicas at consecutive ports, and waits until they are ready.
-  static func cluster(of count: Int, base: Int, options: ReplicaOptions = .init()) async throws
-    -> [CodableReplica<Ledger>]
-  {
-    let addresses = (0..<count).map { "127.0.0.1:\(base + $0)" }
-    var replicas: [CodableReplica<Ledger>] = []
-    for address in addresses {
-      replicas.append(try await Replica.start(Ledger(), at: address, peers: addresses, options: options))
+  static func cluster(of count: Int, options: ReplicaOptions = .steady) async throws -> [CodableReplica<
+    Ledger
+  >] {
+    try await startCluster(of: count) {
+      try await Replica.start(Ledger(), at: $0, peers: $1, options: options)
     }
-    for replica in replicas { try await replica.ready() }
-    return replicas
   }
-}
-
-/// Waits until a replica's status meets a condition. It checks again after each event.
-func awaitStatus<Machine>(of replica: Replica<Machine>, _ isMet: (NodeStatus) -> Bool) async {
-  var events = replica.events().makeAsyncIterator()
-  while !isMet(await replica.status()), await events.next() != nil {}
 }

@@ -1,10 +1,11 @@
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import RaftTransport
 import Testing
 
-@Suite("Upgrading an embedder's machine", .timeLimit(.minutes(1)))
+@Suite("Upgrading an embedder's machine", .realTime, .timeLimit(.minutes(1)))
 struct MachineVersionTests {
   /// The next version of ``Ledger``, with another command and another field.
   struct NewLedger: CodableStateMachine {
@@ -29,12 +30,15 @@ struct MachineVersionTests {
   }
 
   private let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
+  private let ports: [ReservedPort]
+
+  init() throws { ports = try (0..<4).map { _ in try ReservedPort() } }
 
   private func start<State: CodableStateMachine>(
-    _ state: State, _ position: Int, of count: Int, base: Int, holding: Int? = nil
+    _ state: State, _ position: Int, of count: Int, holding: Int? = nil
   ) async throws -> CodableReplica<State> {
-    let addresses = (0..<count).map { "127.0.0.1:\(base + $0)" }
-    var options = ReplicaOptions()
+    let addresses = ports.prefix(count).map(\.address)
+    var options = ReplicaOptions.steady
     (options.heldMachineVersion, options.snapshotEntries, options.retainedEntries) = (holding, 2, 0)
     return try await Replica.start(
       state, at: addresses[position], peers: addresses, store: .folder("\(folder)/\(position)"),
@@ -53,7 +57,7 @@ struct MachineVersionTests {
   func nodeByNode() async throws {
     defer { try? FileManager.default.removeItem(atPath: folder) }
     var old: [CodableReplica<Ledger>] = []
-    for position in 0..<3 { old.append(try await start(Ledger(), position, of: 3, base: 27_200)) }
+    for position in 0..<3 { old.append(try await start(Ledger(), position, of: 3)) }
     for replica in old { try await replica.ready() }
     for word in ["a", "b", "c"] { try await old[0].propose(.add(word)) }
     var new: [CodableReplica<NewLedger>] = []
@@ -65,7 +69,7 @@ struct MachineVersionTests {
       }
       #expect(try await old[position].read { $0.words } == ["a", "b", "c"])
       await old[position].stop()
-      new.append(try await start(NewLedger(), position, of: 3, base: 27_200))
+      new.append(try await start(NewLedger(), position, of: 3))
       try await new[position].ready()
       #expect(try await new[position].read { $0.reversedAtVersion } == -1)
     }
@@ -77,12 +81,12 @@ struct MachineVersionTests {
     await new[2].stop()
     // The version is in the log, so a member that is down holds nothing back.
     try await new[0].propose(.reverse)
-    let downgraded = try await start(Ledger(), 2, of: 3, base: 27_200)
+    let downgraded = try await start(Ledger(), 2, of: 3)
     var reasons: [String] = []
     for await case .tooOld(let reason) in downgraded.events { reasons.append(reason) }
     #expect(reasons.first?.contains("state machine is at version 2, and this program runs version 1") == true)
 
-    let stranger = try await start(Ledger(), 3, of: 4, base: 27_200)
+    let stranger = try await start(Ledger(), 3, of: 4)
     let refusal = await stranger.events.first { if case .joinRefused = $0 { true } else { false } }
     #expect(refusal?.description.contains("runs version 1 of the state machine") == true)
     await stranger.stop()
@@ -92,12 +96,12 @@ struct MachineVersionTests {
   @Test("while the version is held, the old code can return")
   func held() async throws {
     defer { try? FileManager.default.removeItem(atPath: folder) }
-    let new = try await start(NewLedger(), 0, of: 1, base: 27_210, holding: 1)
+    let new = try await start(NewLedger(), 0, of: 1, holding: 1)
     try await new.ready()
     for word in ["a", "b", "c"] { try await new.propose(.add(word)) }
     await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) { try await new.propose(.reverse) }
     await new.stop()
-    let old = try await start(Ledger(), 0, of: 1, base: 27_210)
+    let old = try await start(Ledger(), 0, of: 1)
     try await old.ready()
     #expect(try await old.read { $0.words } == ["a", "b", "c"])
     await old.stop()
@@ -106,7 +110,7 @@ struct MachineVersionTests {
   @Test("a new cluster starts at its code's version, and a session repeats an outcome of Void")
   func newCluster() async throws {
     defer { try? FileManager.default.removeItem(atPath: folder) }
-    let replica = try await start(NewLedger(), 0, of: 1, base: 27_220)
+    let replica = try await start(NewLedger(), 0, of: 1)
     try await replica.ready()
     try await replica.openSession().propose(.reverse)
     #expect(try await replica.read { $0.reversedAtVersion } == 2)
@@ -133,7 +137,7 @@ struct MachineVersionTests {
       func encode(to encoder: any Encoder) throws { throw CancellationError() }
     }
     defer { try? FileManager.default.removeItem(atPath: folder) }
-    let replica = try await start(Spoiled(), 0, of: 1, base: 27_230)
+    let replica = try await start(Spoiled(), 0, of: 1)
     try? await replica.ready()
     while (try? await replica.propose(1)) != nil {}
     var reasons: [String] = []

@@ -1,11 +1,12 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
 @testable import RaftServer
 
-@Suite("The file of members")
+@Suite("The file of members", .realTime)
 struct MemberFileTests {
   private let members = ["a:1", "b:1", "c:1"]
 

@@ -1,13 +1,14 @@
 import Dispatch
 import RaftServer
+import RaftTestSupport
 import RaftTransport
 import Testing
 
-@Suite("Observers of a replica, and work on the leader", .timeLimit(.minutes(1)))
+@Suite("Observers of a replica, and work on the leader", .realTime, .timeLimit(.minutes(1)))
 struct ObserverTests {
   @Test("every observer sees every command of any node, and one that leaves disturbs no other")
   func changes() async throws {
-    let replicas = try await Ledger.cluster(of: 3, base: 27_130)
+    let replicas = try await Ledger.cluster(of: 3)
     let streams = [replicas[0].changes(), replicas[0].changes(), replicas[2].changes()]
     let leaving = Task { [stream = replicas[0].changes()] in for try await _ in stream {} }
     leaving.cancel()
@@ -28,7 +29,7 @@ struct ObserverTests {
 
   @Test("an observer that falls behind gets what it holds, then an error, and can start over without a gap")
   func fallingBehind() async throws {
-    let replica = try await Ledger.cluster(of: 1, base: 27_140)[0]
+    let replica = try await Ledger.cluster(of: 1)[0]
     var slow = replica.changes(buffering: 2).makeAsyncIterator()
     for word in ["a", "b", "c"] { try await replica.propose(.add(word)) }
     #expect(try await slow.next()?.outcome == 1)
@@ -44,15 +45,15 @@ struct ObserverTests {
 
   @Test("a snapshot ends a sequence of changes instead of leaving a gap")
   func snapshot() async throws {
-    var options = ReplicaOptions()
+    var options = ReplicaOptions.steady
     options.retainedEntries = 0
-    let first = try await Ledger.cluster(of: 1, base: 27_150, options: options)[0]
+    let first = try await Ledger.cluster(of: 1, options: options)[0]
     for _ in 0..<300 { try await first.propose(.add("a")) }
     // The snapshot must not arrive before there is an observer.
     let isObserved = DispatchSemaphore(value: 0)
     first.loop.async { isObserved.wait() }
     let second = try await Replica.start(
-      Ledger(), at: "127.0.0.1:27151", peers: [first.address], options: options)
+      Ledger(), at: reservedAddress(), peers: [first.address], options: options)
     var changes = second.changes().makeAsyncIterator()
     isObserved.signal()
     await #expect(throws: ChangesMissed.snapshot) { try await changes.next() }
@@ -65,10 +66,7 @@ struct ObserverTests {
 
   @Test("work moves with the leadership, is cancelled behind it, and its tokens rise")
   func whileLeader() async throws {
-    // Only the test may end a term, even on a busy machine.
-    var options = ReplicaOptions()
-    options.electionMilliseconds = 1_000
-    let replicas = try await Ledger.cluster(of: 3, base: 27_160, options: options)
+    let replicas = try await Ledger.cluster(of: 3)
     let (starts, started) = AsyncStream.makeStream(of: (position: Int, token: UInt64).self)
     let (ends, ended) = AsyncStream.makeStream(of: UInt64.self)
     let workers = replicas.enumerated().map { position, replica in
@@ -99,7 +97,7 @@ struct ObserverTests {
   @Test("the error of work that still leads reaches the caller")
   func failingWork() async throws {
     struct Broken: Error {}
-    let replica = try await Ledger.cluster(of: 1, base: 27_170)[0]
+    let replica = try await Ledger.cluster(of: 1)[0]
     await #expect(throws: Broken.self) { try await replica.whileLeader { _ in throw Broken() }.work() }
     await replica.stop()
   }

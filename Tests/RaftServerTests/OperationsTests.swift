@@ -2,6 +2,7 @@ import Foundation
 import RaftCore
 import RaftJSON
 import RaftStore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -34,7 +35,7 @@ extension Tally: StoredStateMachine where Kind == MachineState {
   func frozen(in view: MachineStateView) -> Self { Self(count: count) }
 }
 
-@Suite("Operating a program's own machine", .timeLimit(.minutes(5)))
+@Suite("Operating a program's own machine", .realTime, .timeLimit(.minutes(5)))
 final class OperationsTests: Sendable {
   private let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
   private var schedule: BackupState.Schedule { .init(place: "file://\(folder)", seconds: 3_600, keep: 3) }
@@ -92,14 +93,14 @@ final class OperationsTests: Sendable {
   }
 
   @Test("a machine that starts from snapshots is backed up and restored")
-  func snapshots() async throws { try await backUpAndRestore(Tally<Void>(), at: "127.0.0.1:27871") }
+  func snapshots() async throws { try await backUpAndRestore(Tally<Void>(), at: reservedAddress()) }
 
   @Test("a machine that stores its state is backed up and restored")
-  func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: "127.0.0.1:27872") }
+  func stored() async throws { try await backUpAndRestore(Tally<MachineState>(), at: reservedAddress()) }
 
   @Test("a machine that stores its state replays the stored log")
   func replay() async throws {
-    let (machine, address) = (Tally<MachineState>(), "127.0.0.1:27943")
+    let (machine, address) = (Tally<MachineState>(), try reservedAddress())
     var (replica, schedule) = (try await start(machine, at: address, in: "old"), self.schedule)
     schedule.logSeconds = 1
     try await replica.scheduleBackups(schedule)
@@ -122,7 +123,7 @@ final class OperationsTests: Sendable {
 
   @Test("a cluster at level 6 refuses a schedule, and the chunks of its held snapshot can be restored")
   func heldLevel() async throws {
-    let (machine, address) = (Tally<Void>(), "127.0.0.1:27873")
+    let (machine, address) = (Tally<Void>(), try reservedAddress())
     let replica = try await start(machine, at: address, heldLevel: 6)
     await #expect(throws: ReplicaError.notExecuted(.notSupportedYet)) {
       try await replica.scheduleBackups(self.schedule)
@@ -150,7 +151,7 @@ final class OperationsTests: Sendable {
 
   @Test("each request needs its rights, and a wrong one gets its reason")
   func requests() async throws {
-    let replica = try await start(Tally<Void>(), at: "127.0.0.1:27874")
+    let replica = try await start(Tally<Void>(), at: reservedAddress())
     let cases: [(fields: String, needs: OperatorRights, reply: String)] = [
       (#""status""#, .watching, #""role":"leader""#), (#""backup""#, .watching, #""to":null"#),
       (#""backup","action":"now""#, .managing, "there is no schedule"),

@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -58,15 +59,10 @@ struct Register: StateMachine {
 final class LocalCluster: Sendable {
   let replicas: [Replica<Register>]
 
-  init(_ count: Int, base: UInt16, options: ReplicaOptions = ReplicaOptions()) async throws {
-    let addresses = (0..<count).map { "127.0.0.1:\(base + UInt16($0))" }
-    var replicas: [Replica<Register>] = []
-    for address in addresses {
-      replicas.append(
-        try await Replica.start(
-          Register(), at: address, peers: addresses.filter { $0 != address }, options: options))
+  init(_ count: Int, options: ReplicaOptions = .steady) async throws {
+    replicas = try await startCluster(of: count) { address, all in
+      try await Replica.start(Register(), at: address, peers: all.filter { $0 != address }, options: options)
     }
-    self.replicas = replicas
   }
 
   func stop() async {
@@ -93,12 +89,11 @@ final class LocalCluster: Sendable {
   struct NoLeader: Error {}
 }
 
-@Suite("Replicas on real sockets", .serialized)
+@Suite("Replicas on real sockets", .realTime, .timeLimit(.minutes(2)))
 struct ReplicaClusterTests {
   @Test("a cluster of one responds immediately")
   func clusterOfOne() async throws {
-    let cluster = try await LocalCluster(1, base: 27_010)
-    _ = try await cluster.leader()
+    let cluster = try await LocalCluster(1)
     #expect(try await cluster.replicas[0].propose(Register.Add(2)) == 2)
     #expect(try await cluster.replicas[0].read(()).value == 2)
     let metrics = await cluster.replicas[0].metrics()
@@ -115,14 +110,15 @@ struct ReplicaClusterTests {
   func readiness() async throws {
     let folder = FileManager.default.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
     defer { try? FileManager.default.removeItem(at: folder) }
+    let address = try reservedAddress()
     for count in 1...2 {
       let replica = try await Replica.start(
-        Register(), at: "127.0.0.1:27015", store: .folder(folder.path))
+        Register(), at: address, store: .folder(folder.path))
       try await replica.ready()
       #expect(try await replica.propose(Register.Add(1)) == count)
       await replica.stop()
     }
-    let alone = try await Replica.start(Register(), at: "127.0.0.1:27016", peers: ["127.0.0.1:27017"])
+    let alone = try await Replica.start(Register(), at: reservedAddress(), peers: [reservedAddress()])
     let waiting = Task { try await alone.ready() }
     await alone.stop()
     await #expect(throws: ReplicaError.notExecuted(.stopping)) { try await waiting.value }
@@ -130,8 +126,7 @@ struct ReplicaClusterTests {
 
   @Test("every replica accepts writes and linearizable reads")
   func everyReplicaAnswers() async throws {
-    let cluster = try await LocalCluster(3, base: 27_020)
-    _ = try await cluster.leader()
+    let cluster = try await LocalCluster(3)
     var expected = 0
     for round in 1...30 {
       expected += round
@@ -147,7 +142,7 @@ struct ReplicaClusterTests {
     // No election happens during the test.
     options.raft.electionTimeoutTicksMin = 6_000
     options.raft.electionTimeoutTicksMax = 12_000
-    let addresses = ["127.0.0.1:27025", "127.0.0.1:27026"]
+    let addresses = try reservedAddresses(2).sorted()
     func start(_ position: Int) async throws -> Replica<Register> {
       try await Replica.start(Register(), at: addresses[position], peers: addresses, options: options)
     }
@@ -184,7 +179,7 @@ struct ReplicaClusterTests {
 
   @Test("time in the log never goes back, whichever replica leads")
   func timeIsMonotone() async throws {
-    let cluster = try await LocalCluster(3, base: 27_030)
+    let cluster = try await LocalCluster(3)
     let leader = try await cluster.leader()
     for _ in 0..<20 { _ = try await cluster.replicas[0].propose(Register.Add(1)) }
     await cluster.replicas[leader].stop()
@@ -199,7 +194,7 @@ struct ReplicaClusterTests {
 
   @Test("a leader that shuts down transfers leadership, and no acknowledged write is lost")
   func leaderHandsOver() async throws {
-    let cluster = try await LocalCluster(3, base: 27_040)
+    let cluster = try await LocalCluster(3)
     let leader = try await cluster.leader()
     #expect(try await cluster.replicas[leader].propose(Register.Add(7)) == 7)
     await cluster.replicas[leader].stop()
@@ -213,7 +208,7 @@ struct ReplicaClusterTests {
 
   @Test("without a majority, writes are not acknowledged, and reads fail")
   func noMajorityNoAnswer() async throws {
-    let cluster = try await LocalCluster(3, base: 27_050)
+    let cluster = try await LocalCluster(3)
     let leader = try await cluster.leader()
     let rest = [0, 1, 2].filter { $0 != leader }
     await cluster.replicas[rest[0]].stop()
@@ -228,8 +223,7 @@ struct ReplicaClusterTests {
 
   @Test("many concurrent commands through every replica run exactly once each")
   func concurrentCommands() async throws {
-    let cluster = try await LocalCluster(3, base: 27_060)
-    _ = try await cluster.leader()
+    let cluster = try await LocalCluster(3)
     try await withThrowingTaskGroup(of: Void.self) { group in
       for worker in 0..<30 {
         group.addTask {
@@ -244,7 +238,7 @@ struct ReplicaClusterTests {
 
   @Test("a session runs each command once, and a closed session runs none")
   func sessions() async throws {
-    let cluster = try await LocalCluster(3, base: 27_070)
+    let cluster = try await LocalCluster(3)
     let leader = try await cluster.leader()
     let session = try await cluster.replicas[(leader + 1) % 3].openSession()
     for value in 1...10 { #expect(try await session.propose(Register.Add(1)) == value) }
@@ -261,13 +255,13 @@ struct ReplicaClusterTests {
     await #expect(throws: EndpointError.self) { try await Replica.start(Register(), at: "nowhere") }
     let many = (1...64).map { "127.0.0.1:\(30_000 + $0)" }
     await #expect(throws: ReplicaOptionsError.self) {
-      try await Replica.start(Register(), at: "127.0.0.1:27090", peers: many)
+      try await Replica.start(Register(), at: reservedAddress(), peers: many)
     }
     var options = ReplicaOptions()
     options.tickMilliseconds = 0
     options.raft.heartbeatTicks = 100
     await #expect(throws: ReplicaOptionsError.self) {
-      try await Replica.start(Register(), at: "127.0.0.1:27090", options: options)
+      try await Replica.start(Register(), at: reservedAddress(), options: options)
     }
   }
 }

@@ -2,6 +2,7 @@ import Dispatch
 import RaftCore
 import RaftServer
 import RaftStore
+import RaftTestSupport
 import RaftTransport
 import Synchronization
 import Testing
@@ -56,10 +57,10 @@ private struct Gated<Kind>: StateMachine {
     value = try reader.read()
   }
 
-  static func cluster(of count: Int, base: Int, options: ReplicaOptions = .init()) async throws
+  static func cluster(of count: Int, options: ReplicaOptions = .steady) async throws
     -> [(replica: Replica<Self>, gate: Gate)]
   {
-    let addresses = (0..<count).map { "127.0.0.1:\(base + $0)" }
+    let addresses = try reservedAddresses(count)
     var nodes: [(replica: Replica<Self>, gate: Gate)] = []
     for address in addresses {
       let machine = Self()
@@ -107,11 +108,11 @@ extension Replica<GatedSum> {
   }
 }
 
-@Suite("Replicas whose state machine is slow", .timeLimit(.minutes(1)))
+@Suite("Replicas whose state machine is slow", .realTime, .timeLimit(.minutes(1)))
 struct SlowMachineTests {
   @Test("during a command, the node reports, keeps deadlines and stores entries; observers miss nothing")
   func slowCommand() async throws {
-    let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_410)[0]
+    let (replica, gate) = try await GatedSum.cluster(of: 1)[0]
     var changes = replica.changes().makeAsyncIterator()
     async let slow = replica.propose(0)
     await gate.awaitArrival()
@@ -141,7 +142,7 @@ struct SlowMachineTests {
   func stop() async throws {
     var options = ReplicaOptions()
     options.handoverMilliseconds = 20
-    let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_411, options: options)[0]
+    let (replica, gate) = try await GatedSum.cluster(of: 1, options: options)[0]
     let slow = Task { try await replica.propose(0) }
     await gate.awaitArrival()
     let hasWaited = Task<Bool, Never> {
@@ -157,7 +158,7 @@ struct SlowMachineTests {
 
   @Test("long reads see the state of their beginning, delay nobody, and take turns")
   func longReads() async throws {
-    let (replica, gate) = try await GatedSum.cluster(of: 1, base: 27_412)[0]
+    let (replica, gate) = try await GatedSum.cluster(of: 1)[0]
     let first = Task { try await replica.read(.long) }
     await gate.awaitArrival()
     #expect(try await replica.propose(1) == 2)
@@ -171,13 +172,13 @@ struct SlowMachineTests {
   }
 }
 
-@Suite("A cluster whose state machines are slow", .timeLimit(.minutes(1)))
-struct SlowMachineLongTests {
+@Suite("A cluster whose state machines are slow", .long, .realTime, .timeLimit(.minutes(1)))
+struct SlowClusterTests {
   @Test("a command or a query of five seconds causes no election and no error", arguments: [true, false])
   func fiveSeconds(isCommand: Bool) async throws {
     var options = ReplicaOptions()
     (options.electionMilliseconds, options.requestMilliseconds) = (1_500, 4_500)
-    let nodes = try await PlainSum.cluster(of: 3, base: isCommand ? 27_420 : 27_430, options: options)
+    let nodes = try await PlainSum.cluster(of: 3, options: options)
     let leader = try #require(nodes.first { $0.replica.isLeader })
     let term = await leader.replica.status().term
     let slow = Task { try await isCommand ? leader.replica.propose(0) : leader.replica.read(.slow) }

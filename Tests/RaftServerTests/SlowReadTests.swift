@@ -1,9 +1,10 @@
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
-@Suite("Reads that take long")
+@Suite("Reads that take long", .realTime)
 struct SlowReadTests {
   /// A number whose reads are slow until it has been written.
   private struct SlowNumber: StateMachine {
@@ -27,7 +28,7 @@ struct SlowReadTests {
 
   @Test("a write doesn't wait for all of them")
   func writeInBetween() async throws {
-    let replica = try await Replica.start(SlowNumber(), at: "127.0.0.1:27019")
+    let replica = try await Replica.start(SlowNumber(), at: reservedAddress())
     try await replica.ready()
     let values = await withTaskGroup(of: Int?.self) { reads in
       for _ in 0..<200 { reads.addTask { try? await replica.read(()) } }

@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftServer
@@ -15,7 +16,7 @@ private struct Digest: CodableStateMachine {
   }
 }
 
-@Suite("The stored log", .timeLimit(.minutes(10)))
+@Suite("The stored log", .realTime, .timeLimit(.minutes(10)))
 struct StoredLogTests {
   private func restore(moments count: Int, at address: String) async throws {
     let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path
@@ -65,10 +66,10 @@ struct StoredLogTests {
   }
 
   @Test("a Codable machine returns to the state that it had")
-  func moments() async throws { try await restore(moments: 2, at: "127.0.0.1:27941") }
+  func moments() async throws { try await restore(moments: 2, at: reservedAddress()) }
 
-  @Test("a Codable machine returns to each of a hundred states")
-  func momentsLongTest() async throws { try await restore(moments: 100, at: "127.0.0.1:27942") }
+  @Test("a Codable machine returns to each of a hundred states", .long)
+  func manyMoments() async throws { try await restore(moments: 100, at: reservedAddress()) }
 
   @Test("the last backup before the data shrank by half is kept for a week")
   func kept() throws {

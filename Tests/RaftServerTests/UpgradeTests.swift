@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
@@ -15,8 +16,9 @@ struct UpgradeTests {
   }
 
   @Test(
-    "a new operation is rejected until every node can read it, in any order of upgrades", arguments: orders)
-  func everyOrderLongTest(_ order: [Int]) throws {
+    "a new operation is rejected until every node can read it, in any order of upgrades", .long,
+    arguments: orders)
+  func everyOrder(_ order: [Int]) throws {
     var network = try DriverNetwork(3, options: old())
     _ = try network.elect()
     var sum = 0

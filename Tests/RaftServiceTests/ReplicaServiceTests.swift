@@ -3,10 +3,11 @@ import Foundation
 import Logging
 import MetricsTestKit
 import RaftService
+import RaftTestSupport
 import ServiceLifecycle
 import Testing
 
-@Suite("A replica in a service group", .timeLimit(.minutes(1)))
+@Suite("A replica in a service group", .long, .realTime, .timeLimit(.minutes(1)))
 struct ReplicaServiceTests {
   struct Sum: CodableStateMachine {
     var value = 0.0
@@ -32,11 +33,10 @@ struct ReplicaServiceTests {
 
   private let quiet = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
-  private func cluster(base: Int) async throws -> [CodableReplica<Sum>] {
-    // The tests rely on the first leader, which must outlast a busy machine.
+  private func cluster() async throws -> [CodableReplica<Sum>] {
     var options = ReplicaOptions()
-    options.electionMilliseconds = 1_000
-    let addresses = (0..<3).map { "127.0.0.1:\(base + $0)" }
+    options.electionMilliseconds = steadyElectionMilliseconds
+    let addresses = try reservedAddresses(3)
     var replicas: [CodableReplica<Sum>] = []
     for address in addresses {
       replicas.append(
@@ -48,7 +48,7 @@ struct ReplicaServiceTests {
 
   @Test("a graceful shutdown cancels the worker, and another node leads before this one has stopped")
   func transfer() async throws {
-    let replicas = try await cluster(base: 27_300)
+    let replicas = try await cluster()
     let leader = try #require(replicas.first { $0.isLeader })
     let (tokens, working) = AsyncStream.makeStream(of: UInt64.self)
     let worker = leader.whileLeader { token in
@@ -72,7 +72,7 @@ struct ReplicaServiceTests {
   @Test("a node that waits for its peers shuts down")
   func waiting() async throws {
     let replica = try await Replica.start(
-      Sum(), at: "127.0.0.1:27310", peers: ["127.0.0.1:27311"], logger: quiet)
+      Sum(), at: reservedAddress(), peers: [reservedAddress()], logger: quiet)
     let running = Task {
       try await ServiceGroup(services: [replica, replica.whileLeader { _ in }], logger: quiet).run()
     }
@@ -83,7 +83,7 @@ struct ReplicaServiceTests {
 
   @Test("a replica that is removed fails its group with the cause")
   func removed() async throws {
-    let replicas = try await cluster(base: 27_320)
+    let replicas = try await cluster()
     let leader = try #require(replicas.first { $0.isLeader })
     let other = try #require(replicas.first { $0 !== leader })
     let running = Task {
@@ -101,7 +101,7 @@ struct ReplicaServiceTests {
     let (lines, sink) = AsyncStream.makeStream(of: String.self)
     let metrics = TestMetrics()
     let replica = try await Replica.start(
-      Sum(), at: "127.0.0.1:27330", logger: Logger(label: "test") { _ in Lines(sink: sink) }, metrics: metrics
+      Sum(), at: reservedAddress(), logger: Logger(label: "test") { _ in Lines(sink: sink) }, metrics: metrics
     )
     try await replica.ready()
     for _ in 0..<3 { try await replica.propose(0.5) }

@@ -1,10 +1,11 @@
 import Foundation
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
 /// Swift uses a new seed for the order of its hashed collections in every process. Therefore only runs in
 /// separate processes show that nothing depends on that order.
-@Suite("Determinism")
+@Suite("Determinism", .long)
 struct DeterminismTests {
   @Test("the same seed gives the same trace in two separate processes", arguments: [7, 1_234] as [UInt64])
   func sameTraceInSeparateProcesses(seed: UInt64) async throws {

@@ -1,8 +1,9 @@
 import Foundation
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Diagram pages")
+@Suite("Diagram pages", .long)
 struct DiagramPageTests {
   @Test("an empty recording creates a page that says so", arguments: [[], ["n1"]])
   func empty(nodes: [String]) throws {

@@ -1,7 +1,8 @@
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Runs as diagrams")
+@Suite("Runs as diagrams", .long)
 struct DiagramTests {
   @Test("the page is well-formed, and shows which rule was broken when, and how to reproduce it")
   func page() throws {

@@ -1,7 +1,8 @@
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Runs as text")
+@Suite("Runs as text", .long)
 struct DiagramTraceTests {
   @Test("time, host and event are in columns, followed by the violation and how to reproduce it")
   func columns() {

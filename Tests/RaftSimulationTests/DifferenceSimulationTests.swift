@@ -1,7 +1,8 @@
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Planted differences in a simulation")
+@Suite("Planted differences in a simulation", .long)
 struct DifferenceSimulationTests {
   @Test("checks find them and repairs remove them, while clients get right answers")
   func planted() {
@@ -13,8 +14,8 @@ struct DifferenceSimulationTests {
   }
 }
 
-@Suite("Checks of states in many simulations")
-struct DifferenceSimulationLongTests {
+@Suite("Checks of states in many simulations", .long)
+struct DifferenceSeedTests {
   @Test("planted differences are repaired under every kind of fault")
   func planted() {
     var repaired = 0

@@ -2,13 +2,15 @@ import Foundation
 import RaftCore
 import RaftServer
 import RaftSimulation
+import RaftTestSupport
 import RaftTransport
 import Testing
 
-@Suite("Machines that live in their own files", .serialized)
+@Suite("Machines that live in their own files", .long, .realTime, .serialized)
 final class DurableMachineTests {
   private typealias Counter = Replica<DurableMachine<FileCounter>>
 
+  private let port = Result { try ReservedPort() }
   private let folder = FileManager.default.temporaryDirectory.appending(path: "durable-\(UUID())").path
 
   init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
@@ -60,7 +62,7 @@ final class DurableMachineTests {
 
   private func start(sumMax: Int = .max, store: ReplicaStore? = nil) async throws -> Counter {
     let replica = try await Replica.start(
-      DurableMachine { try FileCounter(in: $0, sumMax: sumMax) }, at: "127.0.0.1:27790",
+      DurableMachine { try FileCounter(in: $0, sumMax: sumMax) }, at: port.get().address,
       store: store ?? .folder(folder))
     try await replica.ready()
     return replica

@@ -1,7 +1,8 @@
 import RaftExplorer
+import RaftTestSupport
 import Testing
 
-@Suite("Every state of a small cluster")
+@Suite("Every state of a small cluster", .long)
 struct ExplorerTests {
   @Test("an election and a proposal among three nodes break no rule in any state")
   func exhausted() throws {
@@ -65,8 +66,8 @@ struct ExplorerTests {
   }
 }
 
-@Suite("Every state of a larger cluster")
-struct ExplorerLongTests {
+@Suite("Every state of a larger cluster", .long)
+struct LargeWorldTests {
   @Test("a read is never older than what was committed before it, in any state of two terms")
   func reads() throws {
     let report = try Explorer(.staleRead).run()

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSimulation
+import RaftTestSupport
 import Synchronization
 import Testing
 
@@ -49,7 +50,7 @@ private struct Scheduler: CodableStateMachine {
   }
 }
 
-@Suite("Invariants of a user's machine")
+@Suite("Invariants of a user's machine", .long)
 struct InvariantTests {
   @Test(
     "a job that is claimed twice is found, with its shortest run", arguments: 1...5 as ClosedRange<UInt64>)

@@ -1,7 +1,8 @@
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("The key-value store in a simulation")
+@Suite("The key-value store in a simulation", .long)
 struct KeyValueSimulationTests {
   @Test("every data type works under faults")
   func allTypes() {
@@ -16,8 +17,8 @@ struct KeyValueSimulationTests {
   }
 }
 
-@Suite("The key-value store in many simulations")
-struct KeyValueSimulationLongTests {
+@Suite("The key-value store in many simulations", .long)
+struct KeyValueSeedTests {
   @Test("every data type survives every profile, in memory and in a stored state")
   func allProfiles() {
     let sightings = KeyValueWorkload.Sightings()

@@ -1,8 +1,9 @@
 import RaftCore
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Known histories of maps")
+@Suite("Known histories of maps", .long)
 struct LinearizabilityCheckerTests {
   typealias Operation = ClientOperation<KeyValueModel.Input, KeyValueModel.Output>
 
@@ -224,7 +225,7 @@ struct LinearizabilityCheckerTests {
   }
 }
 
-@Suite("Known histories of counters and lists")
+@Suite("Known histories of counters and lists", .long)
 struct LinearizabilityGrowthTests {
   private func count(
     _ input: CounterModel.Input, _ start: UInt64, _ output: UInt64?, _ end: UInt64

@@ -1,23 +1,24 @@
 import RaftCore
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("The linearizability checker matches a search of all orders")
+@Suite("The linearizability checker matches a search of all orders", .long)
 struct LinearizabilityOracleTests {
   @Test("on maps", arguments: 0..<8)
-  func mapsLongTest(block: UInt64) { compare(.keyValue, seeds: block * 1000..<(block + 1) * 1000) }
+  func maps(block: UInt64) { compare(.keyValue, seeds: block * 1000..<(block + 1) * 1000) }
 
   @Test("on counters", arguments: 0..<4)
-  func countersLongTest(block: UInt64) { compare(.counter, seeds: block * 1500..<(block + 1) * 1500) }
+  func counters(block: UInt64) { compare(.counter, seeds: block * 1500..<(block + 1) * 1500) }
 
   @Test("on lists", arguments: 0..<4)
-  func listsLongTest(block: UInt64) { compare(.appendLog, seeds: block * 1500..<(block + 1) * 1500) }
+  func lists(block: UInt64) { compare(.appendLog, seeds: block * 1500..<(block + 1) * 1500) }
 
   @Test("on a model without hints about its operations")
-  func unclearLongTest() { compare(.unclear, seeds: 0..<3000) }
+  func unclear() { compare(.unclear, seeds: 0..<3000) }
 
   @Test("a model's hints only affect the amount of work", arguments: 0..<6)
-  func effectsLongTest(block: UInt64) {
+  func effects(block: UInt64) {
     let workload = Workload.keyValue(keys: 1, values: block % 2 == 0 ? 3 : nil)
     for seed in block * 100..<(block + 1) * 100 {
       var random = RandomSource(seed: seed)

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
 /// Generates histories of a model, as clients might see them from a correct system or one with occasional
@@ -196,7 +197,7 @@ extension Workload<UnclearModel> {
   }
 }
 
-@Suite("Long histories of correct systems are accepted")
+@Suite("Long histories of correct systems are accepted", .long)
 struct LinearizabilityWorkloadTests {
   @Test("of a map with a unique value in every write", arguments: 0..<2)
   func uniqueValues(seed: UInt64) { expectRight(.keyValue(keys: 4, values: nil), seed) }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
 private struct FirstCounter: CodableStateMachine {
@@ -54,7 +55,7 @@ private struct SecondCounter<Flaw: Mistake>: CodableStateMachine {
   }
 }
 
-@Suite("Simulated upgrades of a user's machine")
+@Suite("Simulated upgrades of a user's machine", .long)
 struct MachineUpgradeTests {
   @Test(
     "a new command is held back, and runs after the upgrade", arguments: [SimulationProfile.calm, .hostile])

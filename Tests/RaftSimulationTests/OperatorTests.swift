@@ -1,10 +1,11 @@
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftSimulation
 
-@Suite("The simulated operator")
+@Suite("The simulated operator", .long)
 struct OperatorTests {
   @Test("no series of commands makes the operator want a cluster without voters", arguments: [2, 3, 5])
   func wantsVoter(nodes: Int) {

@@ -1,9 +1,10 @@
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
 /// Runs that once broke a rule. Each problem also has a test of its own, because a seed leads to a different
 /// run if the simulator changes.
-@Suite("Seeds that found bugs")
+@Suite("Seeds that found bugs", .long)
 struct RegressionSeedTests {
   struct Seed: CustomTestStringConvertible, Sendable {
     let seed: UInt64
@@ -56,7 +57,7 @@ struct RegressionSeedTests {
   ]
 
   @Test("no rule is broken any more", arguments: seeds)
-  func isMendedLongTest(_ seed: Seed) {
+  func isMended(_ seed: Seed) {
     let plan = SimulationPlan(seed: seed.seed, profile: seed.profile, nodes: seed.nodes, ticks: seed.ticks)
     #expect(RegisterSimulation(plan).run().violations == [])
   }

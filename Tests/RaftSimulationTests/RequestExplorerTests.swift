@@ -1,9 +1,10 @@
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftExplorer
 
-@Suite("Every timing of a few requests and faults")
+@Suite("Every timing of a few requests and faults", .long)
 struct RequestExplorerTests {
   @Test("a write runs once and is answered, whichever frame is lost")
   func lostFrame() throws {

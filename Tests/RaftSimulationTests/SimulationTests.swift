@@ -1,7 +1,8 @@
 import RaftSimulation
+import RaftTestSupport
 import Testing
 
-@Suite("Simulated clusters")
+@Suite("Simulated clusters", .long)
 struct SimulationTests {
   @Test("no seed breaks a guarantee", arguments: SimulationProfile.all.map(\.name))
   func profiles(name: String) throws {

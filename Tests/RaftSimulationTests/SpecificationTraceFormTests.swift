@@ -1,5 +1,6 @@
 import Foundation
 import RaftExplorer
+import RaftTestSupport
 import Testing
 
 /// One line of a trace, as a reader of the format would decode it.
@@ -66,7 +67,7 @@ struct SpecificationTraceEvent: Decodable {
   var isSending: Bool { name.hasPrefix("Send") }
 }
 
-@Suite("The format of traces for a specification")
+@Suite("The format of traces for a specification", .long)
 struct SpecificationTraceFormTests {
   private static let names: Set = [
     "InitState", "BecomeFollower", "BecomeCandidate", "BecomeLeader", "Replicate", "Commit", "Ready",
@@ -165,7 +166,7 @@ struct SpecificationTraceFormTests {
   }
 
   @Test("the same seed gives the same traces in two separate processes, another seed others")
-  func determinismLongTest() async throws {
+  func determinism() async throws {
     let here = Self.digest(seed: 5)
     let result = try await #require(
       processExitsWith: .success, observing: [\.standardOutputContent]

@@ -1,9 +1,10 @@
 import RaftExplorer
+import RaftTestSupport
 import Testing
 
 /// Checks what a specification assumes about the order of lines. The checks use only the trace, line by line,
 /// and not the core.
-@Suite("The order of lines in traces for a specification")
+@Suite("The order of lines in traces for a specification", .long)
 struct SpecificationTraceOrderTests {
   private typealias Event = SpecificationTraceEvent
 

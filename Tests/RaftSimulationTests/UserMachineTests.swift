@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSimulation
+import RaftTestSupport
 import Synchronization
 import Testing
 
@@ -49,7 +50,7 @@ struct Tally: StateMachine {
   }
 }
 
-@Suite("A user's state machine in a simulation")
+@Suite("A user's state machine in a simulation", .long)
 struct UserMachineTests {
   private func run(_ machine: Tally, _ plan: SimulationPlan) -> SimulationReport {
     Simulation(of: machine, plan: plan) { client, random in
@@ -109,7 +110,7 @@ struct UserMachineTests {
   }
 
   @Test("a failing run is reduced, and its plan survives encoding")
-  func shrinkingLongTest() throws {
+  func shrinking() throws {
     let machine = Tally(.notDeterministic)
     let (plan, report) = try #require(failure(of: machine))
     var shrinker = Shrinker(plan, report, runsMax: 40) { run(machine, $0) }

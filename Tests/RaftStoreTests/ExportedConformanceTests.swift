@@ -2,12 +2,13 @@ import Foundation
 import RaftCore
 import RaftStore
 import RaftStoreConformance
+import RaftTestSupport
 import Testing
 
 @Suite("The conformance suites for custom stores")
 struct ExportedConformanceTests {
-  @Test("accept the built-in stores", arguments: 1...8)
-  func soundLongTest(seed: UInt64) throws {
+  @Test("accept the built-in stores", .long, arguments: 1...8)
+  func sound(seed: UInt64) throws {
     #expect(OrderedStoreConformance(seed: seed).faults(of: MemoryBackend()) == [])
     let device = FaultyDevice()
     #expect(LogStoreConformance(seed: seed).faults { device.store() } == [])

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 
@@ -34,9 +35,9 @@ struct MachineStateTests {
   }
 
   @Test(
-    "reads return the last write, whether it is on the device, in transit, or neither",
+    "reads return the last write, whether it is on the device, in transit, or neither", .long,
     arguments: 1...8)
-  func layersLongTest(seed: UInt64) throws {
+  func layers(seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     let state = MachineState(Device(), generation: 1)
     var model = MemoryBackend()

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @Suite("Snapshot store conformance")
@@ -61,8 +62,9 @@ struct SnapshotStoreTests {
     #expect(try store.read(fingerprint: fingerprint ^ 1, offset: 0, count: 1) == nil)
   }
 
-  @Test("a snapshot of more than a million bytes is read back in ranges", arguments: StoreKind.allCases)
-  func largeLongTest(_ kind: StoreKind) throws {
+  @Test(
+    "a snapshot of more than a million bytes is read back in ranges", .long, arguments: StoreKind.allCases)
+  func large(_ kind: StoreKind) throws {
     var tested = try founded(kind)
     let count = (1 << 20) + 1000
     try tested.node.perform(.save(last: entryID(2, 4), count: count))

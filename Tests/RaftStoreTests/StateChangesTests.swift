@@ -1,11 +1,12 @@
 import Foundation
 import RaftCRocksDB
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftStore
 
-@Suite("Changes on their way to a database")
+@Suite("Changes on their way to a database", .realTime)
 final class StateChangesTests {
   private let folder = NSTemporaryDirectory() + "/raftnode-test-\(UUID().uuidString)"
   private let database: RocksDatabase
@@ -201,7 +202,9 @@ final class StateChangesTests {
     #expect(throws: StoreError.self) { try damaged.scan(from: [], to: nil) { _, _ in true } }
   }
 
-  @Test("the files of a large removed range are deleted if table files brought both", .timeLimit(.minutes(1)))
+  @Test(
+    "the files of a large removed range are deleted if table files brought both", .realTime,
+    .timeLimit(.minutes(1)))
   func space() async throws {
     var random = RandomSource(seed: 1)
     let noise: Bytes = (0..<8_192).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }

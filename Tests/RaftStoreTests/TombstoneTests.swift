@@ -1,11 +1,12 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 
 @testable import RaftStore
 
-@Suite("Scans of a database after many keys were removed")
+@Suite("Scans of a database after many keys were removed", .realTime)
 final class TombstoneTests {
   /// A database that counts the keys and tombstones that its scans pass.
   private final class Device: StateDevice {
@@ -93,7 +94,9 @@ final class TombstoneTests {
     #expect(takeSteps() <= expected.count)
   }
 
-  @Test("the files of a large removed range are deleted without many more writes", .timeLimit(.minutes(1)))
+  @Test(
+    "the files of a large removed range are deleted without many more writes", .realTime,
+    .timeLimit(.minutes(1)))
   func space() async throws {
     func megabytes() throws -> Int {
       let names = try FileManager.default.contentsOfDirectory(atPath: folder).filter { $0.hasSuffix(".sst") }

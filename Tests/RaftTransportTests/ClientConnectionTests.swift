@@ -1,9 +1,10 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
-@Suite("Clients over real sockets", .timeLimit(.minutes(5)))
+@Suite("Clients over real sockets", .realTime, .timeLimit(.minutes(5)))
 struct ClientConnectionTests {
   @Test("a client that ends its output still gets its response")
   func halfClose() async throws {

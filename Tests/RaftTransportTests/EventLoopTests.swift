@@ -1,9 +1,10 @@
 import Dispatch
+import RaftTestSupport
 import RaftTransport
 import Synchronization
 import Testing
 
-@Suite("The event loop and its timers", .timeLimit(.minutes(5)))
+@Suite("The event loop and its timers", .realTime, .timeLimit(.minutes(5)))
 struct EventLoopTests {
   @Test("the loop recognizes its own turns, and runs code from within them at once")
   func turns() {

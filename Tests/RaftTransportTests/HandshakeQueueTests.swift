@@ -1,9 +1,10 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftTransport
 
-@Suite("Waiting handshakes")
+@Suite("Waiting handshakes", .realTime)
 struct HandshakeQueueTests {
   /// A client that keeps starting handshakes, with hundreds of them waiting.
   ///

@@ -1,11 +1,12 @@
 import Dispatch
 import RaftSystem
+import RaftTestSupport
 import Synchronization
 import Testing
 
 @testable import RaftTransport
 
-@Suite("Slow names and few descriptors")
+@Suite("Slow names and few descriptors", .realTime)
 struct NameResolverTests {
   private static func resolve(_ host: String, _ resolver: NameResolver, _ loop: EventLoop) async throws
     -> String

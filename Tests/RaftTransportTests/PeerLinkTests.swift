@@ -1,8 +1,9 @@
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Testing
 
-@Suite("Peers over real sockets", .timeLimit(.minutes(5)))
+@Suite("Peers over real sockets", .realTime, .timeLimit(.minutes(5)))
 struct PeerLinkTests {
   @Test("two nodes exchange frames of both classes, small and large, in order")
   func exchange() async throws {
@@ -29,7 +30,7 @@ struct PeerLinkTests {
 
   @Test("a node that is dialed before it listens is reached once it listens")
   func lateListener() async throws {
-    let endpoint = try Ports.free()
+    let endpoint = try reservedEndpoint()
     let a = try TestNode(1)
     a.loop.run { a.transport.setPeers([endpoint.description]) }
     let b = try TestNode(2, endpoint: endpoint)
@@ -166,7 +167,7 @@ struct PeerLinkTests {
     var options = TransportOptions()
     options.frameBytesMax = 1 << 20
     options.linkQueueBytesMax = 1 << 20
-    let deaf = try Ports.free()
+    let deaf = try reservedEndpoint()
     let a = try TestNode(1, options: options)
     let listener = try RawListener(deaf)
     a.loop.run { a.transport.setPeers([deaf.description]) }

@@ -1,37 +1,10 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 
-/// Unused ports of 127.0.0.1, below those of other tests and those that the system assigns to clients.
-enum Ports {
-  static func free() throws -> Endpoint {
-    while true {
-      let endpoint = try Endpoint(host: "127.0.0.1", port: UInt16.random(in: 12_000..<20_000))
-      let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-      defer { close(descriptor) }
-      let status = withAddress(of: endpoint) { bind(descriptor, $0, $1) }
-      if status == 0 { return endpoint }
-    }
-  }
-
-  static func withAddress<Result>(
-    of endpoint: Endpoint, host: UInt32 = 0x7F00_0001, _ body: (UnsafePointer<sockaddr>, socklen_t) -> Result
-  ) -> Result {
-    var address = sockaddr_in()
-    address.sin_family = sa_family_t(AF_INET)
-    address.sin_port = endpoint.port.bigEndian
-    address.sin_addr.s_addr = host.bigEndian
-    return withUnsafePointer(to: address) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        body($0, socklen_t(MemoryLayout<sockaddr_in>.size))
-      }
-    }
-  }
-}
-
-struct SocketFailure: Error {
-  var operation: String
-  var errorNumber: Int32
+func reservedEndpoint() throws -> Endpoint {
+  try Endpoint(host: "127.0.0.1", port: ReservedPort.lasting().number)
 }
 
 /// A simple client with a blocking socket, as one would write it in any language. Blocking calls time out
@@ -41,23 +14,18 @@ final class RawClient: Sendable {
 
   /// Connects, from `source` if it names another address of this machine.
   init(_ endpoint: Endpoint, from source: UInt32? = nil) throws {
-    descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+    descriptor = socket(AF_INET, streamSocketType, 0)
     if let source {
-      var own = sockaddr_in()
-      own.sin_family = sa_family_t(AF_INET)
+      var own = sockaddr_in(localPort: 0)
       own.sin_addr.s_addr = source.bigEndian
-      let status = withUnsafePointer(to: own) {
-        $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-          bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-        }
-      }
-      guard status == 0 else { throw SocketFailure(operation: "bind", errorNumber: errno) }
+      let status = own.withPointer { bind(descriptor, $0, $1) }
+      guard status == 0 else { throw SocketFailure("bind") }
     }
     var patience = timeval(tv_sec: 10, tv_usec: 0)
     setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
     setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &patience, socklen_t(MemoryLayout<timeval>.size))
-    let status = Ports.withAddress(of: endpoint) { connect(descriptor, $0, $1) }
-    guard status == 0 else { throw SocketFailure(operation: "connect", errorNumber: errno) }
+    let status = sockaddr_in(localPort: endpoint.port).withPointer { connect(descriptor, $0, $1) }
+    guard status == 0 else { throw SocketFailure("connect") }
   }
 
   init(accepted descriptor: Int32) { self.descriptor = descriptor }
@@ -68,9 +36,9 @@ final class RawClient: Sendable {
     var sent = 0
     while sent < bytes.count {
       let count = bytes[sent...].withUnsafeBytes {
-        Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
+        Foundation.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
       }
-      guard count >= 0 else { throw SocketFailure(operation: "send", errorNumber: errno) }
+      guard count >= 0 else { throw SocketFailure("send") }
       sent += count
     }
   }
@@ -81,7 +49,7 @@ final class RawClient: Sendable {
   func receive(_ limit: Int = 1_024) throws -> Bytes {
     var buffer = Bytes(repeating: 0, count: limit)
     let count = recv(descriptor, &buffer, limit, 0)
-    guard count >= 0 else { throw SocketFailure(operation: "recv", errorNumber: errno) }
+    guard count >= 0 else { throw SocketFailure("recv") }
     return Bytes(buffer[..<count])
   }
 
@@ -98,7 +66,7 @@ final class RawClient: Sendable {
     var all: Bytes = []
     while all.count < count {
       let piece = try receive(count - all.count)
-      guard !piece.isEmpty else { throw SocketFailure(operation: "recv", errorNumber: 0) }
+      guard !piece.isEmpty else { throw SocketFailure("recv", 0) }
       all += piece
     }
     return all

@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 
 /// A peer that accepts connections, completes handshakes, and never reads again.
@@ -7,10 +8,11 @@ final class RawListener: Sendable {
   private let descriptor: Int32
 
   init(_ endpoint: Endpoint) throws {
-    descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-    guard Ports.withAddress(of: endpoint, { bind(descriptor, $0, $1) }) == 0, listen(descriptor, 16) == 0
+    descriptor = try listenerSocket()
+    guard sockaddr_in(localPort: endpoint.port).withPointer({ bind(descriptor, $0, $1) }) == 0,
+      listen(descriptor, 16) == 0
     else {
-      throw SocketFailure(operation: "listen", errorNumber: errno)
+      throw SocketFailure("listen")
     }
   }
 
@@ -18,8 +20,8 @@ final class RawListener: Sendable {
 
   /// Accepts one connection.
   func accept() throws -> RawClient {
-    let accepted = Glibc.accept(descriptor, nil, nil)
-    guard accepted >= 0 else { throw SocketFailure(operation: "accept", errorNumber: errno) }
+    let accepted = Foundation.accept(descriptor, nil, nil)
+    guard accepted >= 0 else { throw SocketFailure("accept") }
     return RawClient(accepted: accepted)
   }
 

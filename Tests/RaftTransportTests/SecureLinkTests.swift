@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftTransport
@@ -36,7 +37,7 @@ final class SecureClient {
   func receiveAll() throws -> Bytes { session.read(try client.receiveAll()) }
 }
 
-@Suite("Encrypted connections")
+@Suite("Encrypted connections", .realTime)
 struct SecureLinkTests {
   private func security(_ key: ClusterKey) throws -> TransportSecurity {
     TransportSecurity(try key.context(hosts: ["127.0.0.1"]))
@@ -104,7 +105,7 @@ struct SecureLinkTests {
   func revokedMeanwhile() async throws {
     let key = try ClusterKey()
     let node = try TestNode(1, security: security(key))
-    let endpoint = try Ports.free()
+    let endpoint = try reservedEndpoint()
     let listener = try RawListener(endpoint)
     let stolen = try key.issue(nodeAt: ["127.0.0.1"], days: 1)
     let context = try TLSContext(certificate: stolen, authority: try key.authorities)

@@ -1,10 +1,11 @@
 import Dispatch
 import RaftCore
+import RaftTestSupport
 import RaftTransport
 import Synchronization
 import Testing
 
-@Suite("A loop whose thread steps aside", .timeLimit(.minutes(1)))
+@Suite("A loop whose thread steps aside", .realTime, .timeLimit(.minutes(1)))
 struct StandInTests {
   @Test("the rest of the turn, new work and timers run in order while the work lasts")
   func takeover() {

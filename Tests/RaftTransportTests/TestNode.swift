@@ -31,7 +31,7 @@ final class TestNode: TransportDelegate, @unchecked Sendable {
     _ number: UInt64, cluster: UInt64? = nil, endpoint: Endpoint? = nil, boot: UInt64 = 77,
     options: TransportOptions = TransportOptions(), security: TransportSecurity? = nil
   ) throws {
-    let endpoint = try endpoint ?? Ports.free()
+    let endpoint = try endpoint ?? reservedEndpoint()
     self.endpoint = endpoint
     me = identity(node: number, cluster: cluster, address: endpoint.description, boot: boot)
     transport = DispatchTransport(loop: loop, options: options, seed: number)

@@ -64,7 +64,7 @@ extension EndToEnd {
 
     @Test("accept no write until they have joined")
     func notReady() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
         let store = StoreChoice.ofThisRun
@@ -79,9 +79,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "never bootstrap a second cluster, even if two nodes have only each other as peers"
+      "never bootstrap a second cluster, even if two nodes have only each other as peers", .long
     )
-    func secondFoundingLongTest() async throws {
+    func secondFounding() async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       var nodes: [NodeProcess] = []

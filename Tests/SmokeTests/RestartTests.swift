@@ -5,8 +5,8 @@ extension EndToEnd {
   @Suite("Restarted nodes with a database")
   struct RestartTests {
     @Test(
-      "keep every acknowledged write, however they exited", arguments: [SIGTERM, SIGKILL])
-    func aloneLongTest(signal: Int32) async throws {
+      "keep every acknowledged write, however they exited", .long, arguments: [SIGTERM, SIGKILL])
+    func alone(signal: Int32) async throws {
       try await withNode(store: .database) { node in
         for round in 0..<3 {
           let client = try node.connect()
@@ -28,7 +28,7 @@ extension EndToEnd {
 
     @Test("keep every acknowledged write if all of them are killed at once")
     func all() async throws {
-      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
+      try await withCluster(of: 3, store: .database) { cluster in
         for round in 0..<3 {
           try cluster.awaitLeader()
           let client = try cluster.nodes[round].connect()

@@ -3,7 +3,9 @@ import Testing
 @testable import RaftSmokeTests
 
 /// The tests with processes that only `make test-long` builds. Like the smoke tests, they run one after another.
-@Suite("raftnode as a process, in depth", .serialized, .blocking, .compactMapIssues(FailureNote.note))
+@Suite(
+  "raftnode as a process, in depth", .long, .serialized, .realTime, .blocking,
+  .compactMapIssues(FailureNote.note))
 enum EndToEnd {}
 
 // Foundation and RaftServer have types with these names too.

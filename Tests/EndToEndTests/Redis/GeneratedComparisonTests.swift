@@ -24,8 +24,8 @@ extension EndToEnd {
     func quick() throws { try Self.compare(seeds: 1, commands: 2_000, scripts: 200) }
   }
 
-  @Suite("Many generated commands and scripts beside Redis", .enabled(if: hasRedis))
-  struct GeneratedComparisonLongTests {
+  @Suite("Many generated commands and scripts beside Redis", .tags(.heavy), .enabled(if: hasRedis))
+  struct WideComparisonTests {
     @Test("differ only where the manual says so")
     func long() throws { try GeneratedComparisonTests.compare(seeds: 10, commands: 2_500, scripts: 100) }
   }

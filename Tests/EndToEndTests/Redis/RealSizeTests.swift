@@ -26,7 +26,7 @@ extension EndToEnd {
   struct SettingTests {
     @Test("a limit that is set at one node undoes a transaction at all of them")
     func transactions() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let clients = try cluster.nodes.map { try RedisSocket(to: $0.port.number) }
         try cluster.nodes[0].configure("reply-limit", "1mb")
         #expect(
@@ -79,7 +79,7 @@ extension EndToEnd {
       "a cache takes twice its limit, and keeps a key that is only read at a follower; without a policy, it is full"
     )
     func eviction() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let writer = try RedisSocket(to: leader.port.number)
         let reader = try RedisSocket(to: cluster.others(than: leader)[0].port.number)
@@ -112,8 +112,8 @@ extension EndToEnd {
     }
   }
 
-  @Suite("Work of real size, with the default limits")
-  struct RealSizeLongTests {
+  @Suite("Work of real size, with the default limits", .tags(.heavy))
+  struct RealSizeTests {
     private func withClient(_ body: (RedisSocket) throws -> Void) async throws {
       try await withNode { node in
         try node.configure("work-limit", "5s")
@@ -192,7 +192,7 @@ extension EndToEnd {
 
     @Test("with a tiny limit, no transfer is half applied while leaders are killed")
     func transfersUnderFaults() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         try cluster.nodes[0].configure("work-limit", "1ms")
         // Every other one reaches the limit between its two halves.
         let transfers = (0..<60).flatMap { number -> [[String]] in

@@ -67,6 +67,24 @@ struct RedisCase: Hashable, Sendable {
 
   /// Whether the two servers are expected to differ in any step.
   var isDeliberate: Bool { steps.contains { $0.redis != nil || $0.node != nil } }
+
+  /// Returns the case for a run of this length. If the machine pauses one of two correct servers, their times to live
+  /// differ by up to that pause. The cases themselves leave room for 200 ms.
+  func having(taken milliseconds: Int64) -> RedisCase {
+    var pause = milliseconds
+    for case .wait(let wait) in steps.map(\.action) { pause -= Int64(wait) }
+    guard pause > 200 else { return self }
+    var result = self
+    for (index, step) in steps.enumerated() {
+      let drift = step.text.contains(#/^~\d+ P/#) ? pause : (pause + 999) / 1_000
+      if case .near(let tolerance) = step.comparison {
+        result.steps[index].comparison = .near(max(tolerance, drift))
+      } else if step.text.hasPrefix("TTL ") {
+        result.steps[index].comparison = .near(drift)
+      }
+    }
+    return result
+  }
 }
 
 extension RedisCase {

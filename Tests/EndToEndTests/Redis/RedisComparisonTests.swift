@@ -30,9 +30,9 @@ extension EndToEnd {
     }
 
     @Test(
-      "are the same bytes, in RESP2 and RESP3, where they are not meant to differ",
+      "are the same bytes, in RESP2 and RESP3, where they are not meant to differ", .tags(.heavy),
       .enabled("there is a redis-server 7.0") { hasRedis }, arguments: [2, 3])
-    func comparisonLongTest(version: Int) async throws {
+    func comparison(version: Int) async throws {
       let port = try Port()
       let server = try ChildProcess(
         "redis-server",
@@ -61,26 +61,15 @@ extension EndToEnd {
     }
 
     /// Runs a case on both servers, and returns the first difference.
-    ///
-    /// Two correct servers report different times to live if the machine pauses one of them. A slow run is
-    /// therefore repeated if it differs in nothing but such times.
-    private static func compare(
-      _ testCase: RedisCase, _ redis: UInt16, _ node: UInt16, _ version: Int, attempts: Int = 5
-    ) async -> String? {
+    private static func compare(_ testCase: RedisCase, _ redis: UInt16, _ node: UInt16, _ version: Int) async
+      -> String?
+    {
       let start = monotonicNanoseconds()
       async let first = replay(testCase, to: redis, version)
       async let second = replay(testCase, to: node, version)
       let (expected, found) = await (first, second)
-      guard let text = difference(testCase, expected, found) else { return nil }
-      var timeless = testCase
-      for (index, step) in testCase.steps.enumerated()
-      where step.text.contains(#/^(~\d+ )?P?(TTL|EXPIRETIME) /#) {
-        timeless.steps[index].comparison = .shape
-      }
-      let wasPaused = monotonicNanoseconds() - start > 200_000_000
-      guard wasPaused, attempts > 1, difference(timeless, expected, found) == nil else { return text }
-      print("repeating '\(testCase.name)' after a pause: \(text)")
-      return await compare(testCase, redis, node, version, attempts: attempts - 1)
+      let milliseconds = Int64((monotonicNanoseconds() - start) / 1_000_000)
+      return difference(testCase.having(taken: milliseconds), expected, found)
     }
 
     private static func replay(_ testCase: RedisCase, to port: UInt16, _ version: Int) async -> [[UInt8]] {

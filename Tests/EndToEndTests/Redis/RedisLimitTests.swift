@@ -35,8 +35,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("one that reads late gets every answer, in order")
-    func readsLateLongTest() async throws {
+    @Test("one that reads late gets every answer, in order", .tags(.heavy))
+    func readsLate() async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number)
@@ -55,8 +55,10 @@ extension EndToEnd {
       }
     }
 
-    @Test("unread answers do not add up: the clients that ask for them are closed, and others are served")
-    func greedyReadersLongTest() async throws {
+    @Test(
+      "unread answers do not add up: the clients that ask for them are closed, and others are served",
+      .tags(.heavy))
+    func greedyReaders() async throws {
       try await withNode { node in
         try RedisSocket(to: node.port.number).ask("SET", "k", String(repeating: "v", count: 1 << 20))
         let before = try resident(node)
@@ -137,8 +139,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("a pipeline of 100,000 requests is answered whole")
-    func deepPipelineLongTest() async throws {
+    @Test("a pipeline of 100,000 requests is answered whole", .tags(.heavy))
+    func deepPipeline() async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number, patience: 60)
@@ -170,8 +172,8 @@ extension EndToEnd {
       }
     }
 
-    @Test("a flood of short lines is answered line by line")
-    func floodOfLinesLongTest() async throws {
+    @Test("a flood of short lines is answered line by line", .tags(.heavy))
+    func floodOfLines() async throws {
       try await withNode { node in
         try await Witness.watching(node) {
           let client = try RedisSocket(to: node.port.number, patience: 60)
@@ -185,7 +187,7 @@ extension EndToEnd {
 
     @Test("answers beyond the limit are errors; the nodes stay connected")
     func answersBetweenNodes() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let (leader, term) = try cluster.awaitLeader()
         let follower = try #require(cluster.others(than: leader).first)
         try follower.configure("reply-limit", "8mb")

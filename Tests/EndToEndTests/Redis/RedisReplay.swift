@@ -80,7 +80,8 @@ extension RedisCase.Comparison {
       guard one.first == 0x3A, other.first == 0x3A, let first = Int64(text.dropFirst().dropLast(1)),
         let second = Int64(otherText.dropFirst().dropLast(1))
       else { return false }
-      return abs(first - second) <= tolerance
+      // A negative time is a code for a missing key or expiry.
+      return min(first, second) >= 0 && abs(first - second) <= tolerance
     case .type: return one.first == other.first
     case .butID:
       let pattern = #/\$2\r\nid\r\n:[0-9]+\r\n|\$7\r\nversion\r\n\$[0-9]\r\n7\.[0-9.]+\r\n/#

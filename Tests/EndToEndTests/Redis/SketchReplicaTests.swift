@@ -6,9 +6,9 @@ import Testing
 extension EndToEnd {
   @Suite("Counts and filters on all nodes")
   struct SketchReplicaTests {
-    @Test("are the same bytes everywhere, whoever was asked to change them")
-    func sameBytesLongTest() async throws {
-      try await withSteadyCluster { cluster in
+    @Test("are the same bytes everywhere, whoever was asked to change them", .tags(.heavy))
+    func sameBytes() async throws {
+      try await withCluster(of: 3) { cluster in
         let clients = try cluster.nodes.map { try RedisSocket(to: $0.port.number) }
         for number in 0..<600 {
           let client = clients[number % 3]

@@ -86,7 +86,7 @@ final class SoakCluster: Sendable {
       (store == .memory ? ["--volume", volume] : store.options(volume: volume))
       + (leavesOnStop ? ["--leave-on-stop"] : [])
     let node = Node(
-      process: try NodeProcess(at: port, peers: peers, options: options), volume: volume,
+      process: try NodeProcess(at: port, peers: peers, options: quickElections + options), volume: volume,
       leavesOnStop: leavesOnStop)
     state.withLock { $0.nodes.append(node) }
     return node

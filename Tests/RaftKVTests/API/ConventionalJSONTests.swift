@@ -1,10 +1,11 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
 
-@Suite("Conventional JSON", .timeLimit(.minutes(2)))
+@Suite("Conventional JSON", .realTime, .timeLimit(.minutes(2)))
 struct ConventionalJSONTests {
   private struct Order: Codable, Equatable {
     var at: Date? = Date(timeIntervalSinceReferenceDate: 86_400.25)

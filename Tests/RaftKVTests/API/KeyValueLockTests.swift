@@ -1,8 +1,9 @@
 import RaftKV
+import RaftTestSupport
 import Synchronization
 import Testing
 
-@Suite("The locks and elections of a KeyValueStore", .timeLimit(.minutes(2)))
+@Suite("The locks and elections of a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
 struct KeyValueLockTests {
   private struct Mishap: Error {}
 

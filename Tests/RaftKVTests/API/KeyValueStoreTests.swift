@@ -1,7 +1,8 @@
 import RaftKV
+import RaftTestSupport
 import Testing
 
-@Suite("The values of a KeyValueStore", .timeLimit(.minutes(2)))
+@Suite("The values of a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
 struct KeyValueStoreTests {
   @Test("typed values come back as they were put, in their namespace", arguments: StoreFace.allCases)
   func values(face: StoreFace) async throws {
@@ -157,7 +158,7 @@ struct KeyValueStoreTests {
   func arguments() async throws {
     try await expectFailure(.invalidArgument) { try await KeyValueStore.connect(to: []) }
     try await expectFailure(.invalidArgument) { try await KeyValueStore.connect(to: ["nowhere"]) }
-    let port = try HeldPort()
+    let port = try ReservedPort()
     try await expectFailure(.invalidArgument) {
       try await KeyValueStore.connect(to: [port.address], password: "x")
     }

@@ -1,9 +1,10 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
 
-@Suite("The watches of a KeyValueStore", .timeLimit(.minutes(2)))
+@Suite("The watches of a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
 struct KeyValueWatchTests {
   @Test("a watch reports the changes of its keys in order", arguments: StoreFace.allCases)
   func changes(face: StoreFace) async throws {
@@ -59,8 +60,8 @@ struct KeyValueWatchTests {
     }
   }
 
-  @Test("a reader that falls behind misses nothing, or is told", arguments: StoreFace.allCases)
-  func slowReaderLongTest(face: StoreFace) async throws {
+  @Test("a reader that falls behind misses nothing, or is told", .long, arguments: StoreFace.allCases)
+  func slowReader(face: StoreFace) async throws {
     try await withStore(face) { store, _ in
       let first = try await store.put("", for: "k/first")
       var events = store.watch(prefix: "k/", as: String.self, from: .after(first - 1)).makeAsyncIterator()

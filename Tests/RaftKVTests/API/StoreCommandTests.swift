@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -16,7 +17,7 @@ extension KeyValueStore {
   }
 }
 
-@Suite("Redis commands through a KeyValueStore", .timeLimit(.minutes(2)))
+@Suite("Redis commands through a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
 struct StoreCommandTests {
   @Test("commands have their replies and errors", arguments: StoreFace.allCases)
   func replies(face: StoreFace) async throws {

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKV
+import RaftTestSupport
 import RaftTransport
 import Synchronization
 import Testing
@@ -48,7 +49,7 @@ private final class FaultyNode: Sendable {
     sessionsMax: Int = 100, failoverTimeout: Duration = .seconds(3_600),
     _ body: (FaultyNode, () async throws -> KeyValueStore) async throws -> Void
   ) async throws {
-    let (node, dead, port, clients) = (FaultyNode(), try HeldPort(), try HeldPort(), try ClientPort())
+    let (node, dead, port, clients) = (FaultyNode(), try ReservedPort(), try ReservedPort(), try ClientPort())
     var options = KeyValueStore.Options.patient
     (options.replica.sessionsMax, options.failoverTimeout) = (sessionsMax, failoverTimeout)
     let replica = try await Replica.start(KeyValueMachine(), at: port.address, options: options.replica) {
@@ -65,7 +66,7 @@ private final class FaultyNode: Sendable {
   }
 }
 
-@Suite("A KeyValueStore whose connections fail", .timeLimit(.minutes(2)))
+@Suite("A KeyValueStore whose connections fail", .realTime, .timeLimit(.minutes(2)))
 struct StoreFailoverTests {
   @Test("a write whose answer is lost is applied once, and reports its first outcome")
   func lostAnswers() async throws {
@@ -144,7 +145,7 @@ struct StoreFailoverTests {
 
   @Test("a timeout names the last obstacle")
   func nobodyThere() async throws {
-    let port = try HeldPort()
+    let port = try ReservedPort()
     var options = KeyValueStore.Options()
     options.timeout = .milliseconds(500)
     let error = try await expectFailure(.timedOut) {

@@ -1,36 +1,11 @@
-import Glibc
 import RaftKV
+import RaftTestSupport
 import Testing
 
 /// The ways to get a store. Each test of behavior runs with both.
 enum StoreFace: CaseIterable, Sendable {
   case embedded
   case client
-}
-
-/// A port of 127.0.0.1 that the system gives to no one else. Its socket never listens, so a node can.
-final class HeldPort: Sendable {
-  let address: String
-  private let descriptor: Int32
-
-  init() throws {
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-    var isOn: Int32 = 1
-    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, 4)
-    var place = sockaddr_in()
-    (place.sin_family, place.sin_addr.s_addr) = (sa_family_t(AF_INET), UInt32(0x7F00_0001).bigEndian)
-    var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-    let isBound = withUnsafeMutablePointer(to: &place) {
-      $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        bind(descriptor, $0, length) == 0 && getsockname(descriptor, $0, &length) == 0
-      }
-    }
-    try #require(isBound)
-    self.descriptor = descriptor
-    address = "127.0.0.1:\(UInt16(bigEndian: place.sin_port))"
-  }
-
-  deinit { close(descriptor) }
 }
 
 extension KeyValueStore.Options {
@@ -47,7 +22,7 @@ func withStore(
   _ face: StoreFace, options: KeyValueStore.Options = .patient, hasMajority: Bool = true,
   _ body: (_ store: KeyValueStore, _ node: KeyValueStore) async throws -> Void
 ) async throws {
-  let (port, absent) = (try HeldPort(), try HeldPort())
+  let (port, absent) = (try ReservedPort(), try ReservedPort())
   let node = try await KeyValueStore.start(
     at: port.address, peers: hasMajority ? [] : [absent.address], servingClients: face == .client,
     options: options)

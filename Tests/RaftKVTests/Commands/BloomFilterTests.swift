@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -110,8 +111,9 @@ struct BloomFilterTests {
     }
   }
 
-  @Test("A filter that grows by the smallest parts reaches its limit, says so, and still finds everything")
-  func manyPartsLongTest() throws {
+  @Test(
+    "A filter that grows by the smallest parts reaches its limit, says so, and still finds everything", .long)
+  func manyParts() throws {
     #expect(bench.run("BF.RESERVE f 0.01 1 EXPANSION 1") == .ok)
     let words = (0..<2_000).map { Bytes("\($0)".utf8) }
     guard case .array(let replies) = bench.run([Bytes("BF.MADD".utf8), Bytes("f".utf8)] + words) else {

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -51,8 +52,8 @@ struct CollectionTests {
     }
   }
 
-  @Test("Ranks and ranges of a large sorted set match those of a sorted list", arguments: [1, 2])
-  func ranksLongTest(seed: UInt64) throws {
+  @Test("Ranks and ranges of a large sorted set match those of a sorted list", .long, arguments: [1, 2])
+  func ranks(seed: UInt64) throws {
     var numbers = Numbers(state: seed)
     var model: [String: Int] = [:]
     for step in 0..<6_000 {
@@ -84,8 +85,8 @@ struct CollectionTests {
     #expect(pairs([0, 0, 0, 0, 8]) == 0)
   }
 
-  @Test("Lists match arrays, wherever elements are added and removed", arguments: [1, 2])
-  func listsLongTest(seed: UInt64) {
+  @Test("Lists match arrays, wherever elements are added and removed", .long, arguments: [1, 2])
+  func lists(seed: UInt64) {
     var numbers = Numbers(state: seed)
     var model: [String] = []
     for _ in 0..<2_000 {

@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -46,8 +47,8 @@ struct ExtendedNumberTests {
     return text == "-0" ? "0" : text
   }
 
-  @Test("Sums match those of processors with such numbers")
-  func sumsLongTest() {
+  @Test("Sums match those of processors with such numbers", .long)
+  func sums() {
     let seed: UInt64 = 1
     var random = RandomSource(seed: seed)
     let edges = [

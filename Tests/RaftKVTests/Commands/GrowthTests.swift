@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftKVMachine
@@ -100,8 +101,8 @@ struct GrowthTests {
 
   /// A scan of the default size already exceeds the limits. `GROWTH_SIZE=100000` also shows flatter growth, and prints
   /// the charges.
-  @Test("is no faster than Redis documents")
-  func growthLongTest() {
+  @Test("is no faster than Redis documents", .long)
+  func growth() {
     let chosen = ProcessInfo.processInfo.environment["GROWTH_SIZE"].flatMap { Int($0) }
     let factor = max((chosen ?? 6_000) / 1_000, 1)
     let (small, large) = (Self.charges(size: 1_000), Self.charges(size: 1_000 * factor))

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -50,8 +51,8 @@ struct LargeCollectionTests {
     #expect(visits < 30)
   }
 
-  @Test("Blocks with few members merge", arguments: [false, true])
-  func mergingLongTest(isReversed: Bool) throws {
+  @Test("Blocks with few members merge", .long, arguments: [false, true])
+  func merging(isReversed: Bool) throws {
     fillSortedSet(5_000)
     let removed: [Int] = (0..<5_000).filter { $0 % 100 != 0 }
     run("ZREM z", for: isReversed ? removed.reversed() : removed) { "m\($0)" }
@@ -70,8 +71,8 @@ struct LargeCollectionTests {
     #expect(bench.run("ZRANGEBYSCORE z 5 +inf LIMIT \(Int.max) \(Int.max)") == .array([]))
   }
 
-  @Test("Removing most of a sorted set costs as much as the rest, which keeps its expiry")
-  func removingMostLongTest() {
+  @Test("Removing most of a sorted set costs as much as the rest, which keeps its expiry", .long)
+  func removingMost() {
     fillSortedSet(16_000)
     #expect(bench.run("EXPIRE z 50") == .integer(1))
     #expect(bench.run("ZREMRANGEBYSCORE z 10 1509") == .integer(1_500))

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -47,8 +48,8 @@ struct ScanCommandTests {
     #expect(scanAll("COUNT 100000").pages == 1)
   }
 
-  @Test("A page visits only a few keys, however many there are and however long their common prefix")
-  func boundedPagesLongTest() {
+  @Test("A page visits only a few keys, however many there are and however long their common prefix", .long)
+  func boundedPages() {
     let common = String(repeating: "common:", count: 10)
     for number in 0..<20_000 { _ = bench.run("SET \(common)\(number * 7_919 % 1_000_003) 1") }
     var (cursor, found, most) = ("0", 0, 0)

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -68,13 +69,13 @@ struct WorkMeterTests {
   }
 
   @Test(
-    "work on long values ends at the limit, and later commands are rejected with the same message",
+    "work on long values ends at the limit, and later commands are rejected with the same message", .long,
     arguments: [
       "COPY a b REPLACE", "RENAME a a2", "APPEND a x", "SETRANGE a 0 x", "SETBIT a 7 0", "BITCOUNT a",
       "BITPOS a 0",
       "GETEX a EX 100", "EXPIRE a 100", "GETRANGE a 0 99999", "PFCOUNT a", "KEYS *",
     ])
-  func loopsLongTest(command: String) {
+  func loops(command: String) {
     var log = Log()
     let value = Bytes(Self.long.dropLast(64))
     _ = log.run([[Bytes("SET".utf8), Bytes("a".utf8), value]])
@@ -98,8 +99,8 @@ struct WorkMeterTests {
     #expect(replies == [Reply](repeating: .integer(1), count: 10_000))
   }
 
-  @Test("a command that changes many keys changes all of them or none")
-  func manyKeysLongTest() {
+  @Test("a command that changes many keys changes all of them or none", .long)
+  func manyKeys() {
     var log = Log()
     func keys(_ range: Range<Int>) -> [Bytes] { range.map { Bytes("k\($0)".utf8) } }
     let pairs = keys(0..<100_000).flatMap { [$0, [1]] as [Bytes] }
@@ -173,7 +174,7 @@ struct WorkMeterTests {
 
   /// Comparing such a word with a command's options used to take minutes on every replica.
   @Test(
-    "an option made of combining characters is rejected immediately", .timeLimit(.minutes(1))
+    "an option made of combining characters is rejected immediately", .realTime, .timeLimit(.minutes(1))
   )
   func combiningCharacters() {
     var word: Bytes = []

@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftKV
+import RaftTestSupport
 import RaftTwin
 import Testing
 
@@ -18,8 +19,8 @@ struct TwinTests {
     #expect(run.succeeded.count > 10)
   }
 
-  @Test("agree with further seeds", arguments: firstSeed + 4..<firstSeed + 16)
-  func agreeLongTest(seed: UInt64) throws { try agree(seed: seed) }
+  @Test("agree with further seeds", .long, arguments: firstSeed + 4..<firstSeed + 16)
+  func agreeOnMore(seed: UInt64) throws { try agree(seed: seed) }
 
   @Test("a restart doesn't change whether a command fits the limit on memory")
   func restartBeforeLimit() throws {

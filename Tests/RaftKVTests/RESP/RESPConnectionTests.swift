@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -232,8 +233,8 @@ struct RESPConnectionTests {
     #expect(client.send("CLIENT REPLY SKIP\nSET a 2\nGET a\n") == "$1|2|")
   }
 
-  @Test("reads with large replies run in steps, and the replies are the same")
-  func largeAnswersLongTest() {
+  @Test("reads with large replies run in steps, and the replies are the same", .long)
+  func largeAnswers() {
     var client = Client()
     let value = String(repeating: "v", count: 1 << 20)
     #expect(client.send("*3\n$3\nSET\n$1\nk\n$\(value.count)\n\(value)\n") == "+OK|")
@@ -265,8 +266,8 @@ struct RESPConnectionTests {
   }
 
   @Test(
-    "a pipeline of writes with large replies or much work runs in steps, and loses nothing")
-  func largePipelinesLongTest() {
+    "a pipeline of writes with large replies or much work runs in steps, and loses nothing", .long)
+  func largePipelines() {
     var client = Client()
     let value = String(repeating: "v", count: 1 << 20)
     let keys = (10..<40).map { "k\($0)" }
@@ -285,8 +286,10 @@ struct RESPConnectionTests {
   }
 
   /// A linear search of the watched keys for each new one would take minutes here.
-  @Test("any number of keys can be watched, each once, in the state first seen", .timeLimit(.minutes(1)))
-  func manyWatchesLongTest() {
+  @Test(
+    "any number of keys can be watched, each once, in the state first seen", .long, .realTime,
+    .timeLimit(.minutes(1)))
+  func manyWatches() {
     var options = RESPOptions()
     options.watchedMax = 100_000
     var client = Client()
@@ -357,8 +360,8 @@ struct RESPConnectionTests {
     #expect(client.send(long).hasPrefix("-ERR string exceeds maximum allowed size"))
   }
 
-  @Test("a value of many megabytes is rejected with the limit, and the connection stays open")
-  func hugeValueLongTest() {
+  @Test("a value of many megabytes is rejected with the limit, and the connection stays open", .long)
+  func hugeValue() {
     var client = Client()
     let start = "*3\n$3\nSET\n$1\nk\n$20000000\n"
     #expect(client.send(start) == "")
@@ -447,8 +450,8 @@ struct RESPConnectionTests {
     #expect(client.connection.heldBytes < 10)
   }
 
-  @Test("a transaction of commands with large local replies has a limit, too")
-  func commandsInTransactionsLongTest() {
+  @Test("a transaction of commands with large local replies has a limit, too", .long)
+  func commandsInTransactions() {
     var client = Client()
     let answer = client.send(
       "MULTI\n" + String(repeating: "COMMAND\n", count: 1_000) + "SELECT 1\nEXEC\nSET k 1\nNAMESPACES\n")

@@ -1,11 +1,12 @@
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
 
-@Suite("The kind and the version of Redis that clients see")
+@Suite("The kind and the version of Redis that clients see", .realTime)
 struct ServerKindTests {
   @Test("each mode answers as its kind of server, and needs level 7")
   func modes() async throws {

@@ -2,6 +2,7 @@ import Foundation
 import RaftCore
 import RaftServer
 import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -11,7 +12,7 @@ import Testing
 /// A node, and clients whose requests can arrive in one turn of its loop.
 final class Stage: @unchecked Sendable {
   let replica: KeyValueReplica
-  private let ports = [try? HeldPort(), try? HeldPort()]
+  private let ports = [try? ReservedPort(), try? ReservedPort()]
   private let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
   private var sockets: [Int32] = []
   /// Whether each client gets its replies before the next one sends, so that none shares a step.
@@ -36,7 +37,7 @@ final class Stage: @unchecked Sendable {
     let port = try ClientPort()
     for client in 0..<clients {
       var (ends, timeout): ([Int32], timeval) = ([0, 0], timeval(tv_sec: 60, tv_usec: 0))
-      try #require(socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0)
+      try #require(socketpair(AF_UNIX, streamSocketType, 0, &ends) == 0)
       setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
       _ = fcntl(ends[1], F_SETFL, O_NONBLOCK)
       sockets.append(ends[0])
@@ -109,7 +110,7 @@ final class Stage: @unchecked Sendable {
   }
 }
 
-@Suite("Short requests of several clients share a step", .serialized)
+@Suite("Short requests of several clients share a step", .realTime, .serialized)
 struct SharedStepTests {
   @Test("writes that arrive in one turn are one command of the log", arguments: [false, true])
   func oneCommand(takesTurns: Bool) async throws {
@@ -141,7 +142,8 @@ struct SharedStepTests {
   }
 
   @Test(
-    "a node without a leader sends away the clients that need one, after an error", .timeLimit(.minutes(1)))
+    "a node without a leader sends away the clients that need one, after an error", .realTime,
+    .timeLimit(.minutes(1)))
   func outage() async throws {
     let stage = try await Stage(clients: 6, hasMajority: false)
     stage.send([0: ["SUBSCRIBE news"]])

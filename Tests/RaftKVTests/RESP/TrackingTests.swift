@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftKV
@@ -16,7 +17,7 @@ extension Stage {
   }
 }
 
-@Suite("Caches in clients")
+@Suite("Caches in clients", .realTime)
 struct TrackingTests {
   /// A table with two clients, beside a machine.
   private struct Bench {

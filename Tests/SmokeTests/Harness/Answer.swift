@@ -83,6 +83,7 @@ struct NodeStatus: Hashable, Sendable {
     let address: String
     let role: String
     let isReachable: Bool
+    let isCaughtUp: Bool
   }
 
   let id: String
@@ -91,6 +92,8 @@ struct NodeStatus: Hashable, Sendable {
   let leader: String?
   let commit: Int
   let applied: Int
+  let last: Int
+  let level: Int?
   let members: [Member]
 
   var isLeader: Bool { role == "leader" }
@@ -99,7 +102,8 @@ struct NodeStatus: Hashable, Sendable {
     let fields = answer.fields
     guard let id = fields["id"] as? String, let role = fields["role"] as? String,
       let term = fields["term"] as? Int, let commit = fields["commit"] as? Int,
-      let applied = fields["applied"] as? Int, let members = fields["members"] as? [[String: Any]]
+      let applied = fields["applied"] as? Int, let last = fields["last"] as? Int,
+      let members = fields["members"] as? [[String: Any]]
     else {
       throw NeverHappened("a status has all its fields; this came: \(answer)")
     }
@@ -108,12 +112,14 @@ struct NodeStatus: Hashable, Sendable {
     self.term = term
     self.commit = commit
     self.applied = applied
+    self.last = last
+    level = fields["level"] as? Int
     leader = fields["leader"] as? String
     self.members = members.map {
       Member(
         id: $0["id"] as? String ?? "", address: $0["addr"] as? String ?? "",
         role: $0["role"] as? String ?? "",
-        isReachable: $0["reachable"] as? Bool ?? false)
+        isReachable: $0["reachable"] as? Bool ?? false, isCaughtUp: $0["caught_up"] as? Bool ?? false)
     }
   }
 }

@@ -40,7 +40,23 @@ final class ClusterOfProcesses: Sendable {
   /// All nodes except `node`.
   func others(than node: NodeProcess) -> [NodeProcess] { nodes.filter { $0 !== node } }
 
-  /// Waits until `nodes` agree on one of them as the leader, in a term after `term`.
+  /// Waits until all nodes vote, have the leader's level, and have applied an entry of its term, and until the
+  /// leader knows that they keep up. It writes no key, because tests count keys and revisions.
+  func awaitReady() throws {
+    try eventually("all of \(nodes.map(\.address)) are ready") { () -> Bool in
+      guard let leader = try awaitLeader().node.status(),
+        leader.members.count(where: { $0.id == leader.id || $0.isCaughtUp }) == nodes.count
+      else { return false }
+      return try nodes.allSatisfy { node in
+        guard let status = try node.status() else { return false }
+        return status.applied >= leader.commit && status.level == leader.level
+          && status.members.allSatisfy { $0.role == "voter" && $0.isReachable }
+      }
+    }
+  }
+
+  /// Waits until `nodes` agree on one of them as the leader, in a term after `term`, and it has committed an entry
+  /// of that term. Until then, it refuses to change members.
   ///
   /// - Returns: The leader and its term.
   @discardableResult
@@ -48,6 +64,8 @@ final class ClusterOfProcesses: Sendable {
     among nodes: [NodeProcess]? = nil, after term: Int = -1, within seconds: Double = 30
   ) throws -> (node: NodeProcess, term: Int) {
     let nodes = nodes ?? self.nodes
+    // Under load, the end of the log stays ahead of the commit index, so the first end seen in a term counts.
+    var awaited = (term: -1, index: 0)
     return try eventually("\(nodes.map(\.address)) agree on a leader", within: seconds) {
       var statuses: [NodeStatus] = []
       for node in nodes {
@@ -59,11 +77,13 @@ final class ClusterOfProcesses: Sendable {
       }
       guard let first = statuses.first, first.term > term,
         let leader = nodes.first(where: { $0.address == first.leader }),
+        let own = statuses.first(where: \.isLeader),
         statuses.allSatisfy({ $0.leader == first.leader && $0.term == first.term })
       else {
         return nil
       }
-      return (leader, first.term)
+      if awaited.term != own.term { awaited = (own.term, own.last) }
+      return own.commit >= awaited.index ? (leader, own.term) : nil
     }
   }
 }
@@ -85,17 +105,4 @@ enum StoreChoice: String, CaseIterable, Sendable {
     case .database: ["--store", "database", "--volume", volume]
     }
   }
-}
-
-/// A folder that's removed after the test.
-final class TemporaryFolder: Sendable {
-  let path: String
-
-  init() throws {
-    let url = FileManager.default.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
-    try FileManager.default.createDirectory(at: url, withIntermediateDirectories: true)
-    path = url.path
-  }
-
-  func remove() { try? FileManager.default.removeItem(atPath: path) }
 }

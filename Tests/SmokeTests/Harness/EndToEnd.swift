@@ -1,11 +1,14 @@
 import Foundation
+@_exported import RaftTestSupport
 import Synchronization
 import Testing
 
 /// The few tests with processes that `make test` runs. They run one after another. If they ran in parallel,
 /// they would compete for the CPU, and starved clusters would elect leaders for no other reason.
-@Suite("raftnode as a process", .serialized, .blocking, .compactMapIssues(FailureNote.note))
+@Suite("raftnode as a process", .serialized, .realTime, .blocking, .compactMapIssues(FailureNote.note))
 enum EndToEnd {}
+
+typealias Port = ReservedPort
 
 /// Runs each job of a task on its own thread, so that tests can wait for sockets and processes. Tasks
 /// normally share a few threads, which must not block.
@@ -47,45 +50,6 @@ final class FailureNote: Sendable {
     current?.isFailed.withLock { $0 = true }
     return issue
   }
-}
-
-/// An expected event didn't happen in time.
-struct NeverHappened: Error, CustomStringConvertible {
-  var description: String
-
-  init(_ description: String) { self.description = description }
-}
-
-/// The time of a monotonic clock, in nanoseconds.
-func monotonicNanoseconds() -> UInt64 {
-  var time = timespec()
-  clock_gettime(CLOCK_MONOTONIC, &time)
-  return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
-}
-
-/// Waits until `condition` returns a value, and checks it every 5 to 50 milliseconds. A long wait checks
-/// less often, because each check takes CPU time from the nodes.
-///
-/// - Throws: ``NeverHappened`` with `what` after `seconds`, or what `condition` throws.
-func eventually<Value>(
-  _ what: @autoclosure () -> String, within seconds: Double = 30, _ condition: () throws -> Value?
-) throws -> Value {
-  let start = monotonicNanoseconds()
-  let deadline = start + UInt64(seconds * 1e9)
-  while true {
-    if let value = try condition() { return value }
-    guard monotonicNanoseconds() < deadline else {
-      throw NeverHappened("within \(seconds) seconds it never happened that \(what())")
-    }
-    usleep(UInt32(min(50_000, 5_000 + (monotonicNanoseconds() - start) / 10_000)))
-  }
-}
-
-/// Waits until `condition` is true. See ``eventually(_:within:_:)-(_,_,()->Value?)``.
-func eventually(
-  _ what: @autoclosure () -> String, within seconds: Double = 30, holds condition: () throws -> Bool
-) throws {
-  _ = try eventually(what(), within: seconds) { try condition() ? () : nil }
 }
 
 /// Random numbers that are the same in every run.

@@ -25,7 +25,7 @@ final class NodeProcess: Sendable {
     self.environment = environment
     arguments =
       ["--ip", address ?? port.address] + (peers.isEmpty ? [] : ["--peers", peers.joined(separator: ",")])
-      + options
+      + steadied(options)
     child = Mutex(
       try ChildProcess(try BuiltProduct.path("raftnode"), arguments, environment: environment))
   }
@@ -146,7 +146,7 @@ func withCluster<Value>(
     of: count, options, store: store, isPowerless: isPowerless, environment: environment)
   defer { cluster.kill() }
   do {
-    try cluster.awaitLeader()
+    try cluster.awaitReady()
     let value = try await body(cluster)
     if FailureNote.isFailed { printLogs(of: cluster) }
     return value
@@ -156,12 +156,13 @@ func withCluster<Value>(
   }
 }
 
-/// Runs `body` with a cluster of three that keeps its leader even on a busy machine, because the responses to
-/// clients must not depend on an election.
-func withSteadyCluster<Value>(
-  _ options: [String] = [], _ body: (ClusterOfProcesses) async throws -> Value
-) async throws -> Value {
-  try await withCluster(of: 3, ["--election-timeout", "1"] + options, body)
+/// The product's own election timeout, for tests that are about elections or about the pauses that they cause.
+let quickElections = ["--election-timeout", "0.3"]
+
+/// Adds the steady election timeout to options that have none.
+func steadied(_ options: [String]) -> [String] {
+  options.contains("--election-timeout")
+    ? options : options + ["--election-timeout", "\(steadyElectionMilliseconds)ms"]
 }
 
 private func printLogs(of cluster: ClusterOfProcesses) {

@@ -1,21 +1,5 @@
 import Foundation
 
-/// A failed system call.
-struct SocketFailure: Error, Hashable, CustomStringConvertible {
-  let operation: String
-  let errorNumber: Int32
-
-  init(_ operation: String, _ errorNumber: Int32 = errno) {
-    self.operation = operation
-    self.errorNumber = errorNumber
-  }
-
-  /// Whether the call timed out.
-  var isTimeout: Bool { errorNumber == EAGAIN || errorNumber == EINPROGRESS }
-
-  var description: String { "\(operation): \(String(cString: strerror(errorNumber)))" }
-}
-
 /// A simple client with a blocking socket, as one would write it in any language.
 ///
 /// `@unchecked Sendable`: only one thread uses it at a time.
@@ -31,7 +15,7 @@ final class SocketClient: @unchecked Sendable {
   init(
     to port: UInt16, of host: UInt32 = 0x7F00_0001, from source: UInt32? = nil, patience seconds: Int = 30
   ) throws(SocketFailure) {
-    descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+    descriptor = socket(AF_INET, streamSocketType, 0)
     guard descriptor >= 0 else { throw SocketFailure("socket") }
     var patience = timeval(tv_sec: seconds, tv_usec: 0)
     let length = socklen_t(MemoryLayout<timeval>.size)
@@ -57,7 +41,7 @@ final class SocketClient: @unchecked Sendable {
     var sent = 0
     while sent < bytes.count {
       let count = bytes[sent...].withUnsafeBytes {
-        Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
+        Foundation.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
       }
       guard count >= 0 else { throw SocketFailure("send") }
       sent += count

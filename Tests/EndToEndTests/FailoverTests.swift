@@ -4,8 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Clients during leader crashes")
-  struct FailoverLongTests {
+  @Suite("Clients during leader crashes", .tags(.heavy))
+  struct FailoverTests {
     private struct Report: Decodable {
       let answered: Int
       let lost: Int
@@ -18,7 +18,7 @@ extension EndToEnd {
 
     @Test("clients of other nodes see a pause at most, and every increment counts exactly once")
     func nobodyNotices() async throws {
-      try await withCluster(of: 3) { cluster in
+      try await withCluster(of: 3, quickElections) { cluster in
         let folder = URL(filePath: #filePath).deletingLastPathComponent()
         let program = folder.appending(path: "Programs/failover.py").path
         let clients = try ChildProcess("python3", [program, "64"] + cluster.nodes.map(\.address))

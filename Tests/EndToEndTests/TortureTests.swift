@@ -5,8 +5,8 @@ import Testing
 
 extension EndToEnd {
   /// `make torture ROUNDS=200` runs more rounds.
-  @Suite("Nodes with repeated power failures")
-  struct TortureLongTests {
+  @Suite("Nodes with repeated power failures", .tags(.heavy))
+  struct TortureTests {
     private static let rounds = Int(ProcessInfo.processInfo.environment["TORTURE_ROUNDS"] ?? "") ?? 6
     private static let seed = UInt64(ProcessInfo.processInfo.environment["TORTURE_SEED"] ?? "") ?? 1
     private static let roundsPerEpoch = 5
@@ -17,7 +17,8 @@ extension EndToEnd {
     )
     func durable() async throws {
       try await withCluster(
-        of: 3, ["--request-timeout", "5", "--flush-entries", "100"], store: .database, isPowerless: true
+        of: 3, quickElections + ["--request-timeout", "5", "--flush-entries", "100"], store: .database,
+        isPowerless: true
       ) {
         cluster in
         let findings = try await torture(cluster, rounds: Self.rounds)
@@ -29,7 +30,7 @@ extension EndToEnd {
     @Test("lose acknowledged writes without syncing, which shows that the test would notice")
     func withoutSync() async throws {
       try await withCluster(
-        of: 3, ["--request-timeout", "5", "--no-sync"], store: .database, isPowerless: true
+        of: 3, quickElections + ["--request-timeout", "5", "--no-sync"], store: .database, isPowerless: true
       ) { cluster in
         let findings = try await torture(cluster, rounds: 2, victims: .all)
         #expect(findings.contains { $0.contains("linearizable") }, "\(findings)")

@@ -4,8 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Parsers of untrusted bytes")
-  struct FuzzLongTests {
+  @Suite("Parsers of untrusted bytes", .tags(.heavy))
+  struct FuzzTests {
     /// A short form of `make fuzz`, without the address sanitizer. The seed is fixed, so it judges a change by itself.
     @Test(
       "survive inputs that are almost valid",

@@ -1,4 +1,5 @@
-import Glibc
+import Foundation
+import Synchronization
 
 /// A port of 127.0.0.1 that no other test gets during this object's lifetime.
 ///
@@ -6,18 +7,15 @@ import Glibc
 /// listen on it, even after a restart. The system doesn't assign the port to a test that asks for any free
 /// port, or to an outgoing connection. If a test merely looked for a free port, another process could take it
 /// in the meantime.
-final class Port: Sendable {
-  let number: UInt16
+package final class ReservedPort: Sendable {
+  package let number: UInt16
   private let descriptor: Int32
 
   /// `127.0.0.1:` followed by the port number.
-  var address: String { "127.0.0.1:\(number)" }
+  package var address: String { "127.0.0.1:\(number)" }
 
-  init() throws(SocketFailure) {
-    let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-    guard descriptor >= 0 else { throw SocketFailure("socket") }
-    var isOn: Int32 = 1
-    setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<Int32>.size))
+  package init() throws(SocketFailure) {
+    let descriptor = try listenerSocket()
     var address = sockaddr_in(localPort: 0)
     guard address.withPointer({ bind(descriptor, $0, $1) }) == 0 else {
       let failure = SocketFailure("bind")
@@ -28,27 +26,31 @@ final class Port: Sendable {
     _ = withUnsafeMutablePointer(to: &address) { pointer in
       pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { getsockname(descriptor, $0, &length) }
     }
+    #if os(Linux)
     self.descriptor = descriptor
+    #else
+    // Other systems let nobody listen beside a bound socket.
+    close(descriptor)
+    self.descriptor = -1
+    #endif
     number = UInt16(bigEndian: address.sin_port)
   }
 
   deinit { close(descriptor) }
+
+  private static let kept = Mutex<[ReservedPort]>([])
+
+  /// Reserves a port until the process ends.
+  package static func lasting() throws -> ReservedPort {
+    let port = try ReservedPort()
+    kept.withLock { $0.append(port) }
+    return port
+  }
 }
 
-extension sockaddr_in {
-  /// The address of a port of 127.0.0.1.
-  init(localPort: UInt16) {
-    self.init()
-    sin_family = sa_family_t(AF_INET)
-    sin_port = localPort.bigEndian
-    sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-  }
+/// Returns an address that stays reserved until the process ends.
+package func reservedAddress() throws -> String { try ReservedPort.lasting().address }
 
-  mutating func withPointer<Result>(_ body: (UnsafePointer<sockaddr>, socklen_t) -> Result) -> Result {
-    withUnsafePointer(to: &self) { pointer in
-      pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-        body($0, socklen_t(MemoryLayout<sockaddr_in>.size))
-      }
-    }
-  }
+package func reservedAddresses(_ count: Int) throws -> [String] {
+  try (0..<count).map { _ in try reservedAddress() }
 }

@@ -5,8 +5,8 @@ import Testing
 
 extension EndToEnd {
   /// `make soak-cluster` runs it for half an hour.
-  @Suite("A cluster whose nodes constantly join, leave and restart")
-  struct SoakLongTests {
+  @Suite("A cluster whose nodes constantly join, leave and restart", .tags(.heavy))
+  struct SoakTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let seconds = Double(environment["SOAK_SECONDS"] ?? "") ?? 180
     private static let seed = UInt64(environment["SOAK_SEED"] ?? "") ?? UInt64.random(in: 0...999_999)

@@ -4,8 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Backups while nodes crash", .enabled(if: ObjectStore.python != nil))
-  struct BackupLongTests {
+  @Suite("Backups while nodes crash", .tags(.heavy), .enabled(if: ObjectStore.python != nil))
+  struct BackupCrashTests {
     private static let keys = (0..<40).map { "key-\($0)" }
 
     private static func value(of key: String) -> String {
@@ -32,7 +32,7 @@ extension EndToEnd {
         faults: [
           "cut:partNumber=1&", "503:partNumber=2&", "error:POST", "lose:partNumber=3&", "slow:partNumber",
         ])
-      try await withCluster(of: 5, ["--election-timeout", "1"], environment: store.environment) { cluster in
+      try await withCluster(of: 5, environment: store.environment) { cluster in
         for key in Self.keys { try cluster.nodes[0].insist(on: Request.put(key, Self.value(of: key))) }
         let leader = try cluster.awaitLeader().node
         #expect(

@@ -6,8 +6,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Eight Swift clients contend for one lock", .timeLimit(.minutes(5)))
-  struct SwiftLockLongTests {
+  @Suite("Eight Swift clients contend for one lock", .tags(.heavy), .timeLimit(.minutes(5)))
+  struct SwiftLockTests {
     private static let clientCount = 8
     private static let killCount = 10
 
@@ -24,7 +24,7 @@ extension EndToEnd {
 
     @Test("while the leader is killed ten times, fencing tokens only rise and a guarded counter is exact")
     func contention() async throws {
-      try await withCluster(of: 3, store: .database) { cluster in
+      try await withCluster(of: 3, quickElections, store: .database) { cluster in
         let (record, addresses) = (Record(), cluster.nodes.map(\.address))
         try await withThrowingTaskGroup(of: Void.self) { group in
           for client in 0..<Self.clientCount {

@@ -1,10 +1,11 @@
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftExplorer
 
-@Suite("Shortcuts of the explorer")
-struct ExplorerShortcutLongTests {
+@Suite("Shortcuts of the explorer", .long)
+struct ExplorerShortcutTests {
   /// The facts about a set of states that must not depend on a shortcut.
   private struct Findings: Equatable {
     /// Every state of a node.

@@ -5,8 +5,8 @@ import Testing
 
 extension EndToEnd {
   /// A cluster of one with a compacted log, so that every joining node needs a snapshot.
-  @Suite("Joining nodes that need a snapshot")
-  struct NewcomerLongTests {
+  @Suite("Joining nodes that need a snapshot", .tags(.heavy))
+  struct NewcomerTests {
     private static let valueBytes = 64 << 10
     private static let keys = 120
     /// The number of writes after which the first commands are compacted away.
@@ -155,7 +155,7 @@ extension EndToEnd {
     @Test("and were members, and are still applying what they had, are taken further by it (scenario 69)")
     func applying() async throws {
       let options = [
-        "--log-bytes-max", "\(64 << 20)", "--flush-entries", "1000000", "--election-timeout", "1",
+        "--log-bytes-max", "\(64 << 20)", "--flush-entries", "1000000",
       ]
       try await withCluster(of: 3, options, store: .database) { cluster in
         let leader = try cluster.awaitLeader().node
@@ -200,7 +200,7 @@ extension EndToEnd {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
       func options(_ name: String) -> [String] {
-        StoreChoice.database.options(volume: "\(folder.path)/\(name)") + ["--election-timeout", "1"]
+        StoreChoice.database.options(volume: "\(folder.path)/\(name)")
       }
       let first = try NodeProcess(at: try Port(), options: options("first"))
       defer { first.send(SIGKILL) }

@@ -4,8 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("A damaged state never passes for a smaller one")
-  struct DamagedStateLongTests {
+  @Suite("A damaged state never passes for a smaller one", .tags(.heavy))
+  struct DamagedStateTests {
     /// Enough values of 100 kB for a level of several files.
     private static let keys = 1_800
 

@@ -7,9 +7,9 @@ import Testing
 
 extension EndToEnd {
   @Suite(
-    "The status page in a browser",
+    "The status page in a browser", .tags(.heavy),
     .enabled(if: Interpreter.isInstalled("chromium"), "there is no chromium"))
-  struct StatusPageLongTests {
+  struct StatusPageTests {
     /// The HTML document at an address, after it has refreshed a few times.
     private func browse(_ address: String, _ options: [String] = []) throws -> String {
       let folder = try TemporaryFolder()
@@ -88,7 +88,7 @@ extension EndToEnd {
 
     @Test("a follower shows the leader, the lag of each member, and the activity of all clients")
     func follower() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let follower = cluster.others(than: leader)[0]
         let load = Load(on: leader)
@@ -130,7 +130,7 @@ extension EndToEnd {
 
     @Test("every other member shows a missing member as such")
     func memberGone() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.others(than: leader)
         try others[0].end(by: SIGKILL)

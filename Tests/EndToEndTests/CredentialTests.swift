@@ -4,8 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Backups with credentials from a service", .enabled(if: ObjectStore.python != nil))
-  struct CredentialLongTests {
+  @Suite("Backups with credentials from a service", .tags(.heavy), .enabled(if: ObjectStore.python != nil))
+  struct CredentialTests {
     enum Service: CaseIterable {
       case webIdentity
       case container

@@ -7,8 +7,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Nodes prove that they have the same data")
-  struct VerifyLongTests {
+  @Suite("Nodes prove that they have the same data", .tags(.heavy))
+  struct VerifyTests {
     private static let admin = ["RAFTNODE_USER": "root", "RAFTNODE_PASSWORD": "secret"]
 
     /// Flips a bit in the value of a key, in the directory of a stopped node. All checksums are right afterwards.
@@ -36,7 +36,7 @@ extension EndToEnd {
       "with one byte changed, verify names the node and the key, the node stops serving, and a repair loses nothing"
     )
     func oneByte() async throws {
-      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
+      try await withCluster(of: 3, store: .database) { cluster in
         let leader = try cluster.awaitLeader().node
         let wrong = cluster.others(than: leader)[0]
         let ip = ["--ip", leader.address]
@@ -118,7 +118,7 @@ extension EndToEnd {
     func usersAndBackups() async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
-      try await withCluster(of: 3, ["--election-timeout", "1"], store: .database) { cluster in
+      try await withCluster(of: 3, store: .database) { cluster in
         let leader = try cluster.awaitLeader().node
         let wrong = cluster.others(than: leader).min { $0.address < $1.address } ?? leader
         func run(_ words: String...) throws -> (end: ProcessEnd, output: String, errors: String) {
@@ -167,7 +167,7 @@ extension EndToEnd {
         try NodeProcess(
           at: port, peers: ports.map(\.address),
           options: ["--store", number == 0 ? "memory" : "database", "--volume", "\(folder.path)/\(number)"]
-            + ["--verify-every", "1", "--election-timeout", "1"])
+            + ["--verify-every", "1"])
       }
       defer { nodes.kill() }
       for node in nodes { try node.awaitLeader() }

@@ -4,8 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  @Suite("Status, the page and /health tell the truth")
-  struct VerdictLongTests {
+  @Suite("Status, the page and /health tell the truth", .tags(.heavy))
+  struct VerdictTests {
     private func verdict(of node: NodeProcess) throws -> [String: Any] {
       let body = try HTTPAnswer(of: "/health", at: node.port.number).body
       return try #require(try Answer(body).fields["verdict"] as? [String: Any], "\(body)")
@@ -15,7 +15,7 @@ extension EndToEnd {
     func follower() async throws {
       let folder = try TemporaryFolder()
       defer { folder.remove() }
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let leader = try cluster.awaitLeader().node
         let others = cluster.others(than: leader)
         try eventually("all is well") {

@@ -5,8 +5,8 @@ import Testing
 
 extension EndToEnd {
   /// Builds the library again, as a dependency of a separate program.
-  @Suite("The README's program and its Package.swift")
-  struct ReadmeLongTests {
+  @Suite("The README's program and its Package.swift", .tags(.heavy))
+  struct ReadmePackageTests {
     /// The README's first Swift block that contains `text`.
     private func block(with text: String) throws -> String {
       let readme = try String(

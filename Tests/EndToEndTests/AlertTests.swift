@@ -5,11 +5,11 @@ import Testing
 
 extension EndToEnd {
   @Suite(
-    "Prometheus with the manual's alerts",
+    "Prometheus with the manual's alerts", .tags(.heavy),
     .enabled(
       if: Interpreter.isInstalled("prometheus") && Interpreter.isInstalled("promtool"),
       "there is no prometheus"))
-  struct AlertLongTests {
+  struct AlertTests {
     private static let alerts = BuiltProduct.packageFolder.appending(path: "Docs/operating/alerts.yml")
 
     private struct Prometheus {
@@ -60,7 +60,7 @@ extension EndToEnd {
 
     @Test("scrapes three nodes; a lagging member and a missing leader trigger alerts")
     func alerts() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
         let leader = try cluster.awaitLeader().node
@@ -78,7 +78,7 @@ extension EndToEnd {
 
     @Test("an outdated backup triggers an alert until a new one succeeds")
     func oldBackup() async throws {
-      try await withSteadyCluster { cluster in
+      try await withCluster(of: 3) { cluster in
         let folder = try TemporaryFolder()
         defer { folder.remove() }
         let ip = ["--ip", cluster.nodes[0].address]
