@@ -64,7 +64,8 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them
-	@Scripts/prerequisites.sh $(CLIENTS)
+	@Scripts/prerequisites.sh $(CLIENTS) python3-venv
+	@Scripts/install-python.sh python
 	@Scripts/test.py --long --rounds $(or $(ROUNDS),1)
 
 test-sanitized: ## Run code with pointers under the address sanitizer, and nodes under the thread sanitizer; WHAT is address or thread; OPTIMIZED=1
@@ -82,7 +83,7 @@ test-upgrade: ## Upgrade clusters under load from earlier releases, which it bui
 
 api: ## Check that programs written for the releases still work: compare the build with the lists in API/
 	@Scripts/prerequisites.sh python3
-	Scripts/build.sh
+	$(if $(BUILT),,Scripts/build.sh)
 	cd Scripts && python3 -m unittest api.test_checker
 	@Scripts/check-api.py check
 
@@ -134,12 +135,12 @@ soak: ## Simulate clusters with new seeds until interrupted, or until a rule is 
 soak-cluster: ## Add, remove, replace and restart nodes while clients write, for DURATION seconds (1800), with STORE memory or database
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
+	RAFTNODE_TEST_LONG=1 SOAK_SECONDS=$(or $(DURATION),1800) RAFTNODE_TEST_STORE=$(or $(STORE),memory) swift test --skip-build --disable-xctest --filter 'SoakTests'
 
 torture: ## Cut the power of nodes with databases while clients write, ROUNDS times (200)
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --build-tests
-	TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
+	RAFTNODE_TEST_LONG=1 TORTURE_ROUNDS=$(or $(ROUNDS),200) swift test --skip-build --disable-xctest --filter 'TortureTests'
 
 faults: release ## Make a node's disk fail in many ways, and write the results to .build/faults.md (takes five minutes)
 	@python3 Scripts/faults/faults.py --document .build/faults.md $(ARGUMENTS)

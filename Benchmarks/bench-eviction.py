@@ -70,7 +70,7 @@ def cache(executable: str, store: str, nodes: int) -> Iterator[Cache]:
         with RedisServer() as server, server.client() as client:
             yield Cache(client, client, server.process, AGE_SECONDS)
         return
-    with Cluster(executable, nodes, store=store) as cluster:
+    with Cluster(executable, nodes, store=store, is_steady=False) as cluster:
         leader = cluster.await_leader()
         other = next((node for node in cluster.nodes if node is not leader), leader)
         assert leader.process

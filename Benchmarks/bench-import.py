@@ -50,7 +50,7 @@ def main() -> None:
         server.client().insist("FLUSHALL")
         for _ in range(options.rounds):
             for name, found in results.items():
-                with Cluster(options.raftnode, 3) as cluster:
+                with Cluster(options.raftnode, 3, is_steady=False) as cluster:
                     node = cluster.await_leader()
                     pipe = ["redis-cli", "-p", str(node.port), "--pipe", "--pipe-timeout", "0"]
                     load = [options.raftnode, "import", str(dump), "--ip", node.address, "--patience", "120"]

@@ -92,7 +92,7 @@ class Bench:
     @contextmanager
     def nodes(self) -> Iterator[list[Node]]:
         """Starts a cluster, and returns a follower, the leader, and the other follower."""
-        with Cluster(self.executable, 3, store=self.store) as cluster:
+        with Cluster(self.executable, 3, store=self.store, is_steady=False) as cluster:
             leader = cluster.await_leader()
             first, second = (node for node in cluster.nodes if node is not leader)
             yield [first, leader, second]

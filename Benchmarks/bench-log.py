@@ -15,7 +15,7 @@ from living import accounts
 
 def measure(options: argparse.Namespace, lag: str) -> tuple[float, float]:
     """Returns the writes per second of a new cluster, and the peak memory of its largest node in MiB."""
-    with Cluster(options.raftnode, store=options.store) as cluster, ThreadPoolExecutor() as pool:
+    with Cluster(options.raftnode, store=options.store, is_steady=False) as cluster, ThreadPoolExecutor() as pool:
         place = Place(cluster)
         place.schedule("--log-lag", lag)
         load = ["--duration", options.seconds, "--reads", 0, "--clients", 64, "--keys", 10_000, "--json"]

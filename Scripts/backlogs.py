@@ -171,7 +171,7 @@ LIBRARIES = {f"backlog_{each.__name__}": each for each in (bullmq, rq, sidekiq, 
 
 def run(library: Callable[[Backlog], None], raftnode: str, store: str) -> str:
     """Returns the times of the steps, or raises an error if a count is wrong."""
-    with Cluster(raftnode, store=store) as cluster:
+    with Cluster(raftnode, store=store, is_steady=False) as cluster:
         leader = cluster.await_leader()
         term = leader.status()["term"]
         backlog = Backlog(*(node.port for node in cluster.nodes if node is not leader))

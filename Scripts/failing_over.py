@@ -93,7 +93,7 @@ def write(writer: subprocess.Popen[bytes], key: str, witness: Node, fault: Calla
 
 def fail_over(client: Client, raftnode: str, store: str) -> str:
     """Returns a note, or raises an error if the client pauses too long or loses a write."""
-    with Cluster(raftnode, store=store) as cluster, ExitStack() as stack:
+    with Cluster(raftnode, store=store, is_steady=False) as cluster, ExitStack() as stack:
         leader = cluster.await_leader()
         others = [node for node in cluster.nodes if node is not leader]
         # The node that dies is also the first one that clients ask for the master.

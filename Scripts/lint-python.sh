@@ -4,10 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 tools=.build/lint/bin
-if [ ! -x $tools/ruff ] || [ ! -x $tools/mypy ]; then
-  python3 -m venv .build/lint
-  $tools/pip install --quiet --disable-pip-version-check ruff mypy pytest
-fi
+Scripts/install-python.sh lint
 
 older=$(git ls-tree -r --name-only cb5f903)
 mapfile -t new < <(git ls-files -co --exclude-standard '*.py' | grep -vxF "$older")

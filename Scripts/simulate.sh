@@ -5,7 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 duration="${1:-60}"
 
-Scripts/build.sh --configuration release --product raftsim
+# Even a build with nothing to do would wait for another one in the same folder.
+[ -n "${BUILT:-}" ] || Scripts/build.sh --configuration release --product raftsim
 raftsim=.build/release/raftsim
 
 # In every build, equal seeds give equal runs, event by event.

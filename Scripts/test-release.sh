@@ -1,6 +1,6 @@
 #!/bin/bash
-# Checks that need a release build: replication allocates no memory, counts of a million distinct elements are accurate
-# enough, and simulated clusters break no rule. The seeds are fixed, so that differences come from code changes. `make
+# Checks that need a release build: replication allocates no memory, and simulated clusters break no rule.
+# The seeds are fixed, so that differences come from code changes. `make
 # simulate` tries new seeds, and `raftsim explore requests` tries all plans.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -14,9 +14,7 @@ case "${1:-}" in
     Benchmarks/.build/release/bench-core --check
     ;;
   simulations)
-    Scripts/build.sh --configuration release --product raftbench-sketches
-    .build/release/raftbench-sketches --elements 1000000
-    Scripts/simulate.sh 0
+    BUILT=1 Scripts/simulate.sh 0
     for plan in lost-frame copied-batch late-batch failover deposed-reader deadline slow-disk snapshot removal; do
       .build/release/raftsim explore $plan
     done

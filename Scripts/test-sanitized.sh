@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs code under a sanitizer. Arguments: `address`, `thread` or both.
+# Runs code under a sanitizer. Arguments: `address`, `thread` or both. With `--build` or `--run` first, it does only that.
 #
 # OPTIMIZED=1 builds with optimization, which takes several times as long. Only the optimizer frees memory before the end of
 # a scope, so only such a build shows a pointer that outlives its object in this way.
@@ -30,7 +30,7 @@ build_address() {
 run_address() {
   # Swift keeps caches until the program exits, which aren't leaks. Recording deep stacks makes each allocation slow.
   export ASAN_OPTIONS=detect_leaks=0:malloc_context_size=5:log_path=$reports/address
-  local tests=("$programs/raftnodePackageTests.xctest" --testing-library swift-testing --no-parallel --skip LongTest)
+  local tests=("$programs/raftnodePackageTests.xctest" --testing-library swift-testing --no-parallel)
   local status=0 suite
   # A filter that matches nothing would pass.
   "${tests[@]}" --list-tests >"$logs/names"
@@ -55,10 +55,12 @@ build_thread() {
 
 run_thread() { TSAN_OPTIONS=log_path=$reports/thread Scripts/python.sh Tests/Scenarios/storm.py "$programs/raftnode"; }
 
+step=both
+case ${1:-} in --build | --run) step=$1 && shift ;; esac
 for sanitizer in "$@"; do
   case $sanitizer in
     address | thread) ;;
-    *) echo "usage: $0 [address] [thread]" >&2 && exit 64 ;;
+    *) echo "usage: $0 [--build | --run] [address] [thread]" >&2 && exit 64 ;;
   esac
 done
 
@@ -66,10 +68,12 @@ done
 mkdir -p .build-sanitized
 builds=()
 for sanitizer in "$@"; do
+  [ "$step" != --run ] || break
   "build_$sanitizer" &
   builds+=($!)
 done
 for process in "${builds[@]}"; do wait "$process"; done
+[ "$step" != --build ] || exit 0
 
 for sanitizer in "$@"; do
   programs=.build-sanitized/$sanitizer/release

@@ -4,17 +4,17 @@
   test.py              what `make test` runs
   test.py --long       the rest: `make test-long`
   test.py --only TEXT  tests whose names contain TEXT, of either kind
+  test.py --phase NAME a phase of `.ci/run`, which phases.py defines
+  test.py --jobs REGEX only the jobs whose names match
   test.py --rounds N   the same again, N times in a row, until one fails
 
-`make test` neither builds nor runs the tests in LONG_FOLDERS. It also leaves out a suite whose name ends in `LongTests`,
-and a function whose name ends in `LongTest`. Each suite is a process, with its own network where permitted. Logs are in
-.build/tests.
+`make test` leaves out the tests with the trait `.long`, and doesn't build those in LONG_FOLDERS. Each suite is a process,
+with its own network where permitted. Logs are in .build/tests.
 """
 
 import argparse
 import contextlib
 import os
-import pathlib
 import re
 import shutil
 import signal
@@ -23,50 +23,33 @@ import sys
 import threading
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
-LOGS = ROOT / ".build/tests"
-# Ends a suite that hangs. Those with the lowest priority get three times as long, because they wait for the others.
-SECONDS_MAX = 600
+from phases import BINARY, LONG_FOLDERS, PHASES, ROOT, Test, module_of, suites
 
-# Pure computation. These suites run at a lower priority, so that they only use the time in which real nodes wait.
-CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftStyleTests")
-# These suites have deadlines for clusters, so the other suites yield to them.
-TIMED_SUITES = ("SoakTests", "FailoverTests", "SecurityTests", "RedisLimitTests", "BadClientTests",
-                "EmbeddingTests", "RaftTransportTests")
-# These suites compile for minutes, and the others shouldn't wait for that.
-BUILDING_SUITES = ("ReadmePackageTests",)
-# `make test-long` tests the release builds of these programs. They are what people run, and need far less CPU time.
-OPTIMIZED = ("raftnode", "raftfuzz")
-# These tests need modules, packages and programs that no others do, which take minutes to build.
-LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftServiceTests")
-# The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
-PARTS = {"RaftKVTests": 3}
+LOGS = ROOT / ".build/tests"
+# `make test-long` leaves out the jobs that have targets of their own.
+LONG_JOBS = r"^(?!API$|lint$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
-FIRST = ("release builds", "embedding builds", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RaftKVTests",
-         "RaftSimulationTests", "Raft", "LongTests", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
+FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RaftKVTests",
+         "RaftSimulationTests", "Raft", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
          "BackupTests", "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
 PROCESSORS = os.cpu_count() or 1
-LANES = {"soak": 1, "timed": 1, "calm": PROCESSORS, "other": 2 * PROCESSORS + 1}
+LANES = {"calm": PROCESSORS, "other": 2 * PROCESSORS}
 
 
 class Job:
     """A command that runs in parallel with others, and its result. It waits for the job `after`."""
 
-    def __init__(self, name, command, environment=None, is_calm=False, seconds_max=SECONDS_MAX, after=None):
-        self.after = after
-        # A job that has to end first, whatever its result.
-        self.behind = None
-        self.name = name
-        self.command = command
-        self.environment = environment or {}
-        is_building = any(suite in name for suite in BUILDING_SUITES)
-        is_timed = any(suite in name for suite in TIMED_SUITES)
-        self.lane = "soak" if "SoakTests" in name else "timed" if is_timed else "calm" if is_calm else "other"
-        self.niceness = 0 if is_timed else 15 if is_calm or is_building else 5
-        self.seconds_max = 3 * seconds_max if is_calm or is_building else seconds_max
-        self.log = LOGS / (re.sub(r"[^\w.-]+", "-", name) + ".log")
+    def __init__(self, check, prefix, logs):
+        self.after = None
+        self.name = check.name
+        self.command = prefix * check.is_isolated + check.command
+        self.environment = check.environment
+        self.lane = "calm" if check.is_calm else "other"
+        self.niceness = 10 if check.is_calm else 0
+        # Ends a suite that hangs. Those with a lower priority get three times as long, because they wait for the others.
+        self.seconds_max = check.seconds_max * (3 if check.is_calm else 1)
+        self.log = logs / (re.sub(r"[^\w.-]+", "-", self.name) + ".log")
         self.status = self.problem = self.group = None
         self.seconds = self.processor_seconds = 0.0
 
@@ -140,23 +123,6 @@ def network():
     return command if is_possible else []
 
 
-def suite(test):
-    """The suite that runs as one job: a module, or a suite of end-to-end tests."""
-    return re.match(r"\w+(\.EndToEnd/\w+)?", test).group()
-
-
-def module_of(folder):
-    return folder if folder.startswith("Raft") else "Raft" + folder
-
-
-def is_marked(test):
-    return re.search(r"LongTests/|LongTest\(", test) is not None
-
-
-def is_long(test):
-    return is_marked(test) or test.split(".")[0] in map(module_of, LONG_FOLDERS)
-
-
 def may_have(folder, text):
     """Whether the name of a test in the folder may contain the text. The build that would tell takes minutes."""
     sources = module_of(folder) + "".join(path.read_text() for path in (ROOT / "Tests" / folder).rglob("*.swift"))
@@ -165,7 +131,7 @@ def may_have(folder, text):
 
 def build(options):
     """Builds the tests that may run, and the programs that they start."""
-    if options.long or any(may_have(folder, text) for folder in LONG_FOLDERS for text in options.only):
+    if any(may_have(folder, text) for folder in LONG_FOLDERS for text in options.only):
         return subprocess.run(["Scripts/build.sh", "--build-tests"], cwd=ROOT)
     folders = sorted(path.name for path in ROOT.glob("Tests/*Tests") if path.name not in LONG_FOLDERS)
     # This also links raftnode, which RaftNodeTests depends on.
@@ -176,77 +142,34 @@ def build(options):
 def all_tests():
     listing = subprocess.run([BINARY, "--testing-library", "swift-testing", "--list-tests"], cwd=ROOT,
                              capture_output=True, text=True, check=True)
-    return listing.stdout.split("\n")[:-1]
+    return [Test(name) for name in listing.stdout.splitlines()]
 
 
-def test_jobs(tests, prefix, store=None, sockets=None, release=None):
-    """One job for each suite of these tests, with a store and a method of waiting for sockets. `release` is the job
-    that builds the programs, if their release builds are to be tested."""
-    environment = {"RAFTNODE_TEST_STORE": store} if store else {}
-    if sockets:
-        environment["RAFTNODE_SOCKETS"] = sockets
-    if release:
-        environment["RAFTNODE_TEST_RELEASE"] = " ".join(OPTIMIZED)
-    suites = {}
-    for test in tests:
-        suites.setdefault(suite(test), []).append(test)
-    jobs = []
-    for name, members in suites.items():
-        count = min(PARTS.get(name, 1), len(members))
-        for part in range(count):
-            # A name may be followed by numbers of arguments.
-            filters = "^(" + "|".join(re.escape(test) for test in members[part::count]) + ")"
-            command = prefix + [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", filters]
-            label = [re.sub(r"\w+\.EndToEnd", "EndToEnd", name), count > 1 and f"part {part + 1}", store, sockets]
-            jobs.append(Job(", ".join(filter(None, label)), command, environment, name in CALM_MODULES, after=release))
-    return jobs
-
-
-def plan(options):
+def plan(options, phase):
     """The jobs to run."""
-    prefix = network()
-    tests = all_tests()
-    if options.only:
-        chosen = [test for test in tests if any(text in test for text in options.only)]
-        if not chosen:
+    if phase != "build" and not BINARY.exists():
+        sys.exit("the tests aren't built: run '.ci/run build'")
+    tests = [] if phase == "build" else all_tests()
+    if phase:
+        # `make test` links the same program with fewer tests.
+        if tests and not set(map(module_of, LONG_FOLDERS)) <= {test.module for test in tests}:
+            sys.exit("only the quick tests are built: run '.ci/run build'")
+        checks = PHASES[phase](tests)
+    elif options.only:
+        checks = suites(test for test in tests if any(text in test.name for text in options.only))
+        if not checks:
             sys.exit(f"no test has a name with {' or '.join(options.only)} in it")
-        return test_jobs(chosen, prefix)
-    if not options.long:
-        return test_jobs([test for test in tests if not is_long(test)], prefix)
-    # These also run with the code for systems other than Linux.
-    shells = [test for test in tests if re.match(r"RaftTransportTests|RaftSmokeTests\.EndToEnd/RestartTests", test)]
-    processes = [test for test in tests if ".EndToEnd/" in test and not any(f"/{name}/" in test for name in BUILDING_SUITES)]
-    release = Job("release builds", ["Scripts/test-release.sh", "build", *OPTIMIZED], seconds_max=3_000)
-    server = ["Scripts/python.sh", "Tests/Scenarios/test-embedding.py", "--build", ".build/embedding"]
-    embedding = Job("embedding builds", server, is_calm=True, seconds_max=1_000)
-    life = ["Scripts/python.sh", "Tests/Scenarios/life.py", ".build/release/raftnode", "--short"]
-    history = "--count 4 --only moments accident damage rotation fewer".split()
-    imports = ("appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
-               "busy full_buffer crash functions high_database dead_leader cut_load planted early_client "
-               "shards_in_turn wrong_shard few_rights few_forks shared_file role_write hosted").split()
-    # Most jobs wait for this one.
-    release.niceness = 2
-    durable = [Job("life", prefix + life, seconds_max=2_400, after=release),
-               Job("history", prefix + ["Scripts/python.sh", "Tests/Scenarios/test-history.py", ".build/release/raftnode", *history], after=release),
-               Job("imports", prefix + ["Scripts/python.sh", "Tests/Scenarios/test-importing.py", ".build/release/raftnode", *imports], after=release),
-               *test_jobs(processes, prefix, "database", release=release)]
-    # The soak's clients also wait for the restart of a single node. That takes some twenty syncs, and each of them would
-    # wait for the writes of the other jobs.
-    soak = next(job for job in durable if job.lane == "soak")
-    for job in durable:
-        job.behind = soak if job is not soak else None
-    return (
-        [release, embedding,
-         Job("EmbeddingTests", prefix + ["Scripts/python.sh", "Tests/Scenarios/test-embedding.py", "--run", ".build/embedding"], after=embedding),
-         Job("async frames", ["Scripts/check-frames.py", ".build/release/raftnode"], is_calm=True, after=release),
-         Job("allocations", ["Scripts/test-release.sh", "allocations"], is_calm=True),
-         Job("simulations", ["Scripts/test-release.sh", "simulations"], is_calm=True, after=release)]
-        + test_jobs([test for test in shells if not is_long(test)], prefix, sockets="dispatch")
-        + durable
-        + test_jobs([test for test in processes if re.search(r"/(Soak|Failover|RealSize)LongTests/|LongTest\(", test)],
-                    prefix, "memory", release=release)
-        # Only debug builds check their invariants, so the end-to-end tests that are fast enough also run with them.
-        + test_jobs([test for test in tests if is_long(test) and not (test in processes and is_marked(test))], prefix))
+    else:
+        checks = suites(test for test in tests if not test.is_long)
+    checks = [check for check in checks if re.search(options.jobs, check.name)]
+    if not checks:
+        sys.exit(f"no job has a name that matches {options.jobs}")
+    prefix, logs = network(), LOGS / phase
+    logs.mkdir(parents=True, exist_ok=True)
+    jobs = [Job(check, prefix, logs) for check in checks]
+    for job, check in zip(jobs, checks):
+        job.after = next((other for other in jobs if other.name == check.after), None)
+    return jobs
 
 
 def run(jobs):
@@ -262,7 +185,7 @@ def run(jobs):
         with changed:
             while left := [job for job in waiting if job.lane == lane]:
                 for job in left:
-                    if all(other.status is not None for other in (job.after, job.behind) if other):
+                    if not job.after or job.after.status is not None:
                         waiting.remove(job)
                         return job
                 changed.wait()
@@ -311,7 +234,7 @@ def report(jobs, seconds):
     for duration, name in slowest:
         print(f"{duration:8.1f} s  {name}")
     counts = [job.counts for job in jobs]
-    print(f"\n{seconds:.0f} seconds, without the debug build")
+    print(f"\n{seconds:.0f} seconds for these jobs")
     print(f"{sum(passed for passed, _ in counts)} passed, {sum(failed for _, failed in counts)} failed"
           + f", {len(skipped)} skipped" * bool(skipped), flush=True)
     return not failures
@@ -321,20 +244,25 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--long", action="store_true")
     parser.add_argument("--only", nargs="*", default=[])
+    parser.add_argument("--phase", choices=PHASES)
+    parser.add_argument("--jobs", default="")
     parser.add_argument("--rounds", type=int, default=1)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    if build(options).returncode:
+    phases = [options.phase or ""]
+    if options.long and not options.only:
+        phases, options.jobs = [name for name in PHASES if name not in ("sanitizers", "upgrades")], LONG_JOBS
+    elif not options.phase and build(options).returncode:
         sys.exit(1)
-    LOGS.mkdir(exist_ok=True)
     for number in range(options.rounds):
         if options.rounds > 1:
             print(f"\nround {number + 1} of {options.rounds}")
-        jobs = plan(options)
-        start = time.monotonic()
-        run(jobs)
-        if not report(jobs, time.monotonic() - start):
-            sys.exit(1)
+        for phase in phases:
+            jobs = plan(options, phase)
+            start = time.monotonic()
+            run(jobs)
+            if not report(jobs, time.monotonic() - start):
+                sys.exit(1)
 
 
 if __name__ == "__main__":

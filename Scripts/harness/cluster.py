@@ -138,8 +138,14 @@ class Cluster:
         arguments: Sequence[str] = (),
         environment: Mapping[str, str] | None = None,
         starts: bool = True,
+        is_steady: bool = True,
     ) -> None:
-        """With `starts`, entering the block starts the nodes and waits until they are ready."""
+        """With `starts`, entering the block starts the nodes and waits until they are ready.
+
+        With the product's election timeout, a node that waits for a processor can change the leader. A steady cluster
+        has a longer one, unless the arguments set it. Measurements of pauses or elections turn that off."""
+        if is_steady and count > 1 and "--election-timeout" not in arguments:
+            arguments = [*arguments, "--election-timeout", "1"]
         self.starts = starts
         self.temporary = tempfile.TemporaryDirectory(prefix="raftnode-")
         self.folder = Path(self.temporary.name)
@@ -157,6 +163,7 @@ class Cluster:
             stack.push(self.__exit__)
             if self.starts:
                 self.start()
+                eventually("all nodes vote at one level, and keep up", self.is_settled)
             stack.pop_all()
         return self
 
@@ -180,6 +187,15 @@ class Cluster:
                 node.process.kill()
         for node in self.nodes:
             node.kill()
+
+    def is_settled(self) -> bool:
+        if len(self.nodes) == 1:
+            return True
+        leader = self.await_leader().status()
+        # Early releases don't say whether a member keeps up.
+        voters = {each["id"] for each in leader["members"] if each["role"] == "voter" and each.get("caught_up", True)}
+        statuses = [node.status() for node in self.nodes]
+        return all(status["id"] in voters and status.get("level") == leader.get("level") for status in statuses)
 
     def await_leader(self) -> Node:
         def leader() -> Node | None:

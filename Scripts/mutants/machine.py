@@ -60,7 +60,7 @@ def first_failure(program: pathlib.Path, suite: str, number: int) -> str | None:
     try:
         done = subprocess.run(
             [program, "--testing-library", "swift-testing", "--filter", rf"[./]{suite}[/(]"],
-            env={**os.environ, "PLANTED_BUG": str(number)},
+            env={**os.environ, "PLANTED_BUG": str(number), "RAFTNODE_TEST_LONG": "1"},
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

@@ -26,7 +26,8 @@ let package = Package(
   name: "mutants",
   targets: [
     %s.target(name: "RaftCore", exclude: %s, swiftSettings: settings),
-    .testTarget(name: "RaftCoreTests", dependencies: ["RaftCore"%s], exclude: %s, swiftSettings: settings),
+    .testTarget(name: "RaftTestSupport"),
+    .testTarget(name: "RaftCoreTests", dependencies: ["RaftCore", "RaftTestSupport"%s], exclude: %s, swiftSettings: settings),
   ])
 """
 
@@ -47,6 +48,7 @@ def make_copy():
         shutil.rmtree(COPY / part, ignore_errors=True)
     shutil.copytree(ROOT / "Sources/RaftCore", COPY / "Sources/RaftCore")
     shutil.copytree(ROOT / "Tests/RaftCoreTests", COPY / "Tests/RaftCoreTests")
+    shutil.copytree(ROOT / "Tests/TestSupport", COPY / "Tests/RaftTestSupport")
     counter = ROOT / "Benchmarks/Sources/AllocationCounter"
     if counter.exists():
         shutil.copytree(counter, COPY / "Counter")
@@ -81,7 +83,7 @@ def judge():
         errors = [line for line in text.splitlines() if "error:" in line]
         return "does not build", errors[0] if errors else "too slow"
     tests = next((COPY / ".build/debug").glob("*.xctest"))
-    status, text = run([str(tests), "--testing-library", "swift-testing"], TEST_SECONDS)
+    status, text = run(["env", "RAFTNODE_TEST_LONG=1", str(tests), "--testing-library", "swift-testing"], TEST_SECONDS)
     if status is None:
         return "caught", "the tests do not end"
     signs = [line for line in text.splitlines() if "recorded an issue" in line or "Fatal error" in line]

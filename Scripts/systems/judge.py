@@ -35,7 +35,7 @@ def run(name: str, raftnode: str, store: str) -> str:
     """Returns a note, or raises an error at the first result that differs from that on Redis."""
     start = time.monotonic()
     references = results_on_redis(name)
-    with Cluster(raftnode, store=store) as cluster:
+    with Cluster(raftnode, store=store, is_steady=False) as cluster:
         leader = cluster.await_leader()
 
         def kill_leader() -> None:

@@ -20,12 +20,8 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def python_with_redis() -> Path:
     """Returns the Python of the long tests, and installs redis-py there if it is missing."""
-    python = ROOT / ".build/python/bin/python3"
-    if not python.exists():
-        subprocess.run([sys.executable, "-m", "venv", python.parents[1]], check=True)
-    if subprocess.run([python, "-c", "import redis"], capture_output=True, check=False).returncode:
-        subprocess.run([python, "-m", "pip", "install", "--quiet", "redis"], check=True)
-    return python
+    subprocess.run([ROOT / "Scripts/install-python.sh", "python"], check=True)
+    return ROOT / ".build/python/bin/python3"
 
 
 def outage(trial: Trial) -> None:

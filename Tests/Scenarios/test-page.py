@@ -177,7 +177,7 @@ def main(executable: str) -> None:
         with node.redis() as client, Browser() as browser:
             test_without_users(node, client)
             test_browser(node, client, browser)
-    with Cluster(executable, store="memory", arguments=["--election-timeout", "1"]) as cluster:
+    with Cluster(executable, store="memory") as cluster:
         node = cluster.nodes[0]
         assert fetch(node, "/keys")[0] == fetch(node, "/keys", "default")[0] == 403
         with node.redis() as client:

@@ -38,14 +38,15 @@ class Release:
 
 
 RELEASES = {
+    "0.5.0": Release("bef4f81b", 7, (76, "and this version reads level 7")),
     "0.4.0": Release("11ef28f1", 6, (76, "and this version reads level 6")),
     "0.3.0": Release("cb5f903", 5, (74, "is of format 2, and this version reads format 1")),
 }
 
 
 def build_release(commit: str) -> Path:
-    """Builds a release from the history, unless an earlier run has."""
-    folder = ROOT / ".build" / f"release-{commit}"
+    """Builds a release from the history, unless an earlier run has. Clones can share a folder in RAFT_RELEASES."""
+    folder = Path(os.environ.get("RAFT_RELEASES") or ROOT / ".build") / f"release-{commit}"
     executable = folder / ".build/debug/raftnode"
     if not executable.exists():
         sources = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=False)
@@ -160,6 +161,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=Path, help="the executable to upgrade to")
     parser.add_argument("--old", type=Path, help="the executable of one release; by default, all are built")
+    parser.add_argument("--build", action="store_true", help="only build the releases")
     parser.add_argument("--only", default="", help="run the trials whose names contain this text")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
@@ -167,6 +169,8 @@ def main() -> None:
     if options.old and version_of(options.old) not in RELEASES:
         parser.error(f"{options.old} is none of the versions {', '.join(RELEASES)}")
     executables = [options.old] if options.old else [build_release(release.commit) for release in RELEASES.values()]
+    if options.build:
+        return
     olds = {version_of(path): path.resolve() for path in executables}
 
     trials: list[tuple[str, str, Callable[[Trial], None]]] = [

@@ -1,0 +1,204 @@
+"""Says which checks each phase of `.ci/run` has. `test.py` runs them."""
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
+RELEASE = ".build/release/raftnode"
+SQLITE = "Examples/ReplicatedSQLite"
+
+# These tests need modules, packages and programs that no others do, which take minutes to build.
+LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftServiceTests")
+CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftStyleTests")
+# The number of jobs for a module that would otherwise keep one processor busy long after the others have finished.
+PARTS = {"RaftKVTests": 3}
+# The end-to-end suites that run in another phase than `processes`.
+PHASE_OF_SUITE = {"FuzzTests": "compute", "ReadmePackageTests": "build-more", "SoakTests": "soaks"}
+# Of the suites that are heavy as a whole, these also run with the memory store.
+BOTH_STORES = ("FailoverTests", "RealSizeTests")
+IMPORTS = (
+    "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
+    "busy full_buffer crash functions high_database",
+    "dead_leader cut_load planted early_client shards_in_turn wrong_shard few_rights few_forks shared_file "
+    "role_write hosted",
+)
+
+
+@dataclass
+class Check:
+    """A command that must succeed."""
+
+    name: str
+    command: list[str]
+    environment: dict[str, str] = field(default_factory=dict)
+    # It only computes, so it yields to the other checks.
+    is_calm: bool = False
+    # It gets a network of its own, where permitted.
+    is_isolated: bool = True
+    seconds_max: int = 600
+    # The name of a check that must pass first.
+    after: str | None = None
+
+
+def module_of(folder: str) -> str:
+    return folder if folder.startswith("Raft") else "Raft" + folder
+
+
+@cache
+def declared_traits() -> dict[tuple[str, str, str], set[str]]:
+    """The traits by module, suite and function, which is empty for a suite's own. A list of tests shows none."""
+    traits = {}
+    for path in ROOT.glob("Tests/*Tests/**/*.swift"):
+        module, suite = module_of(path.relative_to(ROOT).parts[1]), ""
+        pattern = r"@(Suite|Test)\b(.*?)\s(?:struct|class|enum|func) (\w+)\s*[({:]"
+        for kind, arguments, name in re.findall(pattern, path.read_text(), re.S):
+            suite = name if kind == "Suite" else suite
+            words = re.findall(r"[\s(]\.(long|realTime|heavy)\b", arguments.partition("arguments:")[0])
+            traits[module, suite, name if kind == "Test" else ""] = set(words)
+    return traits
+
+
+class Test:
+    """A function, as the test program lists it."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        *_, self.suite, function = re.split(r"[./]", name.partition("(")[0])
+        self.module = name.partition(".")[0]
+        self.own_traits = declared_traits().get((self.module, self.suite, function), set())
+        self.traits = self.own_traits | declared_traits().get((self.module, self.suite, ""), set())
+        self.has_processes = ".EndToEnd/" in name
+        self.is_long = "long" in self.traits or self.module in map(module_of, LONG_FOLDERS)
+        self.phase = "processes" if self.has_processes or "realTime" in self.traits else "compute"
+        if self.has_processes:
+            self.phase = PHASE_OF_SUITE.get(self.suite, self.phase)
+
+
+def suites(tests: Iterable[Test], store: str = "", sockets: str = "", after: str | None = None) -> list[Check]:
+    """One check for each module, or suite with processes. With a store, they test the release build."""
+    environment = {"RAFTNODE_TEST_LONG": "1"}
+    if store:
+        environment |= {"RAFTNODE_TEST_STORE": store, "RAFTNODE_TEST_RELEASE": "raftnode raftfuzz"}
+    if sockets:
+        environment["RAFTNODE_SOCKETS"] = sockets
+    groups: dict[str, list[Test]] = {}
+    for test in tests:
+        groups.setdefault(f"EndToEnd/{test.suite}" if test.has_processes else test.module, []).append(test)
+    checks = []
+    for name, members in groups.items():
+        count = min(PARTS.get(name, 1), len(members))
+        for part in range(count):
+            # A name may be followed by numbers of arguments.
+            pattern = "^(" + "|".join(re.escape(test.name) for test in members[part::count]) + ")"
+            command = [str(BINARY), "--testing-library", "swift-testing", "--no-parallel", "--filter", pattern]
+            label = ", ".join(filter(None, [name, f"part {part + 1}" * (count > 1), store, sockets]))
+            is_calm = name in CALM_MODULES or members[0].phase == "build-more"
+            checks.append(Check(label, command, environment, is_calm, after=after))
+    return checks
+
+
+def tool(name: str, command: str, after: str | None = None, is_calm: bool = True) -> Check:
+    """A build or a computation, which may fetch packages."""
+    return Check(name, command.split(), is_calm=is_calm, is_isolated=False, seconds_max=3_000, after=after)
+
+
+def scenario(name: str, command: str, seconds_max: int = 600) -> Check:
+    return Check(name, f"Scripts/python.sh Tests/Scenarios/{command}".split(), seconds_max=seconds_max)
+
+
+def build(_: list[Test]) -> list[Check]:
+    return [
+        tool("debug build", "Scripts/build.sh --build-tests", is_calm=False),
+        tool("allocations", "Scripts/test-release.sh allocations"),
+    ]
+
+
+def compute(tests: list[Test]) -> list[Check]:
+    """The optimizer mostly uses one processor, so the release builds run here, beside the tests of the debug build."""
+    own = [test for test in tests if test.is_long and test.phase == "compute"]
+    first, rest = "release build of raftsim", "release builds"
+    checks = suites(test for test in own if not test.has_processes)
+    for check in checks:
+        check.is_calm = True
+    return [
+        tool(first, "Scripts/test-release.sh build raftsim", is_calm=False),
+        tool(rest, "Scripts/test-release.sh build raftnode raftfuzz raftbench-sketches", first, is_calm=False),
+        tool("simulations", "Scripts/test-release.sh simulations", first),
+        tool("sketches", ".build/release/raftbench-sketches --elements 1000000", rest),
+        tool("async frames", f"Scripts/check-frames.py {RELEASE}", rest),
+        *suites((test for test in own if test.has_processes), "database", after=rest),
+        *checks,
+        tool("API", "make api BUILT=1"),
+        tool("lint", "make lint"),
+    ]
+
+
+def processes(tests: list[Test]) -> list[Check]:
+    own = [test for test in tests if test.phase == "processes"]
+    # These also run with the code for systems other than Linux.
+    shells = [test for test in tests if test.module == "RaftTransportTests" or test.suite == "RestartTests"]
+    return [
+        scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
+        *(scenario(f"imports, part {n}", f"test-importing.py {RELEASE} {names}") for n, names in enumerate(IMPORTS, 1)),
+        *(
+            Check(path.stem, ["Scripts/python.sh", "-m", "pytest", str(path)], {"RAFTNODE": str(ROOT / RELEASE)})
+            for path in sorted(ROOT.glob("Tests/Scenarios/test_*.py"))
+        ),
+        *suites((test for test in own if test.has_processes), "database"),
+        *suites(test for test in own if test.is_long and not test.has_processes),
+        *suites((test for test in shells if not test.is_long), sockets="dispatch"),
+    ]
+
+
+def build_more(tests: list[Test]) -> list[Check]:
+    return [
+        tool("build for sanitizers", "Scripts/test-sanitized.sh --build address thread"),
+        tool("build for upgrades", "Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode --build"),
+        tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
+        tool("build for SQLite", f"Scripts/build.sh --package-path {SQLITE} --build-tests"),
+        *suites(test for test in tests if test.phase == "build-more"),
+    ]
+
+
+def sanitizers(_: list[Test]) -> list[Check]:
+    return [Check("sanitizers", "Scripts/test-sanitized.sh --run address thread".split(), seconds_max=3_000)]
+
+
+def upgrades(_: list[Test]) -> list[Check]:
+    return [scenario("upgrades", "test-upgrade.py .build/debug/raftnode", 3_000)]
+
+
+def packages(_: list[Test]) -> list[Check]:
+    program = f"{SQLITE}/.build/debug/ReplicatedSQLitePackageTests.xctest"
+    return [
+        scenario("embedding", "test-embedding.py --run .build/embedding"),
+        Check("SQLite", [program, "--testing-library", "swift-testing", "--no-parallel"]),
+    ]
+
+
+def processes_more(tests: list[Test]) -> list[Check]:
+    """Only a debug build checks its invariants, so the memory store gets that build where it is fast enough."""
+    own = [test for test in tests if test.has_processes and test.is_long and test.phase.startswith("processes")]
+    slow = {"heavy", "long"}
+    return [
+        scenario("life", f"life.py {RELEASE} --short", 2_400),
+        *suites((test for test in own if test.phase == "processes-more"), "database"),
+        *suites((test for test in own if test.own_traits & slow or test.suite in BOTH_STORES), "memory"),
+        *suites(test for test in own if not test.traits & slow),
+    ]
+
+
+def soaks(tests: list[Test]) -> list[Check]:
+    """They run alone. A restart takes some twenty syncs, and each would wait for the writes of other checks."""
+    own = [test for test in tests if test.phase == "soaks"]
+    return suites(own, "database") + suites(own, "memory")
+
+
+PHASES = {
+    phase.__name__.replace("_", "-"): phase
+    for phase in (build, compute, processes, build_more, sanitizers, upgrades, packages, processes_more, soaks)
+}
