@@ -36,19 +36,19 @@ TARGETS = [
     Target("user-zadd", "one memory node: user time of `ZADD`, 32 deep", "µs", *REDIS, MOST, 2.5),
     Target("user-zrange", "one memory node: user time of `ZRANGE` of 100", "µs", *REDIS, MOST, 2.5),
     Target("user-set-1", "one memory node: user time of `SET`, 1 client", "µs", *REDIS, MOST, 3),
-    Target("synced-set-1", "three databases: `SET`, 1 client", "/s", *SYNCED, LEAST, 0.45),
-    Target("synced-set", "three databases: `SET`, 50 clients", "/s", *SYNCED, LEAST, 0.6),
-    Target("idle", "three idle databases: processor time in a second", "ms", *OLD, MOST, 1 / 3),
+    Target("synced-set-1", "three nodes that store on disk: `SET`, 1 client", "/s", *SYNCED, LEAST, 0.45),
+    Target("synced-set", "three nodes that store on disk: `SET`, 50 clients", "/s", *SYNCED, LEAST, 0.6),
+    Target("idle", "three nodes that store on disk: processor time in an idle second", "ms", *OLD, MOST, 1 / 3),
 ]
 
 COMPARISONS = [
     Target("user-hset", "one memory node: user time of `HSET` of eight fields, 32 deep", "µs", *REDIS),
     Target("user-hgetall", "one memory node: user time of `HGETALL` of those, 32 deep", "µs", *REDIS),
-    Target("synced-set-deep", "three databases: `SET`, 50 clients, 32 deep", "/s", *SYNCED),
-    Target("synced-get", "three databases: `GET`, 50 clients", "/s", *SYNCED),
-    Target("write-1", "three databases: writes, 1 client", "/s", *ETCD),
-    Target("write-64", "three databases: writes, 64 clients", "/s", *ETCD),
-    Target("write-512", "three databases: writes, 512 clients", "/s", *ETCD),
+    Target("synced-set-deep", "three nodes that store on disk: `SET`, 50 clients, 32 deep", "/s", *SYNCED),
+    Target("synced-get", "three nodes that store on disk: `GET`, 50 clients", "/s", *SYNCED),
+    Target("write-1", "three nodes that store on disk: writes, 1 client", "/s", *ETCD),
+    Target("write-64", "three nodes that store on disk: writes, 64 clients", "/s", *ETCD),
+    Target("write-512", "three nodes that store on disk: writes, 512 clients", "/s", *ETCD),
 ]
 
 # These are the longest pauses. A failover with an error misses its target too.

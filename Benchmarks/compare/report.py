@@ -18,6 +18,7 @@ HEADLINES = {
     "write-64": "writes, from 64 clients",
     "write-512": "writes, from 512 clients",
 }
+COLUMNS = ["raftnode", "compared with", "ratio"]
 PEERS = {"synced Redis": "one Redis server", "etcd": "three etcd servers"}
 
 
@@ -32,7 +33,7 @@ def record(results, repository):
     """Replaces the recorded run: its figures, and the sections of the documents that show them."""
     shutil.rmtree(os.path.join(repository, RESULTS), ignore_errors=True)
     save(results, os.path.join(repository, RESULTS))
-    for document, lines in ((README, headline(results)), (MANUAL, targets(results))):
+    for document, lines in ((README, headline(results)), (MANUAL, manual(results))):
         head, tail = around_section(os.path.join(repository, document))
         with open(os.path.join(repository, document), "w") as file:
             file.write(head + "\n".join([BEGIN, "", *lines, "", END]) + tail)
@@ -70,9 +71,9 @@ def gap(figure):
 
 
 def figure(summary, unit="", with_spread=True):
-    """Formats a median with at least three significant digits."""
+    """Formats a median in whole milliseconds, or else with at least three significant digits."""
     median = summary["median"]
-    digits = 0 if median >= 100 or isinstance(median, int) else 1 if median >= 10 else 2
+    digits = 0 if median >= (1 if unit == "ms" else 100) or isinstance(median, int) else 1 if median >= 10 else 2
     text = f"{median:,.{digits}f}{unit if unit.startswith('/') else ' ' + unit}".strip()
     if not with_spread or summary["count"] == 1:
         return text
@@ -113,33 +114,50 @@ def outcome(verdict: bounds.Verdict) -> str:
     return "met" if verdict.is_met else "**missed**" + ", within the spread" * verdict.is_within_spread
 
 
+def compared(verdict: bounds.Verdict) -> list[str]:
+    target = verdict.target
+    if not verdict.ours:
+        return [target.title, "not measured", "", ""]
+    return [target.title, figure(verdict.ours, target.unit), f"{target.peer}: {figure(verdict.theirs, target.unit)}",
+            f"{verdict.value:.2f}"]
+
+
+def errors_of(verdict: bounds.Verdict) -> str:
+    if not verdict.ours:
+        return ""
+    ours, theirs = (told(side["errors"]) or "none" for side in (verdict.ours, verdict.theirs))
+    return "none" if ours == theirs == "none" else f"{ours}; {verdict.target.peer}: {theirs}"
+
+
+def unmeasured(results: dict) -> list[str]:
+    return [line for failure in results["failures"] for line in ("", f"**Not measured:** {failure['text']}")]
+
+
+def manual(results: dict) -> list[str]:
+    """Returns the section for Docs/reference/benchmarks.md: all figures, with a table for each setup."""
+    setups: dict[str, list[list[str]]] = {}
+    for title, *cells in map(compared, bounds.judge(results, bounds.TARGETS + bounds.COMPARISONS)):
+        setup, work = title.split(": ", 1)
+        setups.setdefault(setup, []).append([work, *cells])
+    lines = setting(results)
+    for setup, rows in setups.items():
+        lines += ["", *table([setup, *COLUMNS], rows)]
+    lines += ["", *table(["longest pause of a failover", *COLUMNS, "errors"], (
+        [*compared(verdict), errors_of(verdict)] for verdict in bounds.judge(results, bounds.FAILOVERS)))]
+    return lines + unmeasured(results)
+
+
 def targets(results):
-    """Returns the section for Docs/reference/benchmarks.md."""
-    def compared(verdict: bounds.Verdict) -> list[str]:
-        target = verdict.target
-        if not verdict.ours:
-            return [target.title, "", "", ""]
-        return [target.title, figure(verdict.ours, target.unit), f"{target.peer}: {figure(verdict.theirs, target.unit)}",
-                f"{verdict.value:.2f}"]
-
-    def errors(verdict: bounds.Verdict) -> str:
-        if not verdict.ours:
-            return ""
-        ours, theirs = (told(side["errors"]) or "none" for side in (verdict.ours, verdict.theirs))
-        return f"{ours}; {verdict.target.peer}: {theirs}"
-
-    head = ["raftnode", "compared with", "ratio"]
+    """Returns the section of the report that judges the figures."""
     lines = [*setting(results), ""]
-    lines += table(["with a target", *head, "target", "result"], (
+    lines += table(["with a target", *COLUMNS, "target", "result"], (
         [*compared(verdict), limit(verdict.target), outcome(verdict)]
         for verdict in bounds.judge(results, bounds.TARGETS)))
-    lines += ["", *table(["without a target", *head], map(compared, bounds.judge(results, bounds.COMPARISONS)))]
-    lines += ["", *table(["longest pause of a failover", *head, "errors", "no errors, and no slower"], (
-        [*compared(verdict), errors(verdict), outcome(verdict)]
+    lines += ["", *table(["without a target", *COLUMNS], map(compared, bounds.judge(results, bounds.COMPARISONS)))]
+    lines += ["", *table(["longest pause of a failover", *COLUMNS, "errors", "no errors, and no slower"], (
+        [*compared(verdict), errors_of(verdict), outcome(verdict)]
         for verdict in bounds.judge(results, bounds.FAILOVERS)))]
-    for failure in results["failures"]:
-        lines += ["", f"**Not measured:** {failure['text']}"]
-    return lines
+    return lines + unmeasured(results)
 
 
 def headline(results):

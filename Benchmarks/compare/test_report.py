@@ -71,6 +71,14 @@ class Recording(unittest.TestCase):
         self.assertIn("They get no errors", readme)
         self.assertIn("A full run", manual)
 
+    def test_only_the_report_judges_the_figures(self) -> None:
+        self.assertNotRegex(self.record(results())[1], r"target|missed|\bmet\b")
+        self.assertIn("**missed**", "".join(report.targets(results())))
+
+    def test_pauses_are_whole_milliseconds(self) -> None:
+        self.assertEqual(report.figure(stats.summary([8.6, 9.41, 36.23]), "ms"), "9 ms (9 to 36)")
+        self.assertEqual(report.figure(stats.summary([0.25]), "ms"), "0.25 ms")
+
     def test_the_readme_admits_errors(self) -> None:
         run = results()
         run["figures"]["failover-stop"]["raftnode"]["errors"] = {"TRYAGAIN": 3}
@@ -81,4 +89,4 @@ class Recording(unittest.TestCase):
         del run["figures"]["idle"], run["figures"]["failover-kill"], run["figures"]["write-64"]
         manual = self.record(run)[1]
         self.assertIn("A partial run", manual)
-        self.assertEqual(manual.count("not measured"), 2)
+        self.assertEqual(manual.count("not measured"), 3)
