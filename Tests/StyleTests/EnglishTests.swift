@@ -5,10 +5,7 @@ import Testing
 struct EnglishTests {
   private static let documents =
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md"]
-    // The scenarios quote the names of tests.
-    + SourceTree.paths(below: "Docs", suffix: ".md").filter {
-      $0 != ScenarioTests.document
-    } + ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
+    + ["Docs", "Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
 
   /// The comments of a source file, line by line. Lines without a comment are empty.
   private static func comments(of file: SourceTree.File) -> [Substring] {

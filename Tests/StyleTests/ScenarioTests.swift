@@ -3,13 +3,13 @@ import Testing
 
 @Suite("Every situation that broke another system has its row, and each row is true")
 struct ScenarioTests {
-  static let document = "Docs/internals/scenarios.md"
+  static let document = "Tests/scenarios.md"
   static let numbers = 1...80
   /// The remarks that a row may contain instead of a link.
   static let elsewhere =
     ["storage", "clients"].flatMap { module in
       ["not of the core: covered with \(module)", "what is not of the core: covered with \(module)"]
-    } + ["not of the core: [there are no witness members](consensus.md#no-witnesses)"]
+    } + ["not of the core: [there are no witness members](../Docs/internals/consensus.md#no-witnesses)"]
 
   /// A script, or a test with its name.
   struct Place: Hashable, CustomStringConvertible {
@@ -19,7 +19,7 @@ struct ScenarioTests {
     let path: String
 
     /// The link as it should appear in the row, to copy from a failure message.
-    var description: String { "[\(sentence)](../../\(path))" }
+    var description: String { "[\(sentence)](\(path.trimmingPrefix("Tests/")))" }
   }
 
   struct Row {
@@ -98,8 +98,8 @@ struct ScenarioTests {
     try SourceTree.text(document).split(separator: "\n").compactMap { line in
       let cells = line.split(separator: "|").map { $0.trimmingCharacters(in: .whitespaces) }
       guard cells.count == 3, let number = Int(cells[0]) else { return nil }
-      let places = cells[2].matches(of: /\[([^\]]+)\]\(\.\.\/\.\.\/([^)]+)\)/).map { match in
-        Place(sentence: String(match.output.1), path: String(match.output.2))
+      let places = cells[2].matches(of: /\[([^\]]+)\]\((\w[^)]+)\)/).map { match in
+        Place(sentence: String(match.output.1), path: "Tests/\(match.output.2)")
       }
       let rest = places.reduce(cells[2]) { $0.replacingOccurrences(of: $1.description, with: "") }
       let remarks = rest.split(separator: ";").map { $0.trimmingCharacters(in: .whitespaces) }
