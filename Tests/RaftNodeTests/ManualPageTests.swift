@@ -80,9 +80,17 @@ struct ManualPageTests {
     }
   }
 
+  /// Returns the text with sizes as plain numbers of bytes, and without commas.
+  private static func inBytes(_ text: String) -> String {
+    let shifts: [Substring: Int] = ["K": 10, "M": 20, "G": 30, "T": 40, "P": 50]
+    return text.replacing(/,| byte\b/, with: "").replacing(/(\d+) ([KMGTP])iB/) { match in
+      String((Int(match.output.1) ?? 0) << shifts[match.output.2, default: 0])
+    }
+  }
+
   @Test("the operating manual's table has each option of a node, with its range and default")
   func optionTable() throws {
-    let rows = try Self.operatingManual().replacing(",", with: "").split(separator: "\n")
+    let rows = try Self.operatingManual().split(separator: "\n")
       .filter { $0.hasPrefix("| `-") }.map { $0.split(separator: "|").map(\.trimmingBlanks) }
     var ranges = 0
     for option in ManualPage(of: DescribedCommand.self).root.shownArguments {
@@ -93,8 +101,10 @@ struct ManualPageTests {
         continue
       }
       ranges += 1
-      #expect(row[1].hasPrefix(match.output.1), "\(name) is \(match.output.1)")
-      #expect(row[2] == match.output.2.replacing(",", with: ""), "\(name) is \(match.output.2) by default")
+      #expect(Self.inBytes(String(row[1])).hasPrefix(match.output.1), "\(name) is \(match.output.1)")
+      #expect(
+        Self.inBytes(String(row[2])) == Self.inBytes(String(match.output.2)),
+        "\(name) is \(match.output.2) by default")
     }
     #expect(ranges > 10)
   }
