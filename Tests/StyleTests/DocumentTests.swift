@@ -5,7 +5,7 @@ import Testing
 struct DocumentTests {
   static let documents =
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md"]
-    + SourceTree.paths(below: "Docs", suffix: ".md")
+    + [ScenarioTests.document] + ["Docs", "Examples"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
 
   /// The lines of a text outside of code blocks.
   private static func prose(of text: String) -> [Substring] {
@@ -54,7 +54,16 @@ struct DocumentTests {
   @Test("the manual's index lists every page")
   func index() throws {
     let listed = try Self.links(in: "Docs/README.md").map(\.path) + ["Docs/README.md"]
-    #expect(SourceTree.paths(below: "Docs", suffix: ".md").filter { !listed.contains($0) } == [])
+    let pages = ["Docs", "Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") }
+    #expect(pages.filter { !listed.contains($0) } == [])
+  }
+
+  @Test("the index of the examples lists every example")
+  func exampleIndex() throws {
+    let listed = try Self.links(in: "Examples/README.md").map(\.path)
+    let programs = SourceTree.paths(below: "Examples", suffix: "/main.swift")
+    #expect(!programs.isEmpty)
+    #expect(programs.filter { program in !listed.contains { program.hasPrefix($0 + "/") } } == [])
   }
 
   @Test("a page has about 250 lines at most", arguments: documents.filter { $0 != "CHANGELOG.md" })
@@ -129,6 +138,16 @@ struct DocumentTests {
     #expect(
       readme.contains("```swift\n\(example)```"), "README.md and Examples/ReadmeExample/main.swift differ")
     #expect(example.split(separator: "\n").count <= 25)
+  }
+
+  @Test("the README's simulation is the one that the tests run, with the README's machine")
+  func readmeSimulation() throws {
+    let readme = try SourceTree.text("README.md")
+    let test = try SourceTree.text("Tests/RaftSimulationTests/ReadmeSimulationTests.swift")
+    let machine = try #require(readme.firstMatch(of: /(?s)struct Counter.*?\n\}/)).output
+    let simulation = try #require(readme.firstMatch(of: /(?s)@Test.*?\n\}/)).output
+    #expect(test.contains(machine))
+    #expect(test.contains(simulation.replacing("\n", with: "\n  ")))
   }
 
   @Test(
