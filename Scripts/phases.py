@@ -18,13 +18,15 @@ CALM_MODULES = ("RaftCoreTests", "RaftSimulationTests", "RaftNodeSimulationTests
 PARTS = {"RaftKVTests": 3}
 # The end-to-end suites that run in another phase than `processes`.
 PHASE_OF_SUITE = {"FuzzTests": "compute", "ReadmePackageTests": "build-more", "SoakTests": "soaks"}
+# These move much data, or wait for long timers.
+SLOWEST = "Alert Credential DamagedState Deployment Following Newcomer ProvidedVolume RealSize WideComparison"
+PHASE_OF_SUITE |= {f"{name}Tests": "processes-more" for name in SLOWEST.split()}
 # Of the suites that are heavy as a whole, these also run with the memory store.
 BOTH_STORES = ("FailoverTests", "RealSizeTests")
 IMPORTS = (
     "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
-    "busy full_buffer crash functions high_database",
-    "dead_leader cut_load planted early_client shards_in_turn wrong_shard few_rights few_forks shared_file "
-    "role_write hosted",
+    "busy full_buffer crash functions high_database dead_leader cut_load planted early_client shards_in_turn "
+    "wrong_shard few_forks shared_file role_write hosted"
 )
 
 
@@ -143,7 +145,7 @@ def processes(tests: list[Test]) -> list[Check]:
     shells = [test for test in tests if test.module == "RaftTransportTests" or test.suite == "RestartTests"]
     return [
         scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
-        *(scenario(f"imports, part {n}", f"test-importing.py {RELEASE} {names}") for n, names in enumerate(IMPORTS, 1)),
+        scenario("imports", f"test-importing.py {RELEASE} {IMPORTS}"),
         *(
             Check(path.stem, ["Scripts/python.sh", "-m", "pytest", str(path)], {"RAFTNODE": str(ROOT / RELEASE)})
             for path in sorted(ROOT.glob("Tests/Scenarios/test_*.py"))
@@ -186,6 +188,7 @@ def processes_more(tests: list[Test]) -> list[Check]:
     slow = {"heavy", "long"}
     return [
         scenario("life", f"life.py {RELEASE} --short", 2_400),
+        scenario("imports with few rights", f"test-importing.py {RELEASE} few_rights"),
         *suites((test for test in own if test.phase == "processes-more"), "database"),
         *suites((test for test in own if test.own_traits & slow or test.suite in BOTH_STORES), "memory"),
         *suites(test for test in own if not test.traits & slow),

@@ -31,7 +31,8 @@ LONG_JOBS = r"^(?!API$|lint$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
 FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RaftKVTests",
          "RaftSimulationTests", "Raft", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",
-         "BackupTests", "JoinTests", "WatchTests", "FailureTests", "RestartTests")
+         "RedisLimitTests", "TortureTests", "VerifyTests", "SecurityTests", "MixedClientTests", "BackupTests",
+         "JoinTests", "WatchTests", "FailureTests", "RestartTests")
 # The number of jobs of each kind that run at once. Nodes mostly wait for each other, for disks and for clients.
 PROCESSORS = os.cpu_count() or 1
 LANES = {"calm": PROCESSORS, "other": 2 * PROCESSORS}
