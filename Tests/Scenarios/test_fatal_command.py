@@ -7,7 +7,6 @@ import subprocess
 from contextlib import suppress
 
 import pytest
-
 from harness.cluster import Cluster, eventually
 from harness.load import Load
 
