@@ -112,7 +112,8 @@ public final class CommandInfo: Sendable {
     hadFixedArity && !rules.hasMemberOptions ? argumentCount == -arity : accepts(argumentCount: argumentCount)
   }
 
-  /// Returns the positions of the keys in a request.
+  /// Returns the positions of the keys in a request. All lie inside it, even if it has too few arguments: scripts and
+  /// imports ask before any check of the arity.
   package func keyIndices(of request: Words) -> KeyIndices {
     keys.optionsStart == 0 && keys.count == 0 ? keyIndices(argumentCount: request.count) : search(request)
   }
@@ -120,6 +121,7 @@ public final class CommandInfo: Sendable {
   /// Does the same for a request whose words say where its keys are.
   @inline(never)
   private func search(_ request: Words) -> KeyIndices {
+    let lone = keys.first < request.count ? keys.first : 0
     if keys.optionsStart > 0 {
       var (word, target) = (keys.optionsStart, 0)
       while word + 1 < request.count {
@@ -127,7 +129,7 @@ public final class CommandInfo: Sendable {
         if isStoring { target = word + 1 }
         word += isStoring ? 2 : 1
       }
-      return KeyIndices(lone: keys.first, position: max(target, 1), last: target, step: 1)
+      return KeyIndices(lone: lone, position: max(target, 1), last: target, step: 1)
     }
     if keys.count < 0 {
       // The keys follow that word, and then the same number of IDs.
@@ -143,7 +145,7 @@ public final class CommandInfo: Sendable {
     }
     let count = request.count > keys.count ? NumberText.integer(request.slice(keys.count)) ?? 0 : 0
     let last = keys.count + Int(min(max(count, 0), Int64(max(request.count - keys.count - 1, 0))))
-    return KeyIndices(lone: keys.first, position: keys.count + 1, last: last, step: 1)
+    return KeyIndices(lone: lone, position: keys.count + 1, last: last, step: 1)
   }
 
   /// Returns the positions of the keys for a number of arguments, unless the request itself contains the
