@@ -6,7 +6,7 @@ import RaftSystem
 /// Long answers are encoded in pieces, as the output is taken. Counter-example to encoding them at once: ten million
 /// members hold up the loop for a second, and are in memory twice. For long lists, the shell can ``lend()`` that work to
 /// another thread.
-struct RESPWriter: Sendable {
+package struct RESPWriter: Sendable {
   /// Output that isn't encoded yet.
   private enum Rest: Sendable {
     case raw(ArraySlice<UInt8>)
@@ -157,7 +157,7 @@ struct RESPWriter: Sendable {
   }
 
   /// Returns an answer encoded for a version of the protocol.
-  static func encoded(_ reply: Reply, version: Int) -> Bytes {
+  package static func encoded(_ reply: Reply, version: Int) -> Bytes {
     var writer = RESPWriter()
     writer.version = version
     writer.append(reply)
@@ -245,7 +245,10 @@ struct RESPWriter: Sendable {
       if let counts { counts.note(error: text) } else { uncounted.append(text) }
       writeLine("-", CommandTable.oneLine(text))
     case .integer(let value): writeLine(":", value)
-    case .double(let text): if version == 3 { writeLine(",", text) } else { writeBulk(Bytes(text.utf8)) }
+    case .double(let text):
+      guard version == 3 else { return writeBulk(Bytes(text.utf8)) }
+      // Lua writes NaN with a sign, which the protocol doesn't have.
+      writeLine(",", text.utf8.last == UInt8(ascii: "n") ? "nan" : text)
     case .bulk(let content): writeBulk(content)
     case .array(let replies): writeList(mark(of: .array), replies)
     case .set(let replies): writeList(mark(of: .set), replies)
@@ -263,7 +266,9 @@ struct RESPWriter: Sendable {
       if let list = FlatReply(format: format, text: text) { return append(list) }
       guard version == 3 else { return writeBulk(text) }
       writeLine("=", Int64(text.count + 4))
-      bytes.append(ArraySlice((format + ":").utf8))
+      // A script can choose a format of any length, but the protocol has room for exactly three bytes.
+      bytes.append(ArraySlice((format + "   ").utf8.prefix(3)))
+      write(":")
       writeContent(text)
     }
   }
