@@ -70,7 +70,10 @@ package struct BloomFilter: Hashable, Sendable {
 
   /// Reads the filter in the bytes from `start` on, without copying them. Returns nil if they don't contain a
   /// valid filter.
-  init?(_ bytes: Bytes, from start: Int = 0) {
+  ///
+  /// With `mayBeOverfull`, a part without capacity may have one element. BF.ADD stores such a part after RESTORE of a forged
+  /// filter. Counter-example to refusing it in a snapshot: no node can join, and no backup can be restored.
+  init?(_ bytes: Bytes, from start: Int = 0, mayBeOverfull: Bool = false) {
     guard bytes.count >= start + Self.headerLength, bytes[start] == 1 else { return nil }
     self.bytes = bytes
     self.start = start
@@ -85,7 +88,8 @@ package struct BloomFilter: Hashable, Sendable {
         bitCount: bytes.littleEndian(at: offset + 16), hashCount: bytes.littleEndian(at: offset + 24),
         errorRate: Double(bitPattern: bytes.littleEndian(at: offset + 32)), offset: offset)
       guard part.bitCount > 0, part.bitCount <= UInt64(Self.longest) * 8, part.end <= bytes.count,
-        part.hashCount > 0, part.hashCount <= Self.storedHashesMax, part.count <= part.capacity,
+        part.hashCount > 0, part.hashCount <= Self.storedHashesMax,
+        part.count <= max(part.capacity, mayBeOverfull ? 1 : 0),
         part.errorRate > 0, part.errorRate < 1
       else { return nil }
       parts.append(part)

@@ -8,7 +8,7 @@ extension StoredValue {
     switch header.kind {
     case .string: return true
     case .json: return JSONParser.accepts(Bytes(bytes[header.length...]))
-    case .bloomFilter: return BloomFilter(bytes, from: header.length) != nil
+    case .bloomFilter: return BloomFilter(bytes, from: header.length, mayBeOverfull: true) != nil
     case .hash, .set, .sortedSet, .list, .stream:
       return StoredCollection.isReadable(bytes, from: header.length, header.kind)
     }

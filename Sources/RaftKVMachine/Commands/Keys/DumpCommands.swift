@@ -36,7 +36,9 @@ package enum DumpCommands {
 
   /// Appends the checksum of the dump's format.
   package static func sealed(dump: consuming Bytes) -> Bytes {
-    guard dump.starts(with: dumpMark) else { return RDBDump.sealed(dump) }
+    guard dump.starts(with: dumpMark) || dump.starts(with: ExpiringHashDump.mark) else {
+      return RDBDump.sealed(dump)
+    }
     dump.append(littleEndian: ByteHash.hash(dump, seed: 0))
     return dump
   }
@@ -108,7 +110,9 @@ package enum DumpCommands {
     let (kind, parts) = try content(of: call[3], &store)
     guard let collection = try filled(kind, with: parts, call, &store) else {
       let value = StoredValue(kind: kind, payload: parts.first ?? [], expiry: expiry)
-      guard parts.count == 1, StoredValue.isReadable(value.encoded) else { throw damaged }
+      guard parts.count == 1,
+        kind == .bloomFilter ? BloomFilter(value.payload) != nil : StoredValue.isReadable(value.encoded)
+      else { throw damaged }
       try store.set(value, namespace: call.namespace, key: call.key)
       return .ok
     }

@@ -4,7 +4,7 @@ import RaftRDB
 /// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
 /// each field with its value and its expiry (0 for none), and a checksum.
 package enum ExpiringHashDump {
-  private static let mark = Bytes("RNH1".utf8)
+  static let mark = Bytes("RNH1".utf8)
 
   /// Returns the reply to DUMP, or nil if the value isn't such a hash.
   static func dump(_ value: StoredValue, _ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
@@ -22,11 +22,10 @@ package enum ExpiringHashDump {
       writer.write(value)
       writer.write(try store.expiry(ofField: field[...], in: record) ?? 0)
     }
-    var bytes = writer.bytes
+    let bytes = writer.bytes
     try store.meter.replyLimit.check(bytes.count + 1)
     try store.meter.charge(2 * bytes.count)
-    bytes.append(littleEndian: ByteHash.hash(bytes, seed: 0))
-    return .bulk(bytes)
+    return .bulk(DumpCommands.sealed(dump: bytes))
   }
 
   /// Returns the fields in a node's reply to DUMP; nil if it has another format.
