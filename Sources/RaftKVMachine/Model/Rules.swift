@@ -141,4 +141,9 @@ struct Rules: Hashable, Sendable {
   var hasFirstSettings: Bool { level >= FeatureLevel.ofFirstSettings }
   /// Whether a change of the data's limit or policy cancels the evictions that were chosen earlier. Before, they ran.
   var settingsCancelEvictions: Bool { level >= 7 }
+
+  // MARK: - Since version 0.6
+
+  /// Whether OBJECT HELP describes what a node does. Before, it described Redis.
+  var hasOwnHelp: Bool { level >= 8 }
 }

@@ -9,7 +9,7 @@ enum ObjectCommand {
       throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
     }
     guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
-    if word == "HELP" { return .array(help.map { .status($0) }) }
+    if word == "HELP" { return .array((call.rules.hasOwnHelp ? help : FormerHelp.lines).map { .status($0) }) }
     let found = try store.value(
       namespace: call.namespace, key: call[2],
       upTo: max(NumberText.longest + 1, StoredCollection.payloadBytes))
@@ -52,23 +52,17 @@ enum ObjectCommand {
     return (0..<10_000).contains(number) ? Int64(Int32.max) : 1
   }
 
-  private static var help: [String] {
-    [
-      "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-      "ENCODING <key>",
-      "    Return the kind of internal representation used in order to store the value",
-      "    associated with a <key>.",
-      "FREQ <key>",
-      "    Return the access frequency index of the <key>. The returned integer is",
-      "    proportional to the logarithm of the recent access frequency of the key.",
-      "IDLETIME <key>",
-      "    Return the idle time of the <key>, that is the approximated number of",
-      "    seconds elapsed since the last access to the key.",
-      "REFCOUNT <key>",
-      "    Return the number of references of the value associated with the specified",
-      "    <key>.",
-      "HELP",
-      "    Prints this help.",
-    ]
-  }
+  private static let help = [
+    "OBJECT describes the value of a key.",
+    "ENCODING key",
+    "    Names the form of the value, such as int, listpack or hashtable.",
+    "FREQ key",
+    "    Fails, because the data doesn't record how often a key is read.",
+    "IDLETIME key",
+    "    Gives 0, because the data doesn't record when a key was read.",
+    "REFCOUNT key",
+    "    Gives 2147483647 for the integers from 0 to 9999, and 1 for any other value.",
+    "HELP",
+    "    Lists these subcommands.",
+  ]
 }
