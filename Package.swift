@@ -202,7 +202,7 @@ let package = Package(
     ),
     tests(
       "RaftSimulationTests",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
     tests("RaftNodeSimulationTests", "RaftSimulation RaftNodeSimulation"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.

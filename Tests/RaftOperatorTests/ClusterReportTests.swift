@@ -45,6 +45,12 @@ struct ClusterReportTests {
     return ClusterReport(asked: try #require(views.first), findings: found + missing, later: later)
   }
 
+  @Test("the newest level names the release that reads it")
+  func newestLevel() throws {
+    let view = try Self.view(1, role: "leader", members: [1], more: #","level":\#(FeatureLevel.highest)"#)
+    #expect(try Self.report([view]).notesOfLevel.first?.hasSuffix("a version before 0.6.") == true)
+  }
+
   @Test("nothing, if there are no problems")
   func well() throws {
     let report = try Self.report([try Self.view(2), try Self.leader(), try Self.view(3)])

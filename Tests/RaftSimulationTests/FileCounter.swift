@@ -11,6 +11,10 @@ final class FileCounter: DurableStateMachine {
   }
 
   struct DiskFull: Error {}
+  struct Bug: Error {}
+
+  /// The command that it can never apply.
+  static let fatalAmount = Int.min
 
   private struct Contents {
     var sum = 0
@@ -56,7 +60,8 @@ final class FileCounter: DurableStateMachine {
   func begin() {}
 
   func apply(_ amount: Int, at context: ApplyContext) throws -> Int {
-    try state.withLock {
+    guard amount != Self.fatalAmount else { throw Bug() }
+    return try state.withLock {
       $0.open.sum = (flaw == .dependsOnBatches ? $0.committed : $0.open).sum + amount
       if flaw == .writesDataEarly { try write($0.open.sum, $0.committed.records) }
       return $0.open.sum

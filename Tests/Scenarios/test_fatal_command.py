@@ -60,14 +60,14 @@ def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
         assert name.startswith("EVAL")
 
         mistyped = run(raftnode, *shlex.split(command.replace(revision, revision[:-1])), "--yes")
-        assert mistyped.returncode == 1 and "not at revision" in mistyped.stderr
+        assert mistyped.returncode == 1 and "not known to end" in mistyped.stderr
         unconfirmed = run(raftnode, *shlex.split(command))
         assert unconfirmed.returncode == 64 and "nothing acknowledged is lost" in unconfirmed.stdout
         done = run(raftnode, *shlex.split(command), "--yes", "--json")
         assert done.returncode == 0, done.stderr
         with open(json.loads(done.stdout)["saved"]) as saved:
             assert json.loads(next(saved))["commands"][0]["calls"][0]["words"] == ["EVAL", SCRIPT, "0"]
-        assert "no command is known" in run(raftnode, *shlex.split(command), "--yes").stderr
+        assert "not known to end" in run(raftnode, *shlex.split(command), "--yes").stderr
         assert run(raftnode, "check", survivor.volume).returncode == 0
 
         for node in cluster.nodes:
@@ -89,4 +89,4 @@ def test_a_mended_version_applies_the_command(raftnode, trapping):
             assert client.insist("EXISTS", "app:half").text == b"1"
         node.kill()
         late = run(raftnode, *shlex.split(ADVICE.search(node.log)[3]), "--yes")
-        assert late.returncode == 1 and "no command is known" in late.stderr
+        assert late.returncode == 1 and "not known to end" in late.stderr

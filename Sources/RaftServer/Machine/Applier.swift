@@ -114,6 +114,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     guard let operation = try batch?.next() else {
       last = underway
       batch = nil
+      witness?.pause()
       return nil
     }
     let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time)

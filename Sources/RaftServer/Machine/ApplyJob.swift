@@ -48,7 +48,10 @@ package struct ApplyJob<Machine: StateMachine>: Sendable {
     } catch {
       fault = error
     }
-    if applier.witness?.pause(after: applier.last.index) == false { applier.witness = nil }
+    if let witness = applier.witness {
+      witness.pause()
+      if applier.last.index > witness.end { applier.witness = nil }
+    }
     if endedCount > 0, applier.isBetweenEntries { applier.commit() }
   }
 

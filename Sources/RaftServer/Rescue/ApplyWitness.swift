@@ -9,7 +9,8 @@ import RaftSystem
 /// It is `@unchecked Sendable` because, like its applier, it is used by one thread at a time.
 final class ApplyWitness: @unchecked Sendable {
   private let file: ApplyingFile
-  private let end: LogIndex
+  /// The last entry that needs a witness.
+  let end: LogIndex
   private let tell: (String) -> Void
   private var fatal: ApplyingMark?
   private var current = ApplyingMark(entry: .zero, position: 0, revision: 0)
@@ -25,7 +26,7 @@ final class ApplyWitness: @unchecked Sendable {
   ///     logged it.
   init?(in folder: String, applied: LogIndex, end: LogIndex, tell: @escaping (String) -> Void) {
     guard let file = try? ApplyingFile(in: folder) else { return nil }
-    fatal = [file[.current], file[.fatal]].compactMap { $0 }.first { $0.entry.index > applied }
+    fatal = file.furthest(after: applied)
     (self.file, self.end, self.tell) = (file, max(end, fatal?.entry.index ?? .zero), tell)
     file[.fatal] = fatal
     file[.current] = nil
@@ -60,17 +61,12 @@ final class ApplyWitness: @unchecked Sendable {
 
   func didRun() {
     isRunning = false
-    guard let mark = fatal, (mark.entry.index, mark.position) <= (current.entry.index, current.position)
-    else {
-      return
-    }
-    (fatal, file[.fatal]) = (nil, nil)
+    guard let mark = fatal, !current.isBefore(mark) else { return }
+    fatal = nil
+    file.clear()
     tell("this node has now applied \(mark.title), so there is nothing to recover")
   }
 
-  /// Removes the mark, unless its operation has failed. Returns whether the witness is still needed.
-  func pause(after applied: LogIndex) -> Bool {
-    if !isRunning { file[.current] = nil }
-    return applied <= end
-  }
+  /// Removes the mark, unless its operation has failed.
+  func pause() { if !isRunning { file[.current] = nil } }
 }

@@ -13,6 +13,10 @@ package struct ApplyingMark: ByteCodable, Hashable {
 
   static let nameBytesMax = 400
 
+  package var wasDecoded: Bool { !name.isEmpty }
+
+  func isBefore(_ other: Self) -> Bool { (entry.index, position) < (other.entry.index, other.position) }
+
   /// The revision, with the command's name if that is known.
   package var title: String {
     "revision \(revision)"
@@ -35,7 +39,7 @@ extension ApplyingMark {
   }
 }
 
-/// The file `APPLYING` in a node's folder. It only has to outlive the process, so it's never synced. A failed write is
+/// The file `APPLYING` in a node's folder. A mark only has to outlive the process, so it isn't synced. A failed write is
 /// ignored, because it can only cost a hint.
 final class ApplyingFile {
   enum Slot: Int, CaseIterable {
@@ -54,6 +58,18 @@ final class ApplyingFile {
   }
 
   deinit { close(descriptor) }
+
+  /// Returns the furthest operation beyond a state at which the node has ended. Counter-example to the most recent one:
+  /// the operator kills the looping node while it applies an old write again, and is advised to cut that off.
+  func furthest(after applied: LogIndex) -> ApplyingMark? {
+    Slot.allCases.compactMap { self[$0] }.filter { $0.entry.index > applied }.max { $0.isBefore($1) }
+  }
+
+  /// Removes the marks for good, so that no power failure brings back the leave to cut.
+  func clear() {
+    for slot in Slot.allCases { self[slot] = nil }
+    _ = SystemDisk.sync(descriptor)
+  }
 
   /// The mark in a slot; nil if the slot is empty or damaged.
   subscript(slot: Slot) -> ApplyingMark? {

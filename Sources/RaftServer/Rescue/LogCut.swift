@@ -17,12 +17,10 @@ package struct LogCut {
   package init(before revision: UInt64, in report: VolumeReport) throws {
     let file = try ApplyingFile(in: report.path)
     let applied = max(report.applied?.index ?? .zero, report.snapshot?.last.index ?? .zero)
-    let marks = ApplyingFile.Slot.allCases.compactMap { file[$0] }.filter { $0.entry.index > applied }
-    guard let mark = marks.first(where: { $0.revision == revision }) else {
+    guard let mark = file.furthest(after: applied), mark.revision == revision else {
       throw VolumeRefusal.unfit(
-        marks.first.map { "the node in \(report.path) has ended at \($0.title), not at revision \(revision)" }
-          ?? "no command is known to end the node in \(report.path); choose a node that names revision \(revision) "
-          + "when it starts")
+        "the node in \(report.path) is not known to end at revision \(revision); "
+          + "use a node that names a revision when it starts, and that revision")
     }
     var entries = try ForcedCluster.entries(at: report.path, from: mark.entry.index)
     // A node may apply committed entries before it has stored them, and then it may lack earlier ones too.
@@ -54,7 +52,7 @@ package struct LogCut {
   package func form(at path: String, _ identity: NodeIdentity) throws -> EntryID {
     let file = try ApplyingFile(in: path)
     let entry = try ForcedCluster.form(at: path, identity, replacingFrom: mark.entry.index, with: kept)
-    for slot in ApplyingFile.Slot.allCases { file[slot] = nil }
+    file.clear()
     return entry
   }
 }

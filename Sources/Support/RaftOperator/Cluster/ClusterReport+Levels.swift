@@ -2,7 +2,9 @@ import RaftServer
 
 extension ClusterReport {
   /// The oldest release that reads each level, for the levels that a release had as its highest.
-  private static let releases: [(level: UInt8, version: String)] = [(5, "0.3"), (6, "0.4"), (7, "0.5")]
+  private static let releases: [(level: UInt8, version: String)] = [
+    (5, "0.3"), (6, "0.4"), (7, "0.5"), (8, "0.6"),
+  ]
 
   /// Whether the nodes can still go back to the previous release.
   var notesOfLevel: [String] {

@@ -22,8 +22,8 @@ struct RecoverCommand: OperatorCommand {
   @Option(
     help: ArgumentHelp(
       "Form the new cluster without the command that the node names when it starts, and without what follows it.",
-      valueName: "revision"))
-  var before: UInt64?
+      valueName: "revision"), transform: Quantity.count)
+  var before: Int?
 
   @Option(
     name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
@@ -62,7 +62,7 @@ struct RecoverCommand: OperatorCommand {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
     let new = NodeIdentity(foundingAt: endpoint ?? known.address)
-    let cut = try before.map { try LogCut(before: $0, in: report) }
+    let cut = try before.map { try LogCut(before: UInt64(clamping: $0), in: report) }
     if !json {
       print(report.text)
       print(Self.warning(report, known))
@@ -72,7 +72,7 @@ struct RecoverCommand: OperatorCommand {
       StandardError.write("raftnode: nothing was changed")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
-    if let cut { try RemovedCommands.save(cut.removed, as: savedPath(of: cut)) }
+    if let cut { try RemovedCommands.save(cut, as: savedPath(of: cut)) }
     let entry = try cut?.form(at: volume, new) ?? ForcedCluster.form(at: volume, new)
     guard !json else {
       var fields: [String: any JSONConvertible] = [

@@ -5,14 +5,15 @@ import RaftStore
 
 /// The file in which `raftnode recover --before` saves what it cuts off, with a JSON object on each line.
 enum RemovedCommands {
-  /// Writes the file durably.
-  static func save(_ entries: [Entry<Bytes>], as path: String) throws(StoreError) {
-    try PrivateFile.replace(path, with: entries.map { line(of: $0) + "\n" }.joined())
+  /// Writes the file durably. If the node has ended while it decoded the command, nothing is decoded here.
+  static func save(_ cut: LogCut, as path: String) throws(StoreError) {
+    try PrivateFile.replace(
+      path, with: cut.removed.map { line(of: $0, decodes: cut.mark.wasDecoded) + "\n" }.joined())
   }
 
-  private static func line(of entry: Entry<Bytes>) -> String {
+  private static func line(of entry: Entry<Bytes>, decodes: Bool) -> String {
     var commands: [JSONValue] = []
-    if case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) {
+    if decodes, case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) {
       while var operation = try? batch.next() {
         guard operation.kind == .command,
           let bytes = try? operation.command.readRaw(operation.command.remaining)
