@@ -58,6 +58,7 @@ def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
             survivor = end(cluster)
         revision, name, command = ADVICE.search(survivor.log).groups()
         assert name.startswith("EVAL")
+        assert f"revision {revision}" in run(raftnode, "check", survivor.volume).stdout
 
         mistyped = run(raftnode, *shlex.split(command.replace(revision, revision[:-1])), "--yes")
         assert mistyped.returncode == 1 and "not known to end" in mistyped.stderr
@@ -67,7 +68,7 @@ def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
         assert done.returncode == 0, done.stderr
         with open(json.loads(done.stdout)["saved"]) as saved:
             assert json.loads(next(saved))["commands"][0]["calls"][0]["words"] == ["EVAL", SCRIPT, "0"]
-        assert "not known to end" in run(raftnode, *shlex.split(command), "--yes").stderr
+        assert "already recovered" in run(raftnode, *shlex.split(command), "--yes").stderr
         assert run(raftnode, "check", survivor.volume).returncode == 0
 
         for node in cluster.nodes:

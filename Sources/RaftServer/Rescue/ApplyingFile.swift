@@ -50,11 +50,19 @@ final class ApplyingFile {
     case fatal
   }
 
+  private static let name = "APPLYING"
   private static let slotBytes = 512
   private let descriptor: Int32
 
   init(in folder: String) throws(StoreError) {
-    descriptor = try PrivateFile.openLasting("APPLYING", in: folder)
+    descriptor = try PrivateFile.openLasting(Self.name, in: folder)
+  }
+
+  /// Returns nil if the folder has no such file.
+  init?(reading folder: String) {
+    let descriptor = open("\(folder)/\(Self.name)", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+    guard descriptor >= 0 else { return nil }
+    self.descriptor = descriptor
   }
 
   deinit { close(descriptor) }

@@ -15,9 +15,7 @@ package struct LogCut {
   /// Only the revision that has ended this node is accepted. Counter-example to any other: a digit is mistyped, and an hour
   /// of acknowledged writes is cut off.
   package init(before revision: UInt64, in report: VolumeReport) throws {
-    let file = try ApplyingFile(in: report.path)
-    let applied = max(report.applied?.index ?? .zero, report.snapshot?.last.index ?? .zero)
-    guard let mark = file.furthest(after: applied), mark.revision == revision else {
+    guard let mark = report.fatalMark, mark.revision == revision else {
       throw VolumeRefusal.unfit(
         "the node in \(report.path) is not known to end at revision \(revision); "
           + "use a node that names a revision when it starts, and that revision")
@@ -54,5 +52,12 @@ package struct LogCut {
     let entry = try ForcedCluster.form(at: path, identity, replacingFrom: mark.entry.index, with: kept)
     file.clear()
     return entry
+  }
+}
+
+extension VolumeReport {
+  /// The operation at which the node has ended, and which it hasn't applied since.
+  package var fatalMark: ApplyingMark? {
+    ApplyingFile(reading: path)?.furthest(after: max(applied?.index ?? .zero, snapshot?.last.index ?? .zero))
   }
 }

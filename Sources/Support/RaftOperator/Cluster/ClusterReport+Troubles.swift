@@ -114,7 +114,8 @@ extension ClusterReport {
             + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, or restore "
             + "a backup: raftnode snapshot restore --help."
           : "Get \(names) back: run the same command as before. You need at least \(quorum - aliveVoters.count) of them. Only if "
-            + "their data is lost for good, see raftnode recover --help.")
+            + "their data is lost for good, see raftnode recover --help. If they end again at each start, search their logs for "
+            + "'recover --before' instead.")
     ]
   }
 

@@ -38,9 +38,15 @@ extension VolumeReport {
   static func looking(at path: String) throws(VolumeRefusal) -> VolumeReport {
     let line = ProgressLine()
     defer { line.end() }
-    return try VolumeCheck.report(on: path, progress: StateProgress.lastEntry) {
+    var report = try VolumeCheck.report(on: path, progress: StateProgress.lastEntry) {
       line.tell("checking \($0)")
     }
+    if let mark = report.fatalMark {
+      report.notes.append(
+        "the node has ended while it applied \(mark.title); if that happens at each start, see --before in raftnode recover --help"
+      )
+    }
+    return report
   }
 
   private var facts: [(name: String, value: String)] {

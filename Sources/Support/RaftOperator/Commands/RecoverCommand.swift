@@ -62,7 +62,7 @@ struct RecoverCommand: OperatorCommand {
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
     let new = NodeIdentity(foundingAt: endpoint ?? known.address)
-    let cut = try before.map { try LogCut(before: UInt64(clamping: $0), in: report) }
+    let cut = try before.map { try self.cut(before: UInt64(clamping: $0), in: report) }
     if !json {
       print(report.text)
       print(Self.warning(report, known))
@@ -72,14 +72,14 @@ struct RecoverCommand: OperatorCommand {
       StandardError.write("raftnode: nothing was changed")
       throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
     }
-    if let cut { try RemovedCommands.save(cut, as: savedPath(of: cut)) }
+    if let cut { try RemovedCommands.save(cut, as: savedPath(cut.mark.revision)) }
     let entry = try cut?.form(at: volume, new) ?? ForcedCluster.form(at: volume, new)
     guard !json else {
       var fields: [String: any JSONConvertible] = [
         "volume": volume, "index": entry.index.rawValue, "term": entry.term.rawValue, "addr": new.address,
         "id": "\(new.node)", "cluster": new.cluster.map { "\($0)" } ?? "", "former_id": "\(known.node)",
       ]
-      if let cut { (fields["before"], fields["saved"]) = (cut.mark.revision, savedPath(of: cut)) }
+      if let cut { (fields["before"], fields["saved"]) = (cut.mark.revision, savedPath(cut.mark.revision)) }
       return print(JSONLine.text(fields))
     }
     print(
@@ -89,7 +89,14 @@ struct RecoverCommand: OperatorCommand {
       """)
   }
 
-  private func savedPath(of cut: LogCut) -> String { "\(volume)/cut-\(cut.mark.revision).jsonl" }
+  private func cut(before revision: UInt64, in report: VolumeReport) throws -> LogCut {
+    guard report.fatalMark != nil || access(savedPath(revision), F_OK) != 0 else {
+      throw VolumeRefusal.unfit("\(volume) is already recovered; start its node, and recover no other")
+    }
+    return try LogCut(before: revision, in: report)
+  }
+
+  private func savedPath(_ revision: UInt64) -> String { "\(volume)/cut-\(revision).jsonl" }
 
   private static func warning(_ report: VolumeReport, _ known: NodeIdentity) -> String {
     let others =
@@ -105,7 +112,7 @@ struct RecoverCommand: OperatorCommand {
   private func consequences(_ cut: LogCut) -> String {
     """
     - It keeps every command before \(cut.mark.title). That command and the rest of the log, from entry \
-    \(cut.mark.entry.index) on, move to \(savedPath(of: cut)).
+    \(cut.mark.entry.index) on, move to \(savedPath(cut.mark.revision)).
     - If no node could apply that command, no client had a reply to it or to a later one, and nothing acknowledged is lost. \
     If any node did apply it, acknowledged writes are lost: continue with that node instead.
     - Do not recover the other members: each would form a cluster of its own. Stop them, and move their directories aside.

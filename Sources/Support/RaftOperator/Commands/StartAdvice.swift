@@ -25,6 +25,7 @@ enum StartAdvice {
     let lines = """
       start it:         \(start)\(protection)
       start others:     each with an empty directory, and \(Words.command("--peers", address))\(protection)
+      admit them:       if the cluster has a key, run raftnode member add ADDRESS for each
       """
     guard key == nil else { return lines }
     return lines
