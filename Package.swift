@@ -141,11 +141,14 @@ let package = Package(
     library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
     library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
+
+    // The parts of the executable besides the node.
+    library("Sources/Tools/RaftBench", "RaftCore RaftTransport RaftSystem"),
     library(
-      "Sources/Support/RaftProcess",
+      "Sources/Tools/RaftProcess",
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftLogging Logging"),
     library(
-      "Sources/Support/RaftOperator",
+      "Sources/Tools/RaftOperator",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftRDB RaftCZlib RaftBench RaftProcess ArgumentParser"
     ),
 
@@ -164,7 +167,6 @@ let package = Package(
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem RaftTwin ArgumentParser"
     ),
 
-    library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
     program("Benchmarks/bench-codable", "RaftCore RaftStore RaftServer RaftSystem"),
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),

@@ -148,7 +148,7 @@ struct DocumentTests {
   @Test("every exit status is in the operating manual")
   func exitStatuses() throws {
     let manual = try SourceTree.text("Docs/operating/options.md")
-    let declared = try SourceTree.text("Sources/Support/RaftProcess/ExitStatus.swift")
+    let declared = try SourceTree.text("Sources/Tools/RaftProcess/ExitStatus.swift")
     for match in declared.matches(of: /case \w+ = (\d+)/) {
       #expect(
         manual.contains("| \(match.output.1) |"),

@@ -7,7 +7,8 @@ struct FolderTests {
   static let orders = [
     (
       "RaftServer",
-      "Model Status Batches Machine|Codable Checks Disk Driving Cluster Host Operations Backups Monitoring Requests Replica"
+      "Model Status Batches Machine|Codable Checks Disk Driving Cluster Host Operations "
+        + "Operations/Backups|Operations/Page Operations/HTTP Operations/Requests Replica"
     ),
     ("RaftKVMachine", "Model Keyspace Types Commands Machine"),
     ("RaftKV", "Users Clients Backups Redis|JSON|HTTP Node API"),
@@ -49,6 +50,7 @@ struct FolderTests {
 
   private static func folder(of file: SourceTree.File) -> String? {
     let parts = file.path.split(separator: "/")
+    if parts.count > 4, parts[2] == "Operations" { return "Operations/\(parts[3])" }
     return parts.count > 3 ? String(parts[2]) : nil
   }
 

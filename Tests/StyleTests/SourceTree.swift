@@ -27,7 +27,9 @@ enum SourceTree {
 
     var testDescription: String { path }
     /// The file's target, such as `RaftCore`.
-    var module: String { String(path.split(separator: "/").dropFirst().first { $0 != "Support" } ?? "") }
+    var module: String {
+      String(path.split(separator: "/").dropFirst().first { $0 != "Support" && $0 != "Tools" } ?? "")
+    }
   }
 
   static func text(_ path: String) throws -> String {
@@ -45,8 +47,7 @@ enum SourceTree {
       .map { "\(folder)/\($0)" }.sorted()
   }
 
-  static let all: [File] = ["Sources", "Testing", "Benchmarks/RaftBench", "Tests", "Examples"].flatMap {
-    folder in
+  static let all: [File] = ["Sources", "Testing", "Tests", "Examples"].flatMap { folder in
     paths(below: folder, suffix: ".swift").compactMap { path in
       guard let text = try? text(path) else { return nil }
       return File(path: path, text: text)

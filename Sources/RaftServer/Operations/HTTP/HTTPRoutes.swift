@@ -33,7 +33,10 @@ extension OperatedReplica {
     -> HTTPResponse
   {
     switch path {
-    case "/": return StatusPage.response
+    case "/":
+      var response = HTTPResponse(.ok, type: "text/html; charset=utf-8", body: Bytes(StatusPage.html.utf8))
+      response.policy = StatusPage.policy
+      return response
     case "/charts": return HTTPResponse(charts)
     case "/activity": return HTTPResponse(JSONValue(activityFields(withNames: withNames)))
     case "/health":
