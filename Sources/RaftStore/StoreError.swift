@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// An error from a store. After a failed write, a store must not be used again, because the effect of a
 /// failed write or sync is unknown.
@@ -30,5 +31,11 @@ public enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     case .tooNew(let reason): reason
     case .failed(let reason): reason
     }
+  }
+
+  /// Returns the error of the last system call on a file.
+  package static func file(_ path: String, cannotBe verb: String) -> StoreError {
+    let reason = systemReason()
+    return .failed("the file \(path) cannot be \(verb): \(reason)")
   }
 }

@@ -23,7 +23,7 @@ public enum TransportError: Error, Hashable, Sendable, CustomStringConvertible {
     case .cannotResolve(let host, let reason): "the host '\(host)' cannot be resolved: \(reason)"
     case .badAddress(let error): "\(error)"
     case .system(let operation, let address, let errorNumber):
-      "\(operation) failed for \(address): \(describe(errorNumber: errorNumber))"
+      "\(operation) failed for \(address): \(systemReason(errorNumber))"
     }
   }
 
@@ -36,10 +36,4 @@ public enum TransportError: Error, Hashable, Sendable, CustomStringConvertible {
     default: self = .system(operation: operation, address: address, errorNumber: errorNumber)
     }
   }
-}
-
-/// Returns the system's message for an error number.
-func describe(errorNumber: Int32) -> String {
-  guard let text = strerror(errorNumber) else { return "error \(errorNumber)" }
-  return String(cString: text)
 }

@@ -20,19 +20,13 @@ package final class ScratchFile {
   deinit { if descriptor >= 0 { close(descriptor) } }
 
   package func append(_ content: ArraySlice<UInt8>) throws(VolumeRefusal) {
-    var rest = content
-    while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { pwrite(descriptor, $0.baseAddress, $0.count, off_t(bytes)) }
-      if count < 0, errno == EINTR { continue }
-      guard count > 0 else { throw failure("written") }
-      rest = rest.dropFirst(count)
-      bytes += UInt64(count)
-    }
+    guard SystemFile.write(content, at: bytes, to: descriptor) else { throw failure("written") }
+    bytes += UInt64(content.count)
   }
 
   /// Returns up to `count` bytes; none at the end of the file.
   package func read(_ count: Int, at offset: UInt64) throws(VolumeRefusal) -> Bytes {
-    guard let content = Bytes(upTo: count, at: offset, of: descriptor) else { throw failure("read") }
+    guard let content = SystemFile.read(count, at: offset, from: descriptor) else { throw failure("read") }
     return content
   }
 
@@ -42,23 +36,8 @@ package final class ScratchFile {
   }
 
   private func failure(_ action: String) -> VolumeRefusal {
-    let reason = String(cString: strerror(errno))
+    let reason = systemReason()
     return .failed(
       "a temporary file in \(folder) cannot be \(action): \(reason); TMPDIR names another folder")
-  }
-}
-
-extension Bytes {
-  /// Reads from a file at an offset, or from a pipe if it's nil. Returns nil on failure, with the reason in `errno`.
-  package init?(upTo count: Int, at offset: UInt64?, of descriptor: Int32) {
-    var result = 0
-    self.init(unsafeUninitializedCapacity: count) { buffer, filled in
-      let start = buffer.baseAddress
-      repeat {
-        result = offset.map { pread(descriptor, start, count, off_t($0)) } ?? read(descriptor, start, count)
-      } while result < 0 && errno == EINTR
-      filled = Swift.max(result, 0)
-    }
-    if result < 0 { return nil }
   }
 }

@@ -27,12 +27,10 @@ struct CheckFolder: CheckShelf {
   /// read is empty.
   func record() -> Bytes? {
     guard isDurable else { return nil }
-    let descriptor = open(recordPath, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return errno == ENOENT ? nil : [] }
-    defer { close(descriptor) }
-    var buffer = Bytes(repeating: 0, count: Self.bytesMax)
-    let count = read(descriptor, &buffer, buffer.count)
-    let words = String(decoding: buffer.prefix(max(count, 0)), as: UTF8.self).split { $0.isWhitespace }
+    guard let text = SystemFile.text(of: recordPath, upTo: Self.bytesMax) else {
+      return errno == ENOENT ? nil : []
+    }
+    let words = text.split { $0.isWhitespace }
     guard words.count == 4, let record = Bytes(hexadecimal: words[3]),
       UInt32(words[2]) == Self.checksum(of: record, owner: "\(words[0]) \(words[1])")
     else { return [] }

@@ -18,7 +18,7 @@ struct MachineFile {
   init?(in store: ReplicaStore, for outline: MachineOutline?, keepsState: Bool) throws(StoreError) {
     guard case .durable(let volume) = store else { return nil }
     let path = "\(volume.path)/MACHINE"
-    let stored = Self.outline(at: path)
+    let stored = SystemFile.text(of: path, upTo: MachineOutline.bytesMax + 1).flatMap { MachineOutline($0) }
     if let stored, outline.map({ !stored.fits($0) }) ?? keepsState {
       throw .failed(
         "the folder \(volume.path) belongs to the state machine \(stored), and this program runs \(outline?.description ?? "another"). "
@@ -26,15 +26,6 @@ struct MachineFile {
     }
     guard let outline else { return nil }
     (self.path, own, self.stored) = (path, outline, stored)
-  }
-
-  private static func outline(at path: String) -> MachineOutline? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    var buffer = Bytes(repeating: 0, count: MachineOutline.bytesMax + 1)
-    let count = read(descriptor, &buffer, buffer.count)
-    return MachineOutline(String(decoding: buffer.prefix(max(count, 0)), as: UTF8.self))
   }
 
   /// Records this machine, once the store is open.

@@ -31,21 +31,12 @@ final class MemberFile: Sendable {
   init(at path: String, for own: String) throws(StoreError) {
     self.path = path
     self.own = own
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      guard errno == ENOENT || errno == ENOTDIR else {
-        throw .failed("the file \(path) cannot be read: \(String(cString: strerror(errno)))")
-      }
+    guard let text = SystemFile.text(of: path, upTo: Self.bytesMax) else {
+      guard errno == ENOENT || errno == ENOTDIR else { throw .file(path, cannotBe: "read") }
       (note, isDamaged) = (nil, false)
       return
     }
-    defer { close(descriptor) }
-    var bytes = [UInt8](repeating: 0, count: Self.bytesMax)
-    let count = read(descriptor, &bytes, bytes.count)
-    guard count >= 0 else {
-      throw .failed("the file \(path) cannot be read: \(String(cString: strerror(errno)))")
-    }
-    let content = MemberNote.read(String(decoding: bytes.prefix(count), as: UTF8.self), for: own)
+    let content = MemberNote.read(text, for: own)
     note = content?.note
     isDamaged = content == nil
   }

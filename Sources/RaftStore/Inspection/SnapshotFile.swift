@@ -130,11 +130,8 @@ package final class SnapshotFileWriter {
   /// - Throws: ``VolumeRefusal`` if it cannot be written, or the bytes do not match the header.
   package func finish() throws(VolumeRefusal) {
     try write(encoder.finish())
-    do throws(StoreError) {
-      try draft.finish(as: path)
-      isFinished = true
-      try VolumeFolder.syncFolder(PrivateFile.folder(of: path))
-    } catch { throw .failed("\(error)") }
+    do throws(StoreError) { try draft.finish(as: path) } catch { throw .failed("\(error)") }
+    isFinished = true
   }
 
   private func write(_ content: Bytes) throws(VolumeRefusal) {
@@ -160,7 +157,7 @@ package final class SnapshotFileReader {
     self.path = path
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
-      throw .noVolume("the file \(path) cannot be read: \(String(cString: strerror(errno)))")
+      throw .noVolume("the file \(path) cannot be read: \(systemReason())")
     }
     self.descriptor = descriptor
     var start: Bytes = []
@@ -223,20 +220,9 @@ package final class SnapshotFileReader {
   private static func read(
     _ count: Int, from descriptor: Int32, _ path: String
   ) throws(VolumeRefusal) -> Bytes {
-    var content = Bytes(repeating: 0, count: count)
-    var filled = 0
-    while filled < count {
-      let step = content.withUnsafeMutableBytes {
-        RaftSystem.read(descriptor, $0.baseAddress.map { $0 + filled }, count - filled)
-      }
-      if step < 0, errno == EINTR { continue }
-      guard step >= 0 else {
-        throw .failed("the file \(path) cannot be read: \(String(cString: strerror(errno)))")
-      }
-      if step == 0 { break }
-      filled += step
+    guard let content = SystemFile.read(count, from: descriptor) else {
+      throw .failed("the file \(path) cannot be read: \(systemReason())")
     }
-    content.removeLast(count - filled)
     return content
   }
 

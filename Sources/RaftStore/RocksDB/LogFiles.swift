@@ -73,7 +73,7 @@ struct LogFiles {
       guard case .corrupt(let reason) = error, reason.contains("MANIFEST-"), !reason.contains(".sst"),
         let table = try? VolumeFolder.names(in: folder).first(where: { isCutTable("\(folder)/\($0)") })
       else { throw error }
-      throw .corrupt("\(folder)/\(table) has been cut, or was never finished; \(reason)")
+      throw .corrupt("\(folder)/\(table) has been cut, or was never finished; \(systemReason())")
     }
   }
 
@@ -90,10 +90,10 @@ struct LogFiles {
   /// Truncates a log before an incompletely written record.
   static func cut(_ file: String, at offset: Int) throws(StoreError) {
     let descriptor = open(file, O_WRONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw .failed("the file \(file) cannot be opened: \(reason)") }
+    guard descriptor >= 0 else { throw .file(file, cannotBe: "opened") }
     defer { close(descriptor) }
     guard ftruncate(descriptor, off_t(offset)) == 0, SystemDisk.sync(descriptor) == 0 else {
-      throw .failed("the file \(file) cannot be cut: \(reason)")
+      throw .file(file, cannotBe: "cut")
     }
   }
 
@@ -127,18 +127,7 @@ struct LogFiles {
   }
 
   private static func contents(of file: String) throws(StoreError) -> Bytes {
-    let descriptor = open(file, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw .failed("the file \(file) cannot be read: \(reason)") }
-    defer { close(descriptor) }
-    var content: Bytes = []
-    var buffer = Bytes(repeating: 0, count: 1 << 20)
-    while true {
-      let count = read(descriptor, &buffer, buffer.count)
-      guard count >= 0 else { throw .failed("the file \(file) cannot be read: \(reason)") }
-      if count == 0 { return content }
-      content += buffer[..<count]
-    }
+    guard let content = SystemFile.contents(of: file) else { throw .file(file, cannotBe: "read") }
+    return content
   }
-
-  private static var reason: String { String(cString: strerror(errno)) }
 }

@@ -36,9 +36,7 @@ extension RocksDatabase {
     try flushBuffer()
     let draft = "\(path)/\(Self.draftName)"
     // A former draft may be another name of a file in use, which writing to it would destroy.
-    guard unlink(draft) == 0 || errno == ENOENT else {
-      throw .failed("the file \(draft) cannot be removed: \(String(cString: strerror(errno)))")
-    }
+    guard unlink(draft) == 0 || errno == ENOENT else { throw .file(draft, cannotBe: "removed") }
     defer { unlink(draft) }
     let isLong = changes.longestValueCount >= Self.longValueBytes
     try writeTable(of: changes, to: draft, isLong ? .longValue : isFlush ? .recent : .lasting)

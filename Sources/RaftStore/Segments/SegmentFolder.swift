@@ -47,21 +47,13 @@ package struct SystemFolder: SegmentFolder {
   package func read(_ name: String, _ range: Range<Int>) throws(StoreError) -> Bytes {
     let file = "\(path)/\(name)"
     let descriptor = RaftSystem.open(file, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw failure(file, "read") }
+    guard descriptor >= 0 else { throw .file(file, cannotBe: "read") }
     defer { close(descriptor) }
     var status = stat()
-    guard fstat(descriptor, &status) == 0 else { throw failure(file, "read") }
+    guard fstat(descriptor, &status) == 0 else { throw .file(file, cannotBe: "read") }
     let wanted = range.clamped(to: 0..<Int(status.st_size))
-    var (bytes, done) = (Bytes(repeating: 0, count: wanted.count), 0)
-    while done < wanted.count {
-      let step = bytes.withUnsafeMutableBytes {
-        pread(
-          descriptor, $0.baseAddress?.advanced(by: done), $0.count - done, off_t(wanted.lowerBound + done))
-      }
-      if step < 0, errno == EINTR { continue }
-      guard step >= 0 else { throw failure(file, "read") }
-      guard step > 0 else { return Bytes(bytes[..<done]) }
-      done += step
+    guard let bytes = SystemFile.read(wanted.count, at: UInt64(wanted.lowerBound), from: descriptor) else {
+      throw .file(file, cannotBe: "read")
     }
     return bytes
   }
@@ -70,25 +62,25 @@ package struct SystemFolder: SegmentFolder {
     let file = "\(path)/\(name)"
     let flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (isNew ? O_CREAT | O_EXCL : 0)
     let descriptor = RaftSystem.open(file, flags, 0o600)
-    guard descriptor >= 0 else { throw failure(file, isNew ? "made" : "opened") }
-    return SystemFile(descriptor, path: file)
+    guard descriptor >= 0 else { throw .file(file, cannotBe: isNew ? "made" : "opened") }
+    return OpenSegment(descriptor, path: file)
   }
 
   package func rename(_ name: String, to new: String) throws(StoreError) {
     let (from, to) = ("\(path)/\(name)", "\(path)/\(new)")
-    guard RaftSystem.rename(from, to) == 0 else { throw failure(from, "renamed") }
+    guard RaftSystem.rename(from, to) == 0 else { throw .file(from, cannotBe: "renamed") }
   }
 
   package func remove(_ name: String) throws(StoreError) {
     let file = "\(path)/\(name)"
-    guard unlink(file) == 0 || errno == ENOENT else { throw failure(file, "removed") }
+    guard unlink(file) == 0 || errno == ENOENT else { throw .file(file, cannotBe: "removed") }
   }
 
   package func sync() throws(StoreError) { try VolumeFolder.syncFolder(path) }
 }
 
 /// `@unchecked Sendable` because its log uses it from one thread at a time.
-private final class SystemFile: SegmentFile, @unchecked Sendable {
+private final class OpenSegment: SegmentFile, @unchecked Sendable {
   private let descriptor: Int32
   private let path: String
   private var lastSync = ContinuousClock.now
@@ -102,19 +94,13 @@ private final class SystemFile: SegmentFile, @unchecked Sendable {
 
   func write(_ bytes: ArraySlice<UInt8>, at offset: Int) throws(StoreError) {
     unsyncedBytes += bytes.count
-    var done = 0
-    while done < bytes.count {
-      let step = bytes.withUnsafeBytes {
-        pwrite(descriptor, $0.baseAddress?.advanced(by: done), $0.count - done, off_t(offset + done))
-      }
-      if step < 0, errno == EINTR { continue }
-      guard step > 0 else { throw failure(path, "written") }
-      done += step
+    guard SystemFile.write(bytes, at: UInt64(offset), to: descriptor) else {
+      throw .file(path, cannotBe: "written")
     }
   }
 
   func sync() throws(StoreError) {
-    guard SystemDisk.syncData(descriptor) == 0 else { throw failure(path, "synced") }
+    guard SystemDisk.syncData(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
     preferSmallPages()
   }
 
@@ -131,9 +117,4 @@ private final class SystemFile: SegmentFile, @unchecked Sendable {
     if quietSyncs % 64 == 0 { SystemDisk.dropCache(of: descriptor) }
     quietSyncs += 1
   }
-}
-
-private func failure(_ path: String, _ verb: String) -> StoreError {
-  let reason = String(cString: strerror(errno))
-  return .failed("the file \(path) cannot be \(verb): \(reason)")
 }

@@ -129,14 +129,12 @@ public final class SnapshotFolder: @unchecked Sendable {
   /// - Throws: ``StoreError``.
   func share(as target: String) throws(StoreError) {
     guard mkdir(target, 0o700) == 0 else {
-      throw .failed("the folder \(target) cannot be made: \(String(cString: strerror(errno)))")
+      throw .failed("the folder \(target) cannot be made: \(systemReason())")
     }
     for file in files.files {
       let (source, copy) = ("\(path)/\(file.name)", "\(target)/\(file.name)")
       if file.name.hasSuffix(".sst") {
-        guard link(source, copy) == 0 else {
-          throw .failed("the file \(copy) cannot be made: \(String(cString: strerror(errno)))")
-        }
+        guard link(source, copy) == 0 else { throw .file(copy, cannotBe: "made") }
       } else {
         let content = try OpenedFile(file.name, in: path).read(from: 0, Int(file.bytes))
         let written = try WrittenFile(copy)
@@ -223,9 +221,7 @@ package final class OpenedFile {
     self.name = name
     path = "\(folder)/\(name)"
     descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      throw .failed("the file \(path) cannot be opened: \(String(cString: strerror(errno)))")
-    }
+    guard descriptor >= 0 else { throw .file(path, cannotBe: "opened") }
   }
 
   deinit { close(descriptor) }
@@ -239,22 +235,10 @@ package final class OpenedFile {
   }
 
   package func read(from offset: UInt64, _ count: Int) throws(StoreError) -> Bytes {
-    var failure: StoreError?
-    let bytes = Bytes(unsafeUninitializedCapacity: count) { buffer, filled in
-      while filled < count {
-        let step = pread(
-          descriptor, UnsafeMutableRawPointer(buffer.baseAddress)?.advanced(by: filled), count - filled,
-          off_t(offset) + off_t(filled))
-        if step < 0, errno == EINTR { continue }
-        guard step > 0 else {
-          let reason = step == 0 ? "it ends too early" : String(cString: strerror(errno))
-          failure = .failed("the file \(path) cannot be read: \(reason)")
-          return
-        }
-        filled += step
-      }
+    guard let bytes = SystemFile.read(count, at: offset, from: descriptor) else {
+      throw .file(path, cannotBe: "read")
     }
-    if let failure { throw failure }
+    guard bytes.count == count else { throw .failed("the file \(path) cannot be read: it ends too early") }
     return bytes
   }
 }

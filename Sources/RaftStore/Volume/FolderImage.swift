@@ -13,8 +13,10 @@ package struct FolderImage: Sendable {
     for name in try VolumeFolder.names(in: path) {
       if VolumeFolder.isFolder("\(path)/\(name)") {
         folders.append((name, try FolderImage(of: "\(path)/\(name)")))
+      } else if let content = SystemFile.contents(of: "\(path)/\(name)") {
+        files.append((name, content))
       } else {
-        files.append((name, try Self.content(of: "\(path)/\(name)")))
+        throw .file("\(path)/\(name)", cannotBe: "read")
       }
     }
   }
@@ -46,20 +48,7 @@ package struct FolderImage: Sendable {
     }
   }
 
-  private static func content(of path: String) throws(StoreError) -> Bytes {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw failure("the file \(path) cannot be opened") }
-    defer { close(descriptor) }
-    var (content, buffer) = (Bytes(), Bytes(repeating: 0, count: 16 << 10))
-    while true {
-      let count = read(descriptor, &buffer, buffer.count)
-      if count == 0 { return content }
-      guard count > 0 else { throw failure("the file \(path) cannot be read") }
-      content += buffer[..<count]
-    }
-  }
-
   private static func failure(_ text: String) -> StoreError {
-    .failed("\(text): \(String(cString: strerror(errno)))")
+    .failed("\(text): \(systemReason())")
   }
 }

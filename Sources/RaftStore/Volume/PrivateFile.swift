@@ -9,13 +9,13 @@ package enum PrivateFile {
   /// If it were opened without this check, the snapshot would overwrite that file.
   ///
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
-  package static func create(_ path: String) throws(StoreError) -> Int32 {
+  static func openDraft(_ path: String) throws(StoreError) -> Int32 {
     var descriptor = openNew(path)
     if descriptor < 0, errno == EEXIST {
       try removeDraft(path)
       descriptor = openNew(path)
     }
-    guard descriptor >= 0 else { throw .failed("the file \(path) cannot be written: \(reason)") }
+    guard descriptor >= 0 else { throw .file(path, cannotBe: "written") }
     // The file is new, so the lock is free. It is for processes that find the file later.
     flock(descriptor, LOCK_EX | LOCK_NB)
     return descriptor
@@ -34,9 +34,7 @@ package enum PrivateFile {
     guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
       throw .failed("the file \(path) is being written by another process")
     }
-    guard unlink(path) == 0 || errno == ENOENT else {
-      throw .failed("the file \(path) cannot be replaced: \(reason)")
-    }
+    guard unlink(path) == 0 || errno == ENOENT else { throw .file(path, cannotBe: "replaced") }
   }
 
   /// Opens a permanent file for reading and writing, or creates it if it is missing.
@@ -49,7 +47,8 @@ package enum PrivateFile {
     let path = "\(folder)/\(name)"
     let descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else {
-      throw .failed(errno == ELOOP ? refusal(of: path) : "the file \(path) cannot be opened: \(reason)")
+      throw .failed(
+        errno == ELOOP ? refusal(of: path) : "the file \(path) cannot be opened: \(systemReason())")
     }
     var status = stat()
     let owners = stat(folder, &status) == 0 ? [geteuid(), status.st_uid] : [geteuid()]
@@ -60,21 +59,36 @@ package enum PrivateFile {
     return descriptor
   }
 
+  /// Creates a small file durably. Its name must not exist yet.
+  package static func create(_ path: String, with text: String) throws(StoreError) {
+    let file = try WrittenFile(path)
+    do {
+      try file.append(ArraySlice(text.utf8))
+      try file.sync()
+      try VolumeFolder.syncFolder(folder(of: path))
+    } catch {
+      unlink(path)
+      throw error
+    }
+  }
+
   /// Replaces a small file atomically. After a power failure, it holds either the old content or the new.
   ///
+  /// - Parameter keepsAccess: Whether the owner and the permissions stay, so that a service can still read a file
+  ///   that root has replaced. Counter-example to always keeping them: in a shared folder, another user creates a
+  ///   node's file first, and can then change each later version.
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
-  package static func replace(_ path: String, with text: String) throws(StoreError) {
-    let draft = "\(path).new"
-    let descriptor = try create(draft)
-    defer { close(descriptor) }
-    guard write(descriptor, text, text.utf8.count) == text.utf8.count, SystemDisk.sync(descriptor) == 0,
-      rename(draft, path) == 0
-    else {
-      let failure = StoreError.failed("the file \(path) cannot be written: \(reason)")
-      unlink(draft)
-      throw failure
+  package static func replace(_ path: String, with text: String, keepsAccess: Bool = false) throws(StoreError)
+  {
+    let draft = try WrittenFile(draft: "\(path).new")
+    do {
+      try draft.append(ArraySlice(text.utf8))
+      if keepsAccess { try draft.copyAccess(of: path) }
+      try draft.finish(as: path)
+    } catch {
+      unlink(draft.path)
+      throw error
     }
-    try VolumeFolder.syncFolder(folder(of: path))
   }
 
   /// Returns the folder that contains a file.
@@ -91,6 +105,4 @@ package enum PrivateFile {
   private static func refusal(of path: String) -> String {
     "\(path) is a link, no file, or belongs to another user: remove it, or choose another folder"
   }
-
-  private static var reason: String { String(cString: strerror(errno)) }
 }

@@ -54,9 +54,7 @@ final class SyncedFile: SyncedCount {
   init(reading folder: String) throws(StoreError) {
     path = "\(folder)/SYNCED"
     descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      throw .failed("the file \(path) cannot be opened: \(String(cString: strerror(errno)))")
-    }
+    guard descriptor >= 0 else { throw .file(path, cannotBe: "opened") }
   }
 
   deinit { close(descriptor) }

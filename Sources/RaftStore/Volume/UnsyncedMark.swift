@@ -36,11 +36,11 @@ package final class UnsyncedMark: Sendable {
     guard !isSynced else { return try remove() }
     guard Self.text(of: path) != boot else { return }
     let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw failure("written") }
+    guard descriptor >= 0 else { throw .file(path, cannotBe: "written") }
     defer { RaftSystem.close(descriptor) }
     let bytes = Bytes(boot.utf8)
     guard write(descriptor, bytes, bytes.count) == bytes.count, SystemDisk.sync(descriptor) == 0 else {
-      throw failure("written")
+      throw .file(path, cannotBe: "written")
     }
     try VolumeFolder.syncFolder(folder)
   }
@@ -53,13 +53,9 @@ package final class UnsyncedMark: Sendable {
   private func remove() throws(StoreError) {
     guard unlink(path) == 0 else {
       if errno == ENOENT { return }
-      throw failure("removed")
+      throw .file(path, cannotBe: "removed")
     }
     try VolumeFolder.syncFolder(folder)
-  }
-
-  private func failure(_ verb: String) -> StoreError {
-    .failed("the file \(path) cannot be \(verb): \(String(cString: strerror(errno)))")
   }
 
   /// Returns the system's id for the current boot of the machine, or a new one if the system hides it.
@@ -73,8 +69,6 @@ package final class UnsyncedMark: Sendable {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { return nil }
     defer { RaftSystem.close(descriptor) }
-    var buffer = Bytes(repeating: 0, count: 64)
-    let count = read(descriptor, &buffer, buffer.count)
-    return String(decoding: buffer.prefix(max(0, count)), as: UTF8.self)
+    return String(decoding: SystemFile.read(64, from: descriptor) ?? [], as: UTF8.self)
   }
 }

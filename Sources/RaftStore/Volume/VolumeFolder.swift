@@ -60,7 +60,9 @@ package final class VolumeFolder: @unchecked Sendable {
 
   private static func format(reading path: String) throws(VolumeRefusal) -> Format {
     var status = stat()
-    guard stat(path, &status) == 0 else { throw .noVolume("the folder \(path) cannot be read: \(reason)") }
+    guard stat(path, &status) == 0 else {
+      throw .noVolume("the folder \(path) cannot be read: \(systemReason())")
+    }
     guard status.st_mode & S_IFMT == S_IFDIR else { throw .noVolume("\(path) is no folder") }
     let text: String?
     do { text = try contents(of: "\(path)/VOLUME") } catch { throw .noVolume("\(error)") }
@@ -84,7 +86,7 @@ package final class VolumeFolder: @unchecked Sendable {
     let descriptor = open("\(path)/LOCK", O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
       if errno == ENOENT { return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
-      throw .noVolume("the file \(path)/LOCK cannot be opened: \(reason)")
+      throw .noVolume("the file \(path)/LOCK cannot be opened: \(systemReason())")
     }
     // A shared lock excludes a node too. On NFS, an exclusive one needs a descriptor that can write.
     guard flock(descriptor, LOCK_SH | LOCK_NB) == 0 else {
@@ -111,11 +113,13 @@ package final class VolumeFolder: @unchecked Sendable {
       if mkdir(prefix, 0o700) == 0 {
         try syncFolder(parent)
       } else if errno != EEXIST {
-        throw .failed("the folder \(path) cannot be made: \(reason)")
+        throw .failed("the folder \(path) cannot be made: \(systemReason())")
       }
     }
     var status = stat()
-    guard stat(path, &status) == 0 else { throw .failed("the folder \(path) cannot be used: \(reason)") }
+    guard stat(path, &status) == 0 else {
+      throw .failed("the folder \(path) cannot be used: \(systemReason())")
+    }
     guard status.st_mode & S_IFMT == S_IFDIR else { throw .failed("\(path) is no folder; name one") }
   }
 
@@ -126,7 +130,7 @@ package final class VolumeFolder: @unchecked Sendable {
     // This is not permitted in another user's folder, or on file systems without modes. There, permissions
     // are up to the owner.
     guard chmod(path, 0o700) == 0 || errno == EPERM else {
-      throw .failed("the folder \(path) cannot be closed to other users: \(reason)")
+      throw .failed("the folder \(path) cannot be closed to other users: \(systemReason())")
     }
   }
 
@@ -146,9 +150,9 @@ package final class VolumeFolder: @unchecked Sendable {
 
   /// Returns the process that claims to hold the lock.
   private static func owner(in descriptor: Int32) -> String {
-    var buffer = [UInt8](repeating: 0, count: 32)
-    let count = read(descriptor, &buffer, buffer.count)
-    let owner = String(decoding: buffer.prefix(max(0, count)), as: UTF8.self).prefix { $0.isNumber }
+    let owner = String(decoding: SystemFile.read(32, from: descriptor) ?? [], as: UTF8.self).prefix {
+      $0.isNumber
+    }
     return owner.isEmpty ? "another process" : "process \(owner)"
   }
 
@@ -161,7 +165,7 @@ package final class VolumeFolder: @unchecked Sendable {
     // Other errors, such as that of a full disk, say nothing about the file system.
     guard [EPERM, EOPNOTSUPP, ENOSYS].contains(number) else { return }
     throw .failed(
-      "the file system of \(path) makes no hard links (\(String(cString: strerror(number)))), which a database needs: "
+      "the file system of \(path) makes no hard links (\(systemReason(number))), which a database needs: "
         + "name a folder on another file system, such as ext4 or XFS")
   }
 
@@ -191,16 +195,9 @@ package final class VolumeFolder: @unchecked Sendable {
   }
 
   private static func contents(of file: String) throws(StoreError) -> String? {
-    let descriptor = open(file, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else {
-      if errno == ENOENT { return nil }
-      throw .failed("the file \(file) cannot be read: \(reason)")
-    }
-    defer { close(descriptor) }
-    var buffer = [UInt8](repeating: 0, count: 256)
-    let count = read(descriptor, &buffer, buffer.count)
-    guard count >= 0 else { throw .failed("the file \(file) cannot be read: \(reason)") }
-    return String(decoding: buffer.prefix(count), as: UTF8.self)
+    if let text = SystemFile.text(of: file, upTo: 256) { return text }
+    guard errno == ENOENT else { throw .file(file, cannotBe: "read") }
+    return nil
   }
 
   /// Returns the name of an item that a new volume does not have. Files left by an in-memory node do not
@@ -214,14 +211,8 @@ package final class VolumeFolder: @unchecked Sendable {
 
   /// Returns the names of the items in a folder, sorted.
   package static func names(in path: String) throws(StoreError) -> [String] {
-    guard let folder = opendir(path) else { throw .failed("the folder \(path) cannot be read: \(reason)") }
-    defer { closedir(folder) }
-    var names: [String] = []
-    while let entry = readdir(folder) {
-      let name = withUnsafeBytes(of: &entry.pointee.d_name) {
-        String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-      }
-      if name != ".", name != ".." { names.append(name) }
+    guard let names = SystemFile.names(in: path) else {
+      throw .failed("the folder \(path) cannot be read: \(systemReason())")
     }
     return names.sorted()
   }
@@ -229,9 +220,9 @@ package final class VolumeFolder: @unchecked Sendable {
   /// Removes a folder that contains only files.
   static func removeFolder(_ path: String) throws(StoreError) {
     for name in try names(in: path) where unlink("\(path)/\(name)") != 0 {
-      throw .failed("the file \(path)/\(name) cannot be removed: \(reason)")
+      throw .failed("the file \(path)/\(name) cannot be removed: \(systemReason())")
     }
-    guard rmdir(path) == 0 else { throw .failed("the folder \(path) cannot be removed: \(reason)") }
+    guard rmdir(path) == 0 else { throw .failed("the folder \(path) cannot be removed: \(systemReason())") }
   }
 
   /// Removes a file, or a folder with all that it holds, as far as possible.
@@ -244,14 +235,12 @@ package final class VolumeFolder: @unchecked Sendable {
   /// Makes the names in a folder durable.
   package static func syncFolder(_ path: String) throws(StoreError) {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-    guard descriptor >= 0 else { throw .failed("the folder \(path) cannot be opened: \(reason)") }
+    guard descriptor >= 0 else { throw .failed("the folder \(path) cannot be opened: \(systemReason())") }
     defer { close(descriptor) }
     guard SystemDisk.sync(descriptor) == 0 else {
-      throw .failed("the folder \(path) cannot be synced: \(reason)")
+      throw .failed("the folder \(path) cannot be synced: \(systemReason())")
     }
   }
-
-  private static var reason: String { String(cString: strerror(errno)) }
 }
 
 /// An error from inspecting or changing the folder of a stopped node by hand.
@@ -281,14 +270,10 @@ extension VolumeFolder {
 
   /// Returns the number and total size of the files in a folder, without subfolders.
   static func sizes(in path: String) throws(StoreError) -> (count: Int, bytes: UInt64) {
-    var (count, bytes) = (0, UInt64(0))
-    for name in try names(in: path) {
-      var status = stat()
-      guard lstat("\(path)/\(name)", &status) == 0, status.st_mode & S_IFMT == S_IFREG else { continue }
-      count += 1
-      bytes += UInt64(max(0, status.st_size))
+    guard let sizes = SystemFile.sizes(in: path, depth: 0) else {
+      throw .failed("the folder \(path) cannot be read: \(systemReason())")
     }
-    return (count, bytes)
+    return sizes
   }
 
   /// Returns the number of synced writes, if it was recorded.

@@ -14,43 +14,27 @@ package final class WrittenFile {
   init(_ path: String) throws(StoreError) {
     self.path = path
     descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else {
-      throw .failed("the file \(path) cannot be made: \(String(cString: strerror(errno)))")
-    }
+    guard descriptor >= 0 else { throw .file(path, cannotBe: "made") }
   }
 
-  /// Creates a file as ``PrivateFile/create(_:)`` does. It may replace a draft.
+  /// Creates a file as ``PrivateFile/openDraft(_:)`` does. It may replace a draft.
   package init(draft path: String) throws(StoreError) {
     self.path = path
-    descriptor = try PrivateFile.create(path)
+    descriptor = try PrivateFile.openDraft(path)
   }
 
   deinit { close(descriptor) }
 
   package func append(_ bytes: ArraySlice<UInt8>) throws(StoreError) {
-    let isWritten = bytes.withUnsafeBytes { write($0) }
-    try note(bytes.count, isWritten)
+    try note(bytes.count, SystemFile.write(bytes, to: descriptor))
   }
 
   package func append(_ bytes: UnsafeRawBufferPointer) throws(StoreError) {
-    try note(bytes.count, write(bytes))
-  }
-
-  private func write(_ buffer: UnsafeRawBufferPointer) -> Bool {
-    var done = 0
-    while done < buffer.count {
-      let step = RaftSystem.write(descriptor, buffer.baseAddress?.advanced(by: done), buffer.count - done)
-      if step < 0, errno == EINTR { continue }
-      guard step > 0 else { return false }
-      done += step
-    }
-    return true
+    try note(bytes.count, SystemFile.write(bytes, to: descriptor))
   }
 
   private func note(_ count: Int, _ isWritten: Bool) throws(StoreError) {
-    guard isWritten else {
-      throw .failed("the file \(path) cannot be written: \(String(cString: strerror(errno)))")
-    }
+    guard isWritten else { throw .file(path, cannotBe: "written") }
     bytes += UInt64(count)
     if bytes - begun >= Self.stepBytes { beginSync() }
   }
@@ -64,16 +48,29 @@ package final class WrittenFile {
   }
 
   package func sync() throws(StoreError) {
-    guard SystemDisk.sync(descriptor) == 0 else {
-      throw .failed("the file \(path) cannot be synced: \(String(cString: strerror(errno)))")
+    guard SystemDisk.sync(descriptor) == 0 else { throw .file(path, cannotBe: "synced") }
+  }
+
+  /// Gives the file the owner, the group and the permissions of another one.
+  func copyAccess(of other: String) throws(StoreError) {
+    var old = stat()
+    guard stat(other, &old) == 0 else { throw .file(other, cannotBe: "read") }
+    let isCopied =
+      fchown(descriptor, old.st_uid, old.st_gid) == 0 && fchmod(descriptor, old.st_mode & 0o777) == 0
+    // A user can't give a file to a foreign group. That does no harm if only this user could read the file.
+    guard isCopied || old.st_uid == geteuid() && old.st_mode & 0o044 == 0 else {
+      throw .file(other, cannotBe: "replaced with the same owner and permissions")
     }
   }
 
-  /// Makes a draft durable and gives it its final name. The name becomes durable once the folder is synced.
-  package func finish(as name: String) throws(StoreError) {
+  /// Gives a draft its final name, and makes both the content and the name durable.
+  ///
+  /// - Parameter needsFolderSync: Whether to fail if the folder can't be synced, as on some network drives.
+  package func finish(as name: String, needsFolderSync: Bool = true) throws(StoreError) {
     try sync()
-    guard rename(path, name) == 0 else {
-      throw .failed("\(path) cannot be renamed: \(String(cString: strerror(errno)))")
+    guard rename(path, name) == 0 else { throw .failed("\(path) cannot be renamed: \(systemReason())") }
+    do { try VolumeFolder.syncFolder(PrivateFile.folder(of: name)) } catch {
+      if needsFolderSync { throw error }
     }
   }
 }

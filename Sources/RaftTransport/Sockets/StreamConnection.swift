@@ -126,7 +126,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     case .moved(let count): return count < bytes.count ? count : nil
     case .wouldBlock, .ended: return 0
     case .failed(let errorNumber):
-      end(describe(errorNumber: errorNumber))
+      end(systemReason(errorNumber))
       return nil
     }
   }
@@ -171,7 +171,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
         output.removeFirst(count)
         sentBytes &+= UInt64(count)
       case .wouldBlock, .ended: return
-      case .failed(let errorNumber): return end(describe(errorNumber: errorNumber))
+      case .failed(let errorNumber): return end(systemReason(errorNumber))
       }
     }
     stopAwaitingWritability()
@@ -223,7 +223,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
       case .ended:
         return inputEnded()
       case .failed(let errorNumber):
-        return end(describe(errorNumber: errorNumber))
+        return end(systemReason(errorNumber))
       }
     }
   }
@@ -244,7 +244,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     if isWritable, isAwaitingWritability { writable() }
     if isReadable { readAvailable() }
     // The system keeps reporting a closed connection, even if no events were requested.
-    if isReadable, isWritable, interest.isEmpty, phase != .closed { end(describe(errorNumber: ECONNRESET)) }
+    if isReadable, isWritable, interest.isEmpty, phase != .closed { end(systemReason(ECONNRESET)) }
   }
 
   /// Watches the socket for the events that currently matter.
@@ -256,7 +256,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     guard let token else {
       self.token = loop.poller.add(descriptor, wanted, for: self)
       interest = wanted
-      if self.token == nil { end(describe(errorNumber: errno)) }
+      if self.token == nil { end(systemReason()) }
       return
     }
     guard wanted != interest else { return }
@@ -302,8 +302,8 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
 
   private func finishConnecting() {
     let errorNumber = Socket.pendingError(descriptor, of: loop)
-    guard errorNumber == 0 else { return end(describe(errorNumber: errorNumber)) }
-    guard !Socket.isConnectedToItself(descriptor) else { return end(describe(errorNumber: ECONNREFUSED)) }
+    guard errorNumber == 0 else { return end(systemReason(errorNumber)) }
+    guard !Socket.isConnectedToItself(descriptor) else { return end(systemReason(ECONNREFUSED)) }
     phase = .open
     watch()
     if session != nil { shakeHands(with: [], .dialed) }

@@ -14,18 +14,10 @@ extension SystemUsage {
     clock_gettime(CLOCK_MONOTONIC, &now)
     return Self.counted.withLock { counted in
       if let counted, now.tv_sec < counted.second + Self.countSeconds { return counted.count }
-      let count = Self.openFilesNow
+      // One of the names belongs to the open folder itself.
+      let count = SystemFile.names(in: "/proc/self/fd")?.dropFirst().count ?? 0
       counted = (now.tv_sec, count)
       return count
     }
-  }
-
-  private static var openFilesNow: Int {
-    guard let folder = opendir("/proc/self/fd") else { return 0 }
-    defer { closedir(folder) }
-    var count = 0
-    while readdir(folder) != nil { count += 1 }
-    // Two of the names are `.` and `..`, and one belongs to the open folder itself.
-    return max(0, count - 3)
   }
 }

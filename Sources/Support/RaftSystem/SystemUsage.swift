@@ -20,9 +20,10 @@ package enum SystemUsage {
 
   /// The memory in use; 0 if the system doesn't tell.
   package static var residentBytes: Int {
-    let pages = VirtualFile.text("/proc/self/statm").split(separator: " ").dropFirst().first.flatMap {
-      Int($0)
-    }
+    let pages = (SystemFile.text(of: "/proc/self/statm") ?? "").split(separator: " ").dropFirst().first
+      .flatMap {
+        Int($0)
+      }
     return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
   }
 

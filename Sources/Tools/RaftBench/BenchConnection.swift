@@ -126,7 +126,7 @@ final class BenchConnection {
   private func advance(_ received: [UInt8]) throws(BenchError) {
     let answer = try opening?.next(received) ?? []
     let error = answer.withUnsafeBytes { sendSealed($0) }
-    guard error == 0 else { throw BenchError(LoadGenerator.words(error)) }
+    guard error == 0 else { throw BenchError(systemReason(error)) }
     if opening?.isDone == true { opening = nil }
   }
 
@@ -152,7 +152,7 @@ final class BenchConnection {
   }
 
   private static func loss(_ count: Int) -> BenchError {
-    BenchError(count == 0 ? "it closed the connection" : LoadGenerator.words(errno))
+    BenchError(count == 0 ? "it closed the connection" : systemReason())
   }
 
   /// Sends bytes, and keeps those that the system doesn't accept yet.

@@ -30,7 +30,7 @@ extension LoadGenerator {
   private func open(_ connection: BenchConnection, _ patience: Double) throws(BenchError) {
     let address = addresses[connection.node]
     guard let socket = address.connect(patience: patience) else {
-      throw BenchError("\(address.name) does not answer: \(Self.words(errno))")
+      throw BenchError("\(address.name) does not answer: \(systemReason())")
     }
     connection.use(socket)
     let isOpen: Bool
@@ -54,7 +54,7 @@ extension LoadGenerator {
     let connection = BenchConnection(node: node, depth: 1)
     try open(connection, patience)
     let error = encoder.probe.withUnsafeBytes { connection.send($0) }
-    guard error == 0 else { throw BenchError("\(address.name) takes no request: \(Self.words(error))") }
+    guard error == 0 else { throw BenchError("\(address.name) takes no request: \(systemReason(error))") }
     var answer: [UInt8] = []
     while true {
       let count: Int?
@@ -89,7 +89,7 @@ extension LoadGenerator {
         "\(plan.clients) clients need \(needed) open files; the system allows \(limit.most) (ulimit -n)")
     }
     guard OpenFileLimit.raise(to: needed) else {
-      throw BenchError("\(needed) open files are refused: \(Self.words(errno))")
+      throw BenchError("\(needed) open files are refused: \(systemReason())")
     }
   }
 

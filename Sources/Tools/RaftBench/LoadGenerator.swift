@@ -140,7 +140,7 @@ public final class LoadGenerator {
     }
     if event.isWritable, connection.isBlocked {
       let error = connection.flush()
-      if error != 0 { return lose(number, Self.words(error), at: time) }
+      if error != 0 { return lose(number, systemReason(error), at: time) }
       if !connection.isBlocked { watch(number, .reading) }
     }
     guard event.isReadable else { return }
@@ -319,7 +319,7 @@ public final class LoadGenerator {
     let wasBlocked = connection.isBlocked
     let error = connection.send(UnsafeRawBufferPointer(rebasing: outgoing[..<count]))
     guard error == 0 else {
-      lose(number, Self.words(error), at: time)
+      lose(number, systemReason(error), at: time)
       return false
     }
     if connection.isBlocked, !wasBlocked {
@@ -335,6 +335,4 @@ public final class LoadGenerator {
   private static var processorSeconds: Double {
     Double(SystemClock.nanoseconds(CLOCK_PROCESS_CPUTIME_ID)) / 1e9
   }
-
-  static func words(_ error: Int32) -> String { String(cString: strerror(error)) }
 }

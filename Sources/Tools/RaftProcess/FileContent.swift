@@ -26,28 +26,17 @@ package enum Environment {
 package enum FileContent {
   /// Returns the bytes of a file of options, keys or certificates.
   package static func smallFile(at path: String) throws(UsageError) -> Bytes {
-    guard let bytes = bytes(of: path, upTo: 64 << 20) else {
-      throw UsageError("\(path) cannot be read: \(String(cString: strerror(errno)))")
+    guard let bytes = bytes(of: path) else {
+      throw UsageError("\(path) cannot be read: \(systemReason())")
     }
     return bytes
   }
 
   /// Returns the bytes of a file; nil if it can't be read or exceeds the limit, with the reason in `errno`.
-  package static func bytes(of path: String, upTo limit: Int = .max) -> Bytes? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    var bytes = Bytes()
-    var piece = Bytes(repeating: 0, count: 64 << 10)
-    while true {
-      let count = read(descriptor, &piece, piece.count)
-      if count < 0, errno == EINTR { continue }
-      guard count > 0, count <= limit - bytes.count else {
-        let reason = count > 0 ? EFBIG : errno
-        close(descriptor)
-        errno = reason
-        return count == 0 ? bytes : nil
-      }
-      bytes += piece[..<count]
-    }
+  package static func bytes(of path: String, upTo limit: Int = 64 << 20) -> Bytes? {
+    guard let bytes = SystemFile.contents(of: path, upTo: limit + 1) else { return nil }
+    guard bytes.count > limit else { return bytes }
+    errno = EFBIG
+    return nil
   }
 }

@@ -21,7 +21,7 @@ package struct MemoryLimit {
   }
 
   private var processLimits: [Int] {
-    VirtualFile.text("\(root)proc/self/limits").split(separator: "\n").filter {
+    (SystemFile.text(of: "\(root)proc/self/limits") ?? "").split(separator: "\n").filter {
       $0.hasPrefix("Max data size")
     }
     .compactMap { $0.split(separator: " ").dropFirst(3).first.flatMap { Int($0) } }.filter { $0 > 0 }
@@ -29,7 +29,7 @@ package struct MemoryLimit {
 
   /// The limits of the groups that the process belongs to. The groups above them limit the process as well.
   private var groupLimits: [Int] {
-    VirtualFile.text("\(root)proc/self/cgroup").split(separator: "\n").flatMap { line -> [Int] in
+    (SystemFile.text(of: "\(root)proc/self/cgroup") ?? "").split(separator: "\n").flatMap { line -> [Int] in
       let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
       guard fields.count == 3 else { return [] }
       // Version 2 has a single hierarchy without a name. Version 1 has a separate one for memory.
@@ -51,7 +51,7 @@ package struct MemoryLimit {
     let names = path.split(separator: "/")
     return (0...names.count).compactMap { count in
       let group = names.prefix(count).map { "/\($0)" }.joined()
-      let text = VirtualFile.text("\(folder)\(group)/\(file)").split(separator: "\n").first
+      let text = (SystemFile.text(of: "\(folder)\(group)/\(file)") ?? "").split(separator: "\n").first
       // "max" isn't a number. It means that there is no limit.
       return text.flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
     }

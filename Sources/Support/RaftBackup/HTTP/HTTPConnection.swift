@@ -225,5 +225,5 @@ final class HTTPConnection {
     setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
   }
 
-  private static func reason(_ number: Int32) -> String { String(cString: strerror(number)) }
+  private static func reason(_ number: Int32) -> String { systemReason(number) }
 }

@@ -14,13 +14,13 @@ enum CredentialProcess {
       BackupError("the credential_process \(words[0]) \(reason)")
     }
     var ends: [Int32] = [-1, -1]
-    guard pipe(&ends) == 0 else { throw failure("cannot be started: \(String(cString: strerror(errno)))") }
+    guard pipe(&ends) == 0 else { throw failure("cannot be started: \(systemReason())") }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
     defer { close(ends[0]) }
     var child: pid_t = 0
     let refusal = spawn(words, printingTo: ends[1], as: &child)
     close(ends[1])
-    guard refusal == 0 else { throw failure("cannot be started: \(String(cString: strerror(refusal)))") }
+    guard refusal == 0 else { throw failure("cannot be started: \(systemReason(refusal))") }
     let deadline = SystemClock.microseconds(CLOCK_MONOTONIC) + seconds * 1_000_000
     _ = fcntl(ends[0], F_SETFL, O_NONBLOCK)
     var (output, piece, status) = (Bytes(), Bytes(repeating: 0, count: 16 << 10), Int32(0))

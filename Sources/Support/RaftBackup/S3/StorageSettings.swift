@@ -162,23 +162,6 @@ package struct StorageSettings: Sendable {
 
 /// Access to small files.
 enum FileText {
-  private static let bytesMax = 1 << 20
-
   /// Returns the first megabyte of a file, or nil if it cannot be read.
-  static func read(_ path: String) -> Bytes? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    var content: Bytes = []
-    while content.count < bytesMax {
-      var count = 0
-      content += Bytes(unsafeUninitializedCapacity: 16 << 10) { buffer, filled in
-        count = RaftSystem.read(descriptor, buffer.baseAddress, buffer.count)
-        filled = max(0, count)
-      }
-      if count == 0 { return content }
-      guard count > 0 || errno == EINTR else { return nil }
-    }
-    return content
-  }
+  static func read(_ path: String) -> Bytes? { SystemFile.contents(of: path, upTo: 1 << 20) }
 }

@@ -22,7 +22,7 @@ final class FolderStore: BackupStore {
       case EROFS: ". If raftnode runs as a service, allow the folder by ReadWritePaths in its unit"
       default: ""
       }
-    return BackupError("\(path) cannot be \(action): \(String(cString: strerror(errno)))\(hint)")
+    return BackupError("\(path) cannot be \(action): \(systemReason())\(hint)")
   }
 
   func put(_ content: UnsafeRawBufferPointer, as name: String) throws(BackupError) {
@@ -74,15 +74,7 @@ final class FolderStore: BackupStore {
   }
 
   private func entries(of path: String) throws(BackupError) -> [String] {
-    guard let folder = opendir(path) else { throw Self.failure("read", path) }
-    defer { closedir(folder) }
-    var names: [String] = []
-    while let entry = readdir(folder) {
-      let name = withUnsafePointer(to: &entry.pointee.d_name) { pointer in
-        pointer.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
-      }
-      if name != ".", name != ".." { names.append(name) }
-    }
+    guard let names = SystemFile.names(in: path) else { throw Self.failure("read", path) }
     return names
   }
 
@@ -97,14 +89,10 @@ final class FolderStore: BackupStore {
     defer { close(descriptor) }
     let total = try length(of: name)
     while true {
-      var count = 0
-      let bytes = Bytes(unsafeUninitializedCapacity: 1 << 20) { buffer, filled in
-        count = RaftSystem.read(descriptor, buffer.baseAddress, buffer.count)
-        filled = max(0, count)
+      guard let bytes = SystemFile.read(1 << 20, from: descriptor) else {
+        throw Self.failure("read", file(name))
       }
-      if count < 0, errno == EINTR { continue }
-      guard count >= 0 else { throw Self.failure("read", file(name)) }
-      guard count > 0 else { return }
+      guard !bytes.isEmpty else { return }
       try take(bytes, total)
     }
   }
@@ -130,9 +118,7 @@ final class FolderStore: BackupStore {
     }
 
     func complete() throws(BackupError) {
-      try BackupError.wrapping { () throws(StoreError) in try draft.finish(as: path) }
-      // Some network drives do not support this.
-      try? VolumeFolder.syncFolder(PrivateFile.folder(of: path))
+      try BackupError.wrapping { () throws(StoreError) in try draft.finish(as: path, needsFolderSync: false) }
     }
 
     func abandon() { unlink(draft.path) }

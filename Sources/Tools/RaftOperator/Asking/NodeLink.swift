@@ -172,7 +172,7 @@ enum NodeLink {
     }
   }
 
-  private static func reason(_ number: Int32) -> String { String(cString: strerror(number)) }
+  private static func reason(_ number: Int32) -> String { systemReason(number) }
 
   /// The time of a monotonic clock.
   static var milliseconds: Int { Int(SystemClock.microseconds(CLOCK_MONOTONIC) / 1_000) }

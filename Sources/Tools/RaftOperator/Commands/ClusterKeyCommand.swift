@@ -2,7 +2,7 @@ import ArgumentParser
 import RaftCore
 import RaftProcess
 import RaftServer
-import RaftSystem
+import RaftStore
 import RaftTransport
 
 /// Creates and renews the key with which nodes authenticate each other.
@@ -21,7 +21,7 @@ struct ClusterKeyCommand: ParsableCommand {
     @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws {
-      try SecretFile(file).create(try ClusterKey().text)
+      try PrivateFile.create(file, with: String(decoding: try ClusterKey().text, as: UTF8.self))
       print("\(file) is the key of a new cluster. Copy it to every node, and start the nodes with --key")
     }
   }
@@ -36,8 +36,7 @@ struct ClusterKeyCommand: ParsableCommand {
     @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws {
-      let secret = SecretFile(file)
-      try secret.replace(try secret.key().renewed().text)
+      try ClusterKey(file: file).renewed().replace(file)
       print(
         "\(file) is renewed. Copy it to every node, then run: \(Words.command("raftnode", "key", "retire", file))"
       )
@@ -55,11 +54,10 @@ struct ClusterKeyCommand: ParsableCommand {
     @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
 
     func perform() throws {
-      let secret = SecretFile(file)
-      let key = try secret.key()
+      let key = try ClusterKey(file: file)
       let retired = try key.retired()
       if !unchecked { try check(key) }
-      try secret.replace(try retired.text)
+      try retired.replace(file)
       print("\(file) no longer trusts the old key. Copy it to every node")
     }
 
@@ -84,7 +82,7 @@ struct ClusterKeyCommand: ParsableCommand {
 
     @Argument(help: "The key file.", completion: .file(), transform: TypedText.path) var file: String
 
-    func perform() throws { print(String(decoding: try SecretFile(file).key().authorities, as: UTF8.self)) }
+    func perform() throws { print(String(decoding: try ClusterKey(file: file).authorities, as: UTF8.self)) }
   }
 
   struct Node: OperatorCommand {
@@ -104,7 +102,7 @@ struct ClusterKeyCommand: ParsableCommand {
     }
 
     func perform() throws {
-      print(String(decoding: try SecretFile(key).key().issue(nodeAt: hosts, days: days), as: UTF8.self))
+      print(String(decoding: try ClusterKey(file: key).issue(nodeAt: hosts, days: days), as: UTF8.self))
     }
   }
 
@@ -124,7 +122,7 @@ struct ClusterKeyCommand: ParsableCommand {
     }
 
     func perform() throws {
-      print(String(decoding: try SecretFile(key).key().issue(client: name, days: days), as: UTF8.self))
+      print(String(decoding: try ClusterKey(file: key).issue(client: name, days: days), as: UTF8.self))
     }
   }
 
@@ -135,42 +133,13 @@ struct ClusterKeyCommand: ParsableCommand {
   }
 }
 
-/// A key file, which only its owner can read.
-struct SecretFile {
-  let path: String
-
-  init(_ path: String) { self.path = path }
-
-  func key() throws(NodeError) -> ClusterKey {
-    let bytes: Bytes
-    do { bytes = try FileContent.smallFile(at: path) } catch { throw .senseless("\(error)") }
-    do { return try ClusterKey(bytes) } catch { throw .senseless("\(path): \(error)") }
+extension ClusterKey {
+  fileprivate init(file: String) throws(UsageError) {
+    let bytes = try FileContent.smallFile(at: file)
+    do { self = try ClusterKey(bytes) } catch { throw UsageError("\(file): \(error)") }
   }
 
-  /// Creates the file, which must not exist yet.
-  func create(_ text: Bytes) throws(NodeError) { try write(text, to: path) }
-
-  /// Replaces the whole file in one step.
-  func replace(_ text: Bytes) throws(NodeError) {
-    let draft = "\(path).new"
-    unlink(draft)
-    try write(text, to: draft)
-    guard rename(draft, path) == 0 else { throw failure(path) }
-  }
-
-  private func write(_ text: Bytes, to path: String) throws(NodeError) {
-    let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw failure(path) }
-    defer { close(descriptor) }
-    guard text.withUnsafeBytes({ RaftSystem.write(descriptor, $0.baseAddress, $0.count) }) == text.count,
-      SystemDisk.sync(descriptor) == 0
-    else {
-      defer { unlink(path) }
-      throw failure(path)
-    }
-  }
-
-  private func failure(_ path: String) -> NodeError {
-    .senseless("\(path) cannot be written: \(String(cString: strerror(errno)))")
+  fileprivate func replace(_ file: String) throws {
+    try PrivateFile.replace(file, with: String(decoding: try text, as: UTF8.self), keepsAccess: true)
   }
 }

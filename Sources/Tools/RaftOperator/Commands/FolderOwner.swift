@@ -13,7 +13,7 @@ enum FolderOwner {
     var facts = stat()
     guard geteuid() == 0, stat(path, &facts) == 0, facts.st_uid != 0 else { return }
     guard setgroups(0, nil) == 0, setgid(facts.st_gid) == 0, setuid(facts.st_uid) == 0 else {
-      throw .failed("cannot become the owner of \(path): \(String(cString: strerror(errno)))")
+      throw .failed("cannot become the owner of \(path): \(systemReason())")
     }
   }
 }

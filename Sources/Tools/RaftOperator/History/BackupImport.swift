@@ -17,9 +17,7 @@ struct BackupImport: ParsableArguments {
     if source.hasPrefix("s3://") || source.hasPrefix("file://") { return true }
     var facts = stat()
     guard stat(source, &facts) == 0, facts.st_mode & S_IFMT == S_IFREG else { return false }
-    let descriptor = open(source, O_RDONLY | O_CLOEXEC)
-    defer { if descriptor >= 0 { close(descriptor) } }
-    return Bytes(upTo: 8, at: 0, of: descriptor) == Bytes("RAFTSNAP".utf8)
+    return SystemFile.contents(of: source, upTo: 8) == Bytes("RAFTSNAP".utf8)
   }
 
   /// Checks that the options fit a source, and returns whether it is raftnode's own.

@@ -53,7 +53,7 @@ struct ExportCommand: OperatorCommand {
       bytes += piece.count
       line.tell("writing \(file): \(bytes >> 20) MiB")
     }
-    try Self.onDisk { try draft?.finish(as: file) }
+    try Self.onDisk { try draft?.finish(as: file, needsFolderSync: false) }
     for (name, keys) in export.otherNamespaces {
       omit(
         "\(keys) keys of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace")
@@ -86,13 +86,8 @@ struct ExportCommand: OperatorCommand {
   }
 
   private static func pipe(_ piece: Bytes) throws(VolumeRefusal) {
-    var rest = piece[...]
-    while !rest.isEmpty {
-      let count = rest.withUnsafeBytes { write(STDOUT_FILENO, $0.baseAddress, $0.count) }
-      guard count > 0 || errno == EINTR else {
-        throw .failed("standard output cannot be written: \(String(cString: strerror(errno)))")
-      }
-      rest = rest.dropFirst(max(count, 0))
+    guard SystemFile.write(piece[...], to: STDOUT_FILENO) else {
+      throw .failed("standard output cannot be written: \(systemReason())")
     }
   }
 

@@ -17,8 +17,10 @@ struct InputFile {
   static func open(_ path: String) throws -> InputFile {
     let descriptor = path == "-" ? STDIN_FILENO : RaftSystem.open(path, O_RDONLY | O_CLOEXEC)
     func piece(at offset: UInt64?) throws(VolumeRefusal) -> Bytes {
-      if descriptor >= 0, let bytes = Bytes(upTo: pieceBytes, at: offset, of: descriptor) { return bytes }
-      throw .noVolume("the file \(path) cannot be read: \(String(cString: strerror(errno)))")
+      if descriptor >= 0, let bytes = SystemFile.read(pieceBytes, at: offset, from: descriptor) {
+        return bytes
+      }
+      throw .noVolume("the file \(path) cannot be read: \(systemReason())")
     }
     var file = InputFile(name: path == "-" ? "standard input" : path) { try piece(at: $0) }
     if descriptor >= 0, lseek(descriptor, 0, SEEK_CUR) < 0 {
