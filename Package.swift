@@ -139,7 +139,9 @@ let package = Package(
     library("Sources/Support/RaftJSON", "RaftCore"),
     library("Sources/Support/RaftRDB", "RaftCore"),
     library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
-    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
+    library(
+      "Sources/Support/RaftBackup",
+      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
 
     // The parts of the executable besides the node.
@@ -198,7 +200,7 @@ let package = Package(
     tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest"),
     tests(
       "RaftOperatorTests",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBench RaftProcess RaftOperator ArgumentParser"
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBench RaftProcess RaftOperator ArgumentParser"
     ),
     tests(
       "RaftSimulationTests",

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import RaftCore
 import RaftServer
+import RaftSystem
 import Testing
 
 @testable import RaftOperator
@@ -96,8 +97,8 @@ struct NodeLinkTests {
   func silence() throws {
     for piece in ["", " "] {
       let stranger = try Stranger { connection in
-        let end = NodeLink.milliseconds + 3_000
-        while NodeLink.milliseconds < end {
+        let end = SystemClock.milliseconds + 3_000
+        while SystemClock.milliseconds < end {
           let bytes = Array(piece.utf8)
           if !bytes.isEmpty, send(connection, bytes, bytes.count, Int32(MSG_NOSIGNAL)) <= 0 { return }
           usleep(50_000)

@@ -23,11 +23,7 @@ enum Socket {
 
   /// Returns the pending error of a socket, or 0 if there is none. Reading the error clears it.
   static func pendingError(_ descriptor: Int32, of loop: EventLoop) -> Int32 {
-    if let world = loop.world { return world.pendingError(descriptor) }
-    var value: Int32 = 0
-    var length = socklen_t(MemoryLayout<Int32>.size)
-    let status = getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &value, &length)
-    return status == 0 ? value : errno
+    loop.world?.pendingError(descriptor) ?? SystemSocket.pendingError(descriptor)
   }
 
   /// Sends as many of the bytes as the system accepts in one call.

@@ -1,7 +1,7 @@
 import RaftSystem
 
 /// An IPv4 or IPv6 address and a port, in the form that system calls take.
-struct SocketAddress: CustomStringConvertible, Sendable {
+package struct SocketAddress: CustomStringConvertible, Sendable {
   private var storage = sockaddr_storage()
   private(set) var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
 
@@ -14,6 +14,18 @@ struct SocketAddress: CustomStringConvertible, Sendable {
     withUnsafePointer(to: storage) { pointer in
       pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { body($0, length) }
     }
+  }
+
+  /// Returns a socket that doesn't block, and has begun to connect. If that fails, returns nil and sets `errno`.
+  package func beginConnecting() -> Int32? {
+    let descriptor = SystemSocket.make(family: family, isBlocking: false)
+    guard descriptor >= 0 else { return nil }
+    SystemSocket.set(TCP_NODELAY, of: Int32(IPPROTO_TCP), to: 1, on: descriptor)
+    let reason = withPointer { connect(descriptor, $0, $1) } == 0 ? 0 : errno
+    if [0, EINPROGRESS, EINTR].contains(reason) { return descriptor }
+    close(descriptor)
+    errno = reason
+    return nil
   }
 
   /// Calls `body` with the storage that `accept`, `getsockname` and `getpeername` fill in.
@@ -30,7 +42,7 @@ struct SocketAddress: CustomStringConvertible, Sendable {
   }
 
   /// `host:port`, with brackets around an IPv6 address.
-  var description: String {
+  package var description: String {
     withUnsafeBytes(of: storage) { bytes in
       let port = UInt16(bytes[2]) << 8 | UInt16(bytes[3])
       let isVersion6 = family == AF_INET6
@@ -81,14 +93,20 @@ struct SocketAddress: CustomStringConvertible, Sendable {
   static func resolve(
     _ endpoint: Endpoint, isNumericOnly: Bool = false
   ) throws(TransportError) -> [SocketAddress] {
+    try resolve(host: endpoint.host, port: endpoint.port, isNumericOnly: isNumericOnly)
+  }
+
+  static func resolve(host: String, port: UInt16, isNumericOnly: Bool = false) throws(TransportError)
+    -> [SocketAddress]
+  {
     var hints = addrinfo()
     hints.ai_family = AF_UNSPEC
     hints.ai_socktype = SystemSocket.stream
     hints.ai_flags = AI_NUMERICSERV | (isNumericOnly ? AI_NUMERICHOST : 0)
     var list: UnsafeMutablePointer<addrinfo>?
-    let status = getaddrinfo(endpoint.host, String(endpoint.port), &hints, &list)
+    let status = getaddrinfo(host, String(port), &hints, &list)
     guard status == 0 else {
-      throw .cannotResolve(host: endpoint.host, reason: String(cString: gai_strerror(status)))
+      throw .cannotResolve(host: host, reason: String(cString: gai_strerror(status)))
     }
     defer { freeaddrinfo(list) }
     var addresses: [SocketAddress] = []
@@ -106,7 +124,7 @@ struct SocketAddress: CustomStringConvertible, Sendable {
       }
       addresses.append(address)
     }
-    guard !addresses.isEmpty else { throw .cannotResolve(host: endpoint.host, reason: "it has no address") }
+    guard !addresses.isEmpty else { throw .cannotResolve(host: host, reason: "it has no address") }
     return addresses
   }
 }

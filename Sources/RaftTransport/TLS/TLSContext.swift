@@ -53,6 +53,24 @@ public final class TLSContext: @unchecked Sendable {
     }
   }
 
+  /// Creates a context for web servers, whose chains of certificates may be longer than those of nodes.
+  ///
+  /// - Parameter file: The trusted authorities, or nil for those of the system.
+  package init(webAuthorities file: String?) throws(TLSError) {
+    guard let pointer = SSL_CTX_new(TLS_client_method()) else { throw .ofLibrary("TLS is not available") }
+    self.pointer = pointer
+    revoked = RevokedCertificates()
+    certificate = nil
+    authorityExpirySeconds = nil
+    if let file {
+      guard SSL_CTX_load_verify_locations(pointer, file, nil) == 1 else {
+        throw .ofLibrary("\(file) cannot be read")
+      }
+    } else {
+      SSL_CTX_set_default_verify_paths(pointer)
+    }
+  }
+
   convenience init(
     showing chain: [Certificate], key: PrivateKey, trusting authorities: [Certificate],
     revoked: RevokedCertificates
@@ -141,9 +159,11 @@ public final class TLSContext: @unchecked Sendable {
       X509_V_ERR_CERT_SIGNATURE_FAILURE:
       "its certificate \(certificate) is signed by '\(certificate.issuer)', which is not trusted here"
         + (isNode ? ": it has another cluster's key" : "")
-    default:
-      "its certificate \(certificate) is not accepted: "
-        + (X509_verify_cert_error_string(Int(error)).map { String(cString: $0) } ?? "error \(error)")
+    default: "its certificate \(certificate) is not accepted: \(text(of: error))"
     }
+  }
+
+  static func text(of error: Int32) -> String {
+    X509_verify_cert_error_string(Int(error)).map { String(cString: $0) } ?? "error \(error)"
   }
 }

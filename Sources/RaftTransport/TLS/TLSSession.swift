@@ -13,7 +13,7 @@ package final class TLSSession: @unchecked Sendable {
     /// This side has dialed a node, which must prove its identity. If `host` is given, the node must also
     /// prove that it belongs to that host.
     case dialing(host: String?)
-    /// This side has dialed a server of another kind, such as Redis, which must prove that it belongs to `host`.
+    /// This side has dialed a server of another kind, such as Redis or S3, which must prove that it belongs to `host`.
     case visiting(host: String)
 
     var host: String? {
@@ -37,6 +37,11 @@ package final class TLSSession: @unchecked Sendable {
   package private(set) var certificate: Certificate?
   /// Further certificates that the other side has presented.
   private(set) var chain: [Certificate] = []
+
+  /// The host that the other side has to prove.
+  package var host: String? { role.host }
+  /// OpenSSL's reason for rejecting the other side's certificate, or nil if it has not.
+  package var distrust: String? { refused.map { TLSContext.text(of: $0.error) } }
 
   private let context: TLSContext
   private let role: Role
@@ -95,9 +100,8 @@ package final class TLSSession: @unchecked Sendable {
     }
     if let host = role.host {
       let expected = SSL_get0_param(pointer)
-      if Certificate.isAddress(host) {
-        X509_VERIFY_PARAM_set1_ip_asc(expected, host)
-      } else {
+      // OpenSSL decides what an address is. Counter-example: it can't read 127.1, and would then expect no host at all.
+      if X509_VERIFY_PARAM_set1_ip_asc(expected, host) != 1 {
         X509_VERIFY_PARAM_set1_host(expected, host, 0)
         // A provider's proxy chooses the server and the certificate by this name.
         if role.isVisiting { raftnode_ask_for_host(pointer, host) }

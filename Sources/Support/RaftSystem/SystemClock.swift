@@ -17,4 +17,7 @@ package enum SystemClock {
 
   /// Returns the time of a clock in microseconds.
   package static func microseconds(_ clock: clockid_t) -> UInt64 { nanoseconds(clock) / 1_000 }
+
+  /// The time of a monotonic clock, for deadlines.
+  package static var milliseconds: Int { Int(microseconds(CLOCK_MONOTONIC) / 1_000) }
 }

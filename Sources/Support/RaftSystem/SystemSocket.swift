@@ -45,6 +45,13 @@ package enum SystemSocket {
     setsockopt(descriptor, level, option, &value, socklen_t(MemoryLayout<Int32>.size))
   }
 
+  /// Returns the pending error of a socket, or 0 if there is none. Reading the error clears it.
+  package static func pendingError(_ descriptor: Int32) -> Int32 {
+    var value: Int32 = 0
+    var length = socklen_t(MemoryLayout<Int32>.size)
+    return getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &value, &length) == 0 ? value : errno
+  }
+
   /// Sends as much data as the system accepts, like `send(2)`, but never ends the process. By default,
   /// writing to a connection that the other side has closed raises a signal that does.
   package static func offer(_ bytes: UnsafeRawBufferPointer, to descriptor: Int32) -> Int {

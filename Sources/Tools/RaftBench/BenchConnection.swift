@@ -198,54 +198,46 @@ final class BenchConnection {
   }
 }
 
-/// The address of a node, resolved once.
+/// The addresses of a node, resolved once.
 struct BenchAddress {
   let name: String
   let host: String
-  private let family: Int32
-  private let bytes: [UInt8]
+  /// The one that has answered comes first, so that not every client waits for a dead one.
+  private var candidates: [SocketAddress]
 
   init(_ node: (host: String, port: UInt16)) throws(BenchError) {
     name = "\(node.host):\(node.port)"
     host = node.host
-    var hints = addrinfo()
-    hints.ai_socktype = SystemSocket.stream
-    var found: UnsafeMutablePointer<addrinfo>?
-    let status = getaddrinfo(node.host, "\(node.port)", &hints, &found)
-    guard status == 0, let first = found else {
-      throw BenchError("\(name) cannot be found: \(String(cString: gai_strerror(status)))")
+    do { candidates = try BlockingStream.addresses(host: node.host, port: node.port) } catch {
+      throw Self.explain(error, name)
     }
-    defer { freeaddrinfo(found) }
-    family = first.pointee.ai_family
-    bytes = Array(
-      UnsafeRawBufferPointer(start: first.pointee.ai_addr, count: Int(first.pointee.ai_addrlen)))
   }
 
-  /// Returns a connected socket. If that fails, returns nil and sets `errno`.
-  ///
-  /// - Parameter patience: The time to wait for the connection. If it's nil, the method returns a
-  ///   non-blocking socket at once, and the connection may follow later.
-  func connect(patience: Double?) -> Int32? {
-    let socket = SystemSocket.make(family: family, isBlocking: patience != nil)
-    guard socket >= 0 else { return nil }
-    SystemSocket.set(TCP_NODELAY, of: Int32(IPPROTO_TCP), to: 1, on: socket)
-    if let patience {
-      var time = timeval(
-        tv_sec: Int(patience), tv_usec: .init(1e6 * (patience - patience.rounded(.down))))
+  /// Returns a connected socket, on which each call blocks for `patience` seconds at most.
+  mutating func connect(patience: Double) throws(BenchError) -> Int32 {
+    do throws(BlockingStream.Failure) {
+      let (socket, index) = try BlockingStream.connect(
+        toOneOf: candidates, .each(milliseconds: Int(patience * 1_000)))
+      candidates.swapAt(0, index)
+      SystemSocket.setBlocking(socket, true)
+      var time = timeval(tv_sec: Int(patience), tv_usec: .init(1e6 * (patience - patience.rounded(.down))))
       for option in [SO_SNDTIMEO, SO_RCVTIMEO] {
         setsockopt(socket, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
       }
+      return socket
+    } catch {
+      throw Self.explain(error, name)
     }
-    let status = bytes.withUnsafeBytes { address in
-      RaftSystem.connect(
-        socket, address.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t(address.count))
+  }
+
+  /// Returns a socket that has begun to connect. Each attempt uses the next address.
+  func beginConnecting(attempt: Int) -> Int32? { candidates[attempt % candidates.count].beginConnecting() }
+
+  private static func explain(_ failure: BlockingStream.Failure, _ name: String) -> BenchError {
+    switch failure {
+    case .noAddress(let reason): BenchError("\(name) cannot be found: \(reason)")
+    case .noConnection(let number): BenchError("\(name) does not answer: \(systemReason(number))")
+    default: BenchError("\(name) does not answer")
     }
-    guard status == 0 || patience == nil && errno == EINPROGRESS else {
-      let reason = errno
-      close(socket)
-      errno = reason == EINPROGRESS ? ETIMEDOUT : reason
-      return nil
-    }
-    return socket
   }
 }

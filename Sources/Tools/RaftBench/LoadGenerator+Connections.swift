@@ -29,10 +29,7 @@ extension LoadGenerator {
   /// Connects a client to its node, and waits until it can send requests.
   private func open(_ connection: BenchConnection, _ patience: Double) throws(BenchError) {
     let address = addresses[connection.node]
-    guard let socket = address.connect(patience: patience) else {
-      throw BenchError("\(address.name) does not answer: \(systemReason())")
-    }
-    connection.use(socket)
+    connection.use(try addresses[connection.node].connect(patience: patience))
     let isOpen: Bool
     do throws(BenchError) {
       let isReady = try connection.begin(plan, host: address.host)
@@ -131,10 +128,7 @@ extension LoadGenerator {
 
   func finishConnecting(_ number: Int, at time: UInt64) throws(BenchError) {
     let connection = connections[number]
-    var error: Int32 = 0
-    var size = socklen_t(MemoryLayout<Int32>.size)
-    getsockopt(connection.descriptor, SOL_SOCKET, SO_ERROR, &error, &size)
-    guard error == 0 else { return fallBack(number, at: time) }
+    guard SystemSocket.pendingError(connection.descriptor) == 0 else { return fallBack(number, at: time) }
     watch(number, .reading)
     let isOpen: Bool
     do throws(BenchError) {
@@ -193,7 +187,8 @@ extension LoadGenerator {
 
   private func reconnect(_ number: Int, at time: UInt64) {
     let connection = connections[number]
-    guard let socket = addresses[connection.node].connect(patience: nil) else {
+    let round = connection.attempts / addresses.count
+    guard let socket = addresses[connection.node].beginConnecting(attempt: round) else {
       return fallBack(number, at: time)
     }
     connection.use(socket)

@@ -1,6 +1,6 @@
-import RaftCOpenSSL
 import RaftCore
 import RaftSystem
+import RaftTransport
 
 /// A connection to a server. It blocks, so use it on a separate thread.
 final class HTTPConnection {
@@ -12,11 +12,9 @@ final class HTTPConnection {
   }
 
   private let endpoint: HTTPEndpoint
-  private let descriptor: Int32
+  private let stream: BlockingStream
   /// The proxy, unless there is none or it only passes on encrypted bytes.
   private let forwarder: HTTPProxy?
-  /// The encryption with the proxy and with the server, as far as they use it, in this order.
-  private var layers: [TLSClient] = []
   /// Whether another request can be sent.
   private(set) var isUsable = true
 
@@ -29,11 +27,15 @@ final class HTTPConnection {
   ) throws(BackupError) {
     self.endpoint = endpoint
     forwarder = endpoint.isEncrypted ? nil : proxy
-    do throws(BackupError) {
-      descriptor = try Self.connect(to: proxy?.endpoint ?? endpoint, patience)
+    let first = proxy?.endpoint ?? endpoint
+    do {
+      stream = try BlockingStream(
+        host: first.host, port: first.port, .each(milliseconds: patience.connecting * 1_000))
     } catch {
-      throw proxy == nil ? error : BackupError("the proxy \(error)", isPassing: true)
+      let failure = Self.explain(error, at: first, patience)
+      throw proxy == nil ? failure : BackupError("the proxy \(failure)", isPassing: true)
     }
+    stream.patience = .each(milliseconds: patience.silence * 1_000)
     if let proxy, proxy.endpoint.isEncrypted { try encrypt(with: proxy.endpoint.host, trusting: authorities) }
     guard endpoint.isEncrypted else { return }
     if let proxy { try tunnel(through: proxy) }
@@ -41,15 +43,14 @@ final class HTTPConnection {
   }
 
   private func encrypt(with host: String, trusting authorities: String?) throws(BackupError) {
-    let client = try TLSClient(host: host, trusting: authorities)
-    while try !client.shakeHands() {
-      try write(client.takeOutput())
-      let answer = try read(layers[...])
-      guard !answer.isEmpty else { throw broken("it closed the connection during the handshake") }
-      client.feed(answer)
+    guard let context = try? TLSContext(webAuthorities: authorities) else {
+      throw BackupError(
+        authorities.map { "AWS_CA_BUNDLE is '\($0)', which holds no certificates that can be read" }
+          ?? "TLS is not available")
     }
-    try write(client.takeOutput())
-    layers.append(client)
+    do { try stream.encrypt(with: TLSSession(context, .visiting(host: host))) } catch {
+      throw Self.explain(error, at: endpoint)
+    }
   }
 
   /// Asks a proxy to pass on all further bytes.
@@ -57,8 +58,10 @@ final class HTTPConnection {
     try write(Self.head("CONNECT", endpoint.hostAndPort, [("host", endpoint.hostAndPort)], for: proxy))
     var parser = HTTPAnswerParser(isHeadRequest: true)
     while !parser.isComplete {
-      let bytes = try read(layers[...])
-      guard !bytes.isEmpty else { throw broken("the proxy \(proxy.endpoint) closed the connection") }
+      let bytes = try read()
+      guard !bytes.isEmpty else {
+        throw BackupError("\(endpoint): the proxy \(proxy.endpoint) closed the connection", isPassing: true)
+      }
       _ = try parser.take(bytes)
     }
     let status = parser.head.status
@@ -77,12 +80,6 @@ final class HTTPConnection {
       "\($0): \($1)\r\n"
     }
     return Bytes("\(method) \(target) HTTP/1.1\r\n\(lines.joined())\r\n".utf8)
-  }
-
-  deinit { close(descriptor) }
-
-  private func broken(_ reason: String) -> BackupError {
-    BackupError("\(endpoint): \(reason)", isPassing: true)
   }
 
   // MARK: - Requests
@@ -118,7 +115,7 @@ final class HTTPConnection {
     var parser = HTTPAnswerParser(isHeadRequest: method == "HEAD")
     while !parser.isComplete {
       let bytes: Bytes
-      do throws(BackupError) { bytes = try read(layers[...]) } catch { throw failure ?? error }
+      do throws(BackupError) { bytes = try read() } catch { throw failure ?? error }
       guard !bytes.isEmpty else {
         if let failure, !parser.hasHead { throw failure }
         try parser.inputEnded()
@@ -136,94 +133,33 @@ final class HTTPConnection {
   private static let pieceBytes = 64 << 10
 
   private func write(_ bytes: Bytes) throws(BackupError) {
-    var bytes = bytes
-    for layer in layers.reversed() {
-      try layer.write(bytes)
-      bytes = layer.takeOutput()
-    }
-    try send(bytes)
+    do { try stream.write(bytes) } catch { throw Self.explain(error, at: endpoint) }
   }
 
   /// Returns the next bytes from the server, or none at the end.
-  private func read(_ layers: ArraySlice<TLSClient>) throws(BackupError) -> Bytes {
-    guard let encryption = layers.last else { return try receive() }
-    while true {
-      let plain = try encryption.read()
-      if !plain.isEmpty || encryption.hasEnded { return plain }
-      let sealed = try read(layers.dropLast())
-      // Without the message that ends the encryption, an attacker may have truncated the response.
-      guard !sealed.isEmpty else { throw broken("the connection was cut") }
-      encryption.feed(sealed)
-    }
+  private func read() throws(BackupError) -> Bytes {
+    do { return try stream.read() } catch { throw Self.explain(error, at: endpoint) }
   }
 
-  private func send(_ bytes: Bytes) throws(BackupError) {
-    var sent = 0
-    while sent < bytes.count {
-      let count = bytes[sent...].withUnsafeBytes {
-        SystemSocket.offer($0, to: descriptor)
-      }
-      if count < 0, errno == EINTR { continue }
-      guard count > 0 else {
-        throw broken(errno == EAGAIN ? "it takes nothing" : "the connection broke: \(Self.reason(errno))")
-      }
-      sent += count
+  private static func explain(
+    _ failure: BlockingStream.Failure, at endpoint: HTTPEndpoint, _ patience: Patience = Patience()
+  ) -> BackupError {
+    if case .notSecure(let session) = failure, let host = session.host, let reason = session.distrust {
+      return BackupError(
+        "the certificate of \(host) is not trusted: \(reason). AWS_CA_BUNDLE names another authority")
     }
-  }
-
-  private func receive() throws(BackupError) -> Bytes {
-    while true {
-      var count = 0
-      let bytes = Bytes(unsafeUninitializedCapacity: Self.pieceBytes) { buffer, filled in
-        count = recv(descriptor, buffer.baseAddress, buffer.count, 0)
-        filled = max(0, count)
+    let text =
+      switch failure {
+      case .noAddress(let reason): "\(endpoint.host) has no address: \(reason)"
+      case .noConnection(ETIMEDOUT):
+        "\(endpoint) cannot be reached: no connection within \(patience.connecting) s"
+      case .noConnection(let number): "\(endpoint) cannot be reached: \(systemReason(number))"
+      case .silent(let isSending): "\(endpoint): \(isSending ? "it takes nothing" : "it does not answer")"
+      case .broken(let number): "\(endpoint): the connection broke: \(systemReason(number))"
+      case .closedInHandshake: "\(endpoint): it closed the connection during the handshake"
+      case .cut: "\(endpoint): the connection was cut"
+      case .notSecure(let session): "no encryption with \(session.host ?? ""): \(session.failure ?? "")"
       }
-      guard count < 0 else { return bytes }
-      if errno == EINTR { continue }
-      throw broken(errno == EAGAIN ? "it does not answer" : "the connection broke: \(Self.reason(errno))")
-    }
+    return BackupError(text, isPassing: true)
   }
-
-  // MARK: - Connecting
-
-  private static func connect(to endpoint: HTTPEndpoint, _ patience: Patience) throws(BackupError) -> Int32 {
-    var hints = addrinfo()
-    hints.ai_socktype = SystemSocket.stream
-    var found: UnsafeMutablePointer<addrinfo>?
-    let status = getaddrinfo(endpoint.host, "\(endpoint.port)", &hints, &found)
-    guard status == 0, let first = found else {
-      throw BackupError(
-        "\(endpoint.host) has no address: \(String(cString: gai_strerror(status)))", isPassing: true)
-    }
-    defer { freeaddrinfo(found) }
-    var reason = "no address"
-    for candidate in sequence(first: first, next: { $0.pointee.ai_next }) {
-      let descriptor = SystemSocket.make(family: candidate.pointee.ai_family, isBlocking: true)
-      guard descriptor >= 0 else {
-        reason = Self.reason(errno)
-        continue
-      }
-      // On Linux, the timeout for sending also applies to connecting.
-      limit(descriptor, SO_SNDTIMEO, patience.connecting)
-      if RaftSystem.connect(descriptor, candidate.pointee.ai_addr, candidate.pointee.ai_addrlen) == 0 {
-        limit(descriptor, SO_SNDTIMEO, patience.silence)
-        limit(descriptor, SO_RCVTIMEO, patience.silence)
-        var isOn: Int32 = 1
-        setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, socklen_t(MemoryLayout<Int32>.size))
-        return descriptor
-      }
-      reason =
-        errno == EINPROGRESS || errno == EAGAIN
-        ? "no connection within \(patience.connecting) s" : Self.reason(errno)
-      close(descriptor)
-    }
-    throw BackupError("\(endpoint) cannot be reached: \(reason)", isPassing: true)
-  }
-
-  private static func limit(_ descriptor: Int32, _ option: Int32, _ seconds: Int) {
-    var time = timeval(tv_sec: seconds, tv_usec: 0)
-    setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
-  }
-
-  private static func reason(_ number: Int32) -> String { systemReason(number) }
 }

@@ -1,4 +1,5 @@
 import RaftProcess
+import RaftSystem
 import RaftTransport
 
 /// The failure of a request to a node.
@@ -39,6 +40,22 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
     /// One side rejects the certificate of the other.
     case notSecure(String)
     case other(String)
+
+    init(_ failure: BlockingStream.Failure, seconds: Int) {
+      self =
+        switch failure {
+        case .noAddress(let reason): .noAddress(reason)
+        case .noConnection(ECONNREFUSED): .refused
+        case .noConnection(ETIMEDOUT): .noConnection(seconds: seconds)
+        case .noConnection(let number) where [EHOSTUNREACH, ENETUNREACH].contains(number):
+          .noWay(systemReason(number))
+        case .noConnection(let number): .other(systemReason(number))
+        case .silent: .silent(seconds: seconds)
+        case .broken, .cut: .closed
+        case .closedInHandshake: .notSecure("it closed the connection")
+        case .notSecure(let session): .notSecure(session.failure ?? "")
+        }
+    }
 
     var description: String {
       switch self {

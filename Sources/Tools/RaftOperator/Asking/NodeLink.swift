@@ -81,30 +81,35 @@ enum NodeLink {
   private static func exchange(
     _ bytes: Bytes, with endpoint: Endpoint, seconds: Int
   ) throws(NodeError) -> Bytes {
-    let channel = try open(endpoint, seconds: seconds)
-    do throws(NodeError.Obstacle) {
-      try channel.write(bytes)
-      var answer = Bytes()
-      while true {
-        let next = try channel.read()
-        guard !next.isEmpty else { break }
+    let stream = try open(endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
+    var answer = Bytes()
+    do throws(BlockingStream.Failure) {
+      try stream.offer(bytes)
+      stream.endOutput()
+      while answer.count <= answerBytesMax, case let next = try stream.read(), !next.isEmpty {
         answer += next
-        guard answer.count <= answerBytesMax else { throw .endless }
       }
-      guard !answer.isEmpty else { throw .closed }
-      return answer
     } catch {
-      throw .unreachable("\(endpoint)", error)
+      // The node may have answered before the connection broke. A truncated answer is not valid JSON.
+      let obstacle = NodeError.Obstacle(error, seconds: seconds)
+      guard obstacle == .closed else { throw .unreachable("\(endpoint)", obstacle) }
     }
+    guard answer.count <= answerBytesMax else { throw .unreachable("\(endpoint)", .endless) }
+    guard !answer.isEmpty else { throw .unreachable("\(endpoint)", .closed) }
+    return answer
   }
 
-  private static func open(_ endpoint: Endpoint, seconds: Int) throws(NodeError) -> NodeChannel {
-    let deadline = milliseconds + seconds * 1_000
-    let descriptor = try connect(to: endpoint, by: deadline, seconds)
-    do throws(NodeError.Obstacle) {
-      return try NodeChannel(descriptor, NodeSecurity.session(to: endpoint), by: deadline, seconds: seconds)
+  /// Returns a connection on which all waits together take `seconds` at most.
+  static func open(_ endpoint: Endpoint, _ session: TLSSession?, seconds: Int) throws(NodeError)
+    -> BlockingStream
+  {
+    do throws(BlockingStream.Failure) {
+      let deadline = SystemClock.milliseconds + seconds * 1_000
+      let stream = try BlockingStream(host: endpoint.host, port: endpoint.port, .until(deadline))
+      if let session { try stream.encrypt(with: session) }
+      return stream
     } catch {
-      throw .unreachable("\(endpoint)", error)
+      throw .unreachable("\(endpoint)", NodeError.Obstacle(error, seconds: seconds))
     }
   }
 
@@ -112,68 +117,7 @@ enum NodeLink {
   static func issuer(at address: String, seconds: Int) throws(NodeError) -> String {
     let endpoint: Endpoint
     do { endpoint = try Endpoint(address) } catch { throw .senseless("\(error)") }
-    return try open(endpoint, seconds: seconds).issuer ?? ""
+    let stream = try open(endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
+    return stream.sessions.last?.certificate?.issuer ?? ""
   }
-
-  static func connect(
-    to endpoint: Endpoint, by deadline: Int, _ seconds: Int
-  ) throws(NodeError) -> Int32 {
-    var hints = addrinfo()
-    hints.ai_socktype = SystemSocket.stream
-    var found: UnsafeMutablePointer<addrinfo>?
-    let status = getaddrinfo(endpoint.host, "\(endpoint.port)", &hints, &found)
-    guard status == 0, let first = found else {
-      throw .unreachable("\(endpoint)", .noAddress(String(cString: gai_strerror(status))))
-    }
-    defer { freeaddrinfo(found) }
-    var obstacle = NodeError.Obstacle.other("no address")
-    for candidate in sequence(first: first, next: { $0.pointee.ai_next }) {
-      let descriptor = SystemSocket.make(family: candidate.pointee.ai_family, isBlocking: false)
-      guard descriptor >= 0 else {
-        obstacle = .other(reason(errno))
-        continue
-      }
-      guard let failure = failureToConnect(descriptor, candidate, by: deadline, seconds) else {
-        return descriptor
-      }
-      close(descriptor)
-      obstacle = failure
-    }
-    throw .unreachable("\(endpoint)", obstacle)
-  }
-
-  private static func failureToConnect(
-    _ descriptor: Int32, _ candidate: UnsafeMutablePointer<addrinfo>, by deadline: Int, _ seconds: Int
-  ) -> NodeError.Obstacle? {
-    var number: Int32 = 0
-    if RaftSystem.connect(descriptor, candidate.pointee.ai_addr, candidate.pointee.ai_addrlen) != 0 {
-      number = errno
-      if number == EINPROGRESS {
-        guard isReady(descriptor, POLLOUT, by: deadline) else { return .noConnection(seconds: seconds) }
-        var length = socklen_t(MemoryLayout<Int32>.size)
-        getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &number, &length)
-      }
-    }
-    switch number {
-    case 0: return nil
-    case ECONNREFUSED: return .refused
-    case ETIMEDOUT: return .noConnection(seconds: seconds)
-    case EHOSTUNREACH, ENETUNREACH: return .noWay(reason(number))
-    default: return .other(reason(number))
-    }
-  }
-
-  static func isReady(_ descriptor: Int32, _ event: Int32, by deadline: Int) -> Bool {
-    while true {
-      var poll = pollfd(fd: descriptor, events: Int16(event), revents: 0)
-      let count = RaftSystem.poll(&poll, 1, Int32(clamping: max(0, deadline - milliseconds)))
-      if count < 0, errno == EINTR { continue }
-      return count > 0
-    }
-  }
-
-  private static func reason(_ number: Int32) -> String { systemReason(number) }
-
-  /// The time of a monotonic clock.
-  static var milliseconds: Int { Int(SystemClock.microseconds(CLOCK_MONOTONIC) / 1_000) }
 }

@@ -14,7 +14,7 @@ struct ClusterWatch {
     // If the named nodes no longer answer, the other known members are queried.
     var addresses = node.addresses
     while true {
-      let begin = NodeLink.milliseconds
+      let begin = SystemClock.milliseconds
       let text: String
       do throws(NodeError) {
         let report = try ClusterProbe.report(askingAnyOf: addresses, seconds: min(node.patience, 3))
@@ -30,7 +30,7 @@ struct ClusterWatch {
         print(node.json ? text : "\(Self.time)\n\(text)\n")
         fflush(nil)
       }
-      let left = seconds * 1_000 - (NodeLink.milliseconds - begin)
+      let left = seconds * 1_000 - (SystemClock.milliseconds - begin)
       if left > 0 { usleep(UInt32(left) * 1_000) }
     }
   }

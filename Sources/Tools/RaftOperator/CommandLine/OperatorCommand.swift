@@ -211,8 +211,8 @@ struct TransferCommand: OperatorCommand {
 
   private func awaitOutcome(after former: String?) -> String? {
     guard let former else { return nil }
-    let deadline = NodeLink.milliseconds + min(node.patience, 5) * 1_000
-    while NodeLink.milliseconds < deadline {
+    let deadline = SystemClock.milliseconds + min(node.patience, 5) * 1_000
+    while SystemClock.milliseconds < deadline {
       if let words = Self.outcome(former: former, leader: leader(), wanted: member) { return words }
       usleep(50_000)
     }

@@ -6,19 +6,19 @@ import RaftSystem
 final class ProgressLine {
   private let isSeen: Bool
   private let isLogged: Bool
-  private var tellsAt: UInt64
+  private var tellsAt: Int
   private var width = 0
 
   /// - Parameter isLogged: Whether to write a line every ten seconds if standard error isn't a terminal.
   init(isLogged: Bool = false) {
     self.isLogged = isLogged
     isSeen = isatty(STDERR_FILENO) == 1
-    tellsAt = Self.milliseconds + 1_000
+    tellsAt = SystemClock.milliseconds + 1_000
   }
 
   func tell(_ text: String) {
-    guard isSeen || isLogged, Self.milliseconds >= tellsAt else { return }
-    tellsAt = Self.milliseconds + (isSeen ? 200 : 10_000)
+    guard isSeen || isLogged, SystemClock.milliseconds >= tellsAt else { return }
+    tellsAt = SystemClock.milliseconds + (isSeen ? 200 : 10_000)
     if isSeen { write(text) } else { put("raftnode: \(text)\n") }
   }
 
@@ -42,6 +42,4 @@ final class ProgressLine {
   }
 
   private func put(_ text: String) { _ = RaftSystem.write(STDERR_FILENO, text, text.utf8.count) }
-
-  private static var milliseconds: UInt64 { SystemClock.microseconds(CLOCK_MONOTONIC) / 1_000 }
 }

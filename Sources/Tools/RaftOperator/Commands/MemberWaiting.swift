@@ -34,7 +34,7 @@ struct WaitingOptions: ParsableArguments {
   ///
   /// - Parameter step: Returns nil if it is done, or else what it is waiting for.
   func wait(for goal: String, _ step: () throws(NodeError) -> String?) throws(NodeError) {
-    let deadline = NodeLink.milliseconds + patience * 1_000
+    let deadline = SystemClock.milliseconds + patience * 1_000
     let line = ProgressLine()
     defer { line.end() }
     var told: String?
@@ -46,7 +46,7 @@ struct WaitingOptions: ParsableArguments {
       }
       told = reason
       line.tell(reason)
-      guard NodeLink.milliseconds < deadline else {
+      guard SystemClock.milliseconds < deadline else {
         line.end()
         throw .notInTime("\(goal) within \(patience) s: \(reason)")
       }

@@ -2,6 +2,7 @@ import RaftCore
 import RaftKV
 import RaftRDB
 import RaftServer
+import RaftSystem
 
 /// The node that receives an import, over several pipelined connections. A node runs one group of a connection's
 /// commands at a time, so with only one it would be idle while it waits for the disks.
@@ -92,10 +93,10 @@ final class ImportTarget: KeyServer {
 
   private func reconnect(after failure: NodeError) throws {
     if deadline == nil { announce("\(failure)") }
-    let end = deadline ?? NodeLink.milliseconds + finder.seconds * 1_000
+    let end = deadline ?? SystemClock.milliseconds + finder.seconds * 1_000
     (deadline, wasInterrupted, interruption) = (end, true, nil)
     (lanes, kept, strings, refusedStrings, refusedDumps) = ([], [], [], [], [])
-    while NodeLink.milliseconds < end {
+    while SystemClock.milliseconds < end {
       RedisLink.wait(for: [])
       try meanwhile()
       // A read succeeds only if there is a leader, which has settled the entries of the former one.
@@ -244,7 +245,7 @@ final class ImportTarget: KeyServer {
 
   private func wait(until isDone: () -> Bool) throws {
     guard interruption != nil || !isDone() else { return }
-    let start = NodeLink.milliseconds
+    let start = SystemClock.milliseconds
     while true {
       try exchange()
       // A node that still answers gets the time to finish, so that none of its commands comes after a later one.

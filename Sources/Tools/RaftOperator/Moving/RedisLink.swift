@@ -8,11 +8,9 @@ final class RedisLink {
   let address: String
   var input = AnswerBuffer()
   /// The time when bytes last moved, or were first expected, in milliseconds.
-  private(set) var activeAt = NodeLink.milliseconds
+  private(set) var activeAt = SystemClock.milliseconds
 
-  /// Closes the socket in the end.
-  private let channel: NodeChannel
-  private let descriptor: Int32
+  private let stream: BlockingStream
   private let session: TLSSession?
   private let seconds: Int
   private var output = Bytes()
@@ -26,12 +24,7 @@ final class RedisLink {
   /// - Parameter seconds: The time for which the other side may be silent.
   init(to endpoint: Endpoint, _ session: TLSSession?, seconds: Int) throws(NodeError) {
     (address, self.session, self.seconds) = ("\(endpoint)", session, seconds)
-    let deadline = NodeLink.milliseconds + seconds * 1_000
-    descriptor = try NodeLink.connect(to: endpoint, by: deadline, seconds)
-    SystemSocket.set(TCP_NODELAY, of: Int32(IPPROTO_TCP), to: 1, on: descriptor)
-    do { channel = try NodeChannel(descriptor, session, by: deadline, seconds: seconds) } catch {
-      throw .unreachable("\(endpoint)", error)
-    }
+    stream = try NodeLink.open(endpoint, session, seconds: seconds)
   }
 
   var unsentBytes: Int { output.count - position + sealed.count }
@@ -68,34 +61,32 @@ final class RedisLink {
         sealed = (session?.write(piece) ?? piece)[...]
       }
       // After an error, the other side may still have said why it closed the connection.
-      let count = sealed.withUnsafeBytes { SystemSocket.offer($0, to: descriptor) }
+      let count = sealed.withUnsafeBytes { SystemSocket.offer($0, to: stream.descriptor) }
       guard count > 0 else { break }
-      (sealed, activeAt) = (sealed.dropFirst(count), NodeLink.milliseconds)
+      (sealed, activeAt) = (sealed.dropFirst(count), SystemClock.milliseconds)
     }
-    var count = 0
-    let bytes = Bytes(unsafeUninitializedCapacity: 64 << 10) { buffer, filled in
-      count = recv(descriptor, buffer.baseAddress, buffer.count, 0)
-      filled = max(0, count)
-    }
-    if count < 0, errno == EAGAIN || errno == EINTR { return false }
-    guard count > 0 else { throw .unreachable(address, .closed) }
+    let bytes: Bytes?
+    do { bytes = try stream.arrivedBytes() } catch { bytes = [] }
+    guard let bytes else { return false }
+    guard !bytes.isEmpty else { throw .unreachable(address, .closed) }
     input.append(session.map { session in bytes.withUnsafeBytes { session.read($0) } } ?? bytes)
     if let failure = session?.failure { throw .unreachable(address, .notSecure(failure)) }
-    activeAt = NodeLink.milliseconds
+    activeAt = SystemClock.milliseconds
     return true
   }
 
   /// Waits until one of the links can exchange bytes, or for a tenth of a second.
   static func wait(for links: [RedisLink]) {
     var polls = links.map {
-      pollfd(fd: $0.descriptor, events: Int16($0.unsentBytes > 0 ? POLLIN | POLLOUT : POLLIN), revents: 0)
+      pollfd(
+        fd: $0.stream.descriptor, events: Int16($0.unsentBytes > 0 ? POLLIN | POLLOUT : POLLIN), revents: 0)
     }
     _ = poll(&polls, nfds_t(polls.count), 100)
   }
 
   /// Throws if nothing has moved for too long, counted from `start` at the earliest.
   func checkSilence(since start: Int) throws(NodeError) {
-    guard NodeLink.milliseconds - max(start, activeAt) > seconds * 1_000 else { return }
+    guard SystemClock.milliseconds - max(start, activeAt) > seconds * 1_000 else { return }
     throw .unreachable(address, .silent(seconds: seconds))
   }
 
@@ -108,7 +99,7 @@ final class RedisLink {
 
   /// Exchanges bytes until `take` finds something in the input.
   func receive<Value>(_ take: (inout AnswerBuffer) throws -> Value?) throws(NodeError) -> Value {
-    let start = NodeLink.milliseconds
+    let start = SystemClock.milliseconds
     while true {
       do { if let value = try take(&input) { return value } } catch { throw unreadable }
       if try exchange() { continue }

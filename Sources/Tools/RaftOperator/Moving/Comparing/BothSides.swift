@@ -21,9 +21,9 @@ struct BothSides {
 
   /// Returns a finding for each key that isn't skipped.
   func compare(_ keys: [RDBKey], large: LargeValues = .read) throws -> [Finding] {
-    let (start, margin) = (NodeLink.milliseconds, ValueDigest.Terms.margin)
+    let (start, margin) = (SystemClock.milliseconds, ValueDigest.Terms.margin)
     let findings = try read(keys, large: large, margin: margin)
-    let duration = UInt64(NodeLink.milliseconds - start)
+    let duration = UInt64(SystemClock.milliseconds - start)
     guard duration > margin / 2 else { return findings }
     // In a long reading, the fields of a hash may expire between the two sides.
     func isUnsure(_ finding: Finding) -> Bool { finding.original.kind == .hash && finding.difference != nil }

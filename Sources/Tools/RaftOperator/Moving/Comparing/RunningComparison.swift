@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftSystem
 
 /// Compares the cluster with a source that is being followed: all keys once, and each again after it has changed.
 ///
@@ -146,7 +147,7 @@ final class RunningComparison {
     // waited make all keys due again, and the source forks without end.
     if isQuiet || !sweep.hasFetchedCatalogs { try sweep.fetchCatalogs() }
     if queues[.read] == nil, !sweep.isDone { queues[.read] = try sweep.next() }
-    let now = NodeLink.milliseconds
+    let now = SystemClock.milliseconds
     guard queues[.skipped] == nil, isQuiet || now - gatheredAt >= Self.gatheringMilliseconds else { return }
     (queues[.skipped], changed, changedBytes, gatheredAt) = (Array(changed), [], 0, now)
     for (key, time) in resting where isQuiet || now - time >= Self.restMilliseconds {
@@ -159,7 +160,7 @@ final class RunningComparison {
     let findings = try sides.compare(keys, large: large)
     count += findings.count
     if findings.count < keys.count {
-      for key in Set(keys).subtracting(findings.map(\.key)) { resting[key] = NodeLink.milliseconds }
+      for key in Set(keys).subtracting(findings.map(\.key)) { resting[key] = SystemClock.milliseconds }
     }
     for finding in findings {
       if finding.original.positions.isEmpty {

@@ -38,7 +38,7 @@ final class Following {
   /// The times of the latest sample, and of the latest one that the cluster has reached.
   private var (polledAt, reachedAt) = (0, 0)
   /// The time of the latest write or trouble, and the latest time when the comparison had work left.
-  private var (disturbedAt, comparedAt) = (NodeLink.milliseconds, 0)
+  private var (disturbedAt, comparedAt) = (SystemClock.milliseconds, 0)
   private var writtenOffsets: [UInt64] = []
   private var isStopping = false
   private var told: (state: State, time: Int)?
@@ -101,13 +101,13 @@ final class Following {
       if zip(writtenOffsets, last).contains(where: >) { return "the source still gets writes" }
       if source.isMovingSlots { return SourceShards.slotsMove }
       let patience = max(source.patience.seconds * 1_000, Self.pingMilliseconds)
-      if !hearsPrimary, NodeLink.milliseconds - disturbedAt > patience { return Self.silentPrimary }
+      if !hearsPrimary, SystemClock.milliseconds - disturbedAt > patience { return Self.silentPrimary }
     }
     return nil
   }
 
   private func step() throws {
-    if NodeLink.milliseconds - polledAt >= Self.pollMilliseconds { try poll() }
+    if SystemClock.milliseconds - polledAt >= Self.pollMilliseconds { try poll() }
     var isBusy = false
     for applier in appliers {
       try applier.feed.receive()
@@ -121,7 +121,7 @@ final class Following {
     if isProven { comparison.mayHaveClients = true }
     if !isCompared {
       if !isBehind, try compare() { isBusy = true }
-      comparedAt = NodeLink.milliseconds
+      comparedAt = SystemClock.milliseconds
     }
     if !isBusy { RedisLink.wait(for: appliers.compactMap(\.feed.link)) }
   }
@@ -129,7 +129,7 @@ final class Following {
   private func poll() throws {
     // A key that has moved may have escaped the scans of both shards.
     if try source.refresh() { comparison.note(changedDatabases: nil) }
-    polledAt = NodeLink.milliseconds
+    polledAt = SystemClock.milliseconds
     for probe in source.probes { try probe.poll() }
     samples.append((source.probes.map(\.offset), polledAt))
   }
@@ -144,14 +144,14 @@ final class Following {
 
   /// Starts the wait for a quiet source again.
   private func disturb() {
-    disturbedAt = NodeLink.milliseconds
+    disturbedAt = SystemClock.milliseconds
     comparison.reopen()
   }
 
   // MARK: - The verdict
 
   private var changes: Int { appliers.reduce(0) { $0 + $1.count } }
-  private var lag: Int { samples.first.map { NodeLink.milliseconds - $0.time } ?? 0 }
+  private var lag: Int { samples.first.map { SystemClock.milliseconds - $0.time } ?? 0 }
   private var isBehind: Bool { reachedAt == 0 || lag > Self.lagMilliseconds }
   private var isQuiet: Bool { reachedAt - disturbedAt >= (isStopping ? 0 : Self.quietMilliseconds) }
   private var isCompared: Bool { comparison.isComplete && appliers.allSatisfy { $0.doubtfulCount == 0 } }
@@ -184,7 +184,7 @@ final class Following {
     guard !isStopping else {
       return line.tell("applying and comparing the last changes; \(name == "waiting" ? text : name)")
     }
-    let now = NodeLink.milliseconds
+    let now = SystemClock.milliseconds
     let isRepeated =
       !isProven && isatty(STDERR_FILENO) != 1 && now - (told?.time ?? 0) >= Self.reportMilliseconds
     guard state != told?.state || isRepeated else { return line.tell(text) }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKV
 import RaftProcess
+import RaftSystem
 
 /// The stream that a Redis sends to a replica: a file with its data, and then every change as a command.
 ///
@@ -125,7 +126,7 @@ final class ReplicaFeed {
   func receive() throws {
     guard let link else { return try reconnect() }
     do {
-      if NodeLink.milliseconds - acknowledgedAt >= 1_000 { acknowledge() }
+      if SystemClock.milliseconds - acknowledgedAt >= 1_000 { acknowledge() }
       // A limit lets the import proceed, however fast the changes come.
       for _ in 0..<256 {
         let hasMore = try link.exchange()
@@ -134,8 +135,8 @@ final class ReplicaFeed {
         guard hasMore else { break }
       }
       // Acknowledgements count as activity of the link, so only arrivals tell that Redis is there.
-      if received > heard.offset { heard = (received, NodeLink.milliseconds) }
-      guard NodeLink.milliseconds - heard.time > max(Self.silenceMilliseconds, patience.seconds * 1_000)
+      if received > heard.offset { heard = (received, SystemClock.milliseconds) }
+      guard SystemClock.milliseconds - heard.time > max(Self.silenceMilliseconds, patience.seconds * 1_000)
       else {
         return
       }
@@ -143,10 +144,10 @@ final class ReplicaFeed {
     try reconnect()
   }
 
-  private lazy var heard = (offset: received, time: NodeLink.milliseconds)
+  private lazy var heard = (offset: received, time: SystemClock.milliseconds)
 
   func acknowledge() {
-    acknowledgedAt = NodeLink.milliseconds
+    acknowledgedAt = SystemClock.milliseconds
     link?.queue([Bytes](command: "REPLCONF ACK \(applied)"))
   }
 
@@ -155,7 +156,7 @@ final class ReplicaFeed {
     let (_, answer) = try patience.outlast { try request("\(history) \(received + 1)") }
     let named = answer.count > 1 ? String(answer[1]) : history
     guard answer.first != "+CONTINUE" else {
-      (history, heard.time) = (named, NodeLink.milliseconds)
+      (history, heard.time) = (named, SystemClock.milliseconds)
       return
     }
     link = nil

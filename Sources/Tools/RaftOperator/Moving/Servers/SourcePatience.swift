@@ -38,8 +38,8 @@ final class SourcePatience {
       } catch NodeError.unreachable(let address, let obstacle) where isKnown {
         failure = .unreachable(address, obstacle)
       }
-      (deadline, attempts) = (min(deadline, NodeLink.milliseconds + seconds * 1_000), attempts + 1)
-      guard NodeLink.milliseconds < deadline else { throw failure }
+      (deadline, attempts) = (min(deadline, SystemClock.milliseconds + seconds * 1_000), attempts + 1)
+      guard SystemClock.milliseconds < deadline else { throw failure }
       // One failure isn't worth a word: Redis may close a connection that was idle.
       if attempts == 2 { announce("\(failure)") }
       if attempts >= 2 { usleep(100_000) }

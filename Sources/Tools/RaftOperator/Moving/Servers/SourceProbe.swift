@@ -1,6 +1,7 @@
 import RaftCore
 import RaftProcess
 import RaftRDB
+import RaftSystem
 import RaftTransport
 
 /// Asks one Redis about its present state, on an ordinary connection.
@@ -118,7 +119,7 @@ final class SourceProbe: KeyServer {
   /// Sends commands, and makes sure that the answers come from current data.
   func ask(_ commands: [[Bytes]]) throws -> [RedisAnswer] {
     try patience.outlast {
-      let start = NodeLink.milliseconds
+      let start = SystemClock.milliseconds
       var answers = try exchange(commands + [Self.information])
       try check(answers.removeLast())
       askedAt = start
