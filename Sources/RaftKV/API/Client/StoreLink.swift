@@ -16,7 +16,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   private let pool: LinkPool
   private var connection: StreamConnection?
   private var parser = JSONParser(limits: StoreAnswer.limits)
-  private var replies = ReplyParser()
+  private var replies = ReplyParser(.node)
   /// Whether the node has answered the greetings. Nothing else is sent before. Counter-example: a login fails,
   /// and the write behind it runs with the rights of the default user.
   private var isReady = false
@@ -132,10 +132,16 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
     pool.closeIfUnused(self)
   }
 
+  private func nextReply() throws(KeyValueError) -> Reply? {
+    do { return try replies.next() } catch {
+      throw KeyValueError(.unreachable, "its answer isn't a Redis reply")
+    }
+  }
+
   private func parseReplies(_ bytes: Bytes) {
     replies.append(bytes)
     do throws(KeyValueError) {
-      while !isOver, let reply = try replies.next() {
+      while !isOver, let reply = try nextReply() {
         var result: Result<StoreAnswer, KeyValueError> = .success(StoreAnswer(reply: reply))
         if case .error(let text) = reply {
           let error = KeyValueError(reply: text)

@@ -80,7 +80,7 @@ final class KeyRestorer {
     }
   }
 
-  private func ask(_ commands: [[Bytes]]) throws -> [RedisAnswer] {
+  private func ask(_ commands: [[Bytes]]) throws -> [Reply] {
     let answers = try link.ask(all: commands)
     // These errors are about the cluster, so the following keys would fare no better.
     for failure in answers.compactMap(\.failure)
@@ -107,7 +107,7 @@ final class KeyRestorer {
     var whole: [SavedKey] = []
     for (place, key) in keys.enumerated() {
       let (dump, expiry) = (found[2 * place], found[2 * place + 1].unsigned)
-      if dump.bytes == key.dump, expiry == key.expiry {
+      if dump.content == key.dump, expiry == key.expiry {
         tally.unchanged += 1
         continue
       }

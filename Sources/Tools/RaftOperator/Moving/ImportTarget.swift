@@ -59,7 +59,7 @@ final class ImportTarget: KeyServer {
   private var deadline: Int?
   private var lanes: [Lane]
   private var turn = 0
-  private var kept: [RedisAnswer] = []
+  private var kept: [Reply] = []
   /// The strings for the next MSET, and those of a refused one.
   private var (strings, refusedStrings) = ([Pair](), [Pair]())
   /// Whether the node has taken every MSET so far.
@@ -207,7 +207,7 @@ final class ImportTarget: KeyServer {
   }
 
   /// Runs commands in order, after all earlier ones, and returns their answers.
-  func run(_ commands: [DatabaseCommand]) throws -> [RedisAnswer] {
+  func run(_ commands: [DatabaseCommand]) throws -> [Reply] {
     for command in commands {
       guard let refusal = try state(of: command.database).refusal else { continue }
       throw NodeError.notInTime("database \(command.database) can't be used: \(refusal)")
@@ -268,7 +268,7 @@ final class ImportTarget: KeyServer {
     try meanwhile()
   }
 
-  private func take(_ answer: RedisAnswer, of lane: Lane) throws(NodeError) {
+  private func take(_ answer: Reply, of lane: Lane) throws(NodeError) {
     let purpose = lane.waiting[lane.answered]
     lane.answered += 1
     if case .result = purpose { kept.append(answer) }

@@ -12,7 +12,7 @@ protocol KeyServer: AnyObject {
   var tellsSizes: Bool { get }
 
   /// Runs commands in order, and returns their answers.
-  func run(_ commands: [DatabaseCommand]) throws -> [RedisAnswer]
+  func run(_ commands: [DatabaseCommand]) throws -> [Reply]
 }
 
 extension KeyServer {
@@ -35,7 +35,7 @@ extension KeyServer {
   func expiryRequest(for key: RDBKey) -> DatabaseCommand { key.command(isModern ? "PEXPIRETIME" : "PTTL") }
 
   /// Returns the time in the answer to ``expiryRequest(for:)``.
-  func expiry(in answer: RedisAnswer, now: UInt64) -> UInt64? {
+  func expiry(in answer: Reply, now: UInt64) -> UInt64? {
     answer.unsigned.map { isModern ? $0 : $0 + now }
   }
 }
@@ -58,8 +58,10 @@ struct Library: Hashable {
   let code: Bytes
 
   /// Returns the libraries in the answer to ``listing``.
-  static func all(in answer: RedisAnswer) -> [Library] {
-    answer.items.map { Library(name: $0["library_name"].bytes ?? [], code: $0["library_code"].bytes ?? []) }
+  static func all(in answer: Reply) -> [Library] {
+    answer.items.map {
+      Library(name: $0["library_name"].content ?? [], code: $0["library_code"].content ?? [])
+    }
   }
 
   /// Returns the words for a library in messages. Its first line has its name.
@@ -88,11 +90,11 @@ struct CursorPage {
     [Bytes("SCAN".utf8), cursor] + [Bytes](command: "COUNT 1000")
   }
 
-  init(_ answer: RedisAnswer) throws(NodeError) {
-    guard try answer.granted("SCAN").items.count == 2, let cursor = answer.items[0].bytes else {
+  init(_ answer: Reply) throws(NodeError) {
+    guard try answer.granted("SCAN").items.count == 2, let cursor = answer.items[0].content else {
       throw .notInTime("the answer to SCAN has no cursor")
     }
-    (self.cursor, words) = (cursor, answer.items[1].items.compactMap(\.bytes))
+    (self.cursor, words) = (cursor, answer.items[1].items.compactMap(\.content))
   }
 
   func keys(in database: UInt64) -> [RDBKey] { words.map { RDBKey($0, in: database) } }

@@ -23,7 +23,7 @@ final class LibraryLoader {
     let former = confirmed.updateValue([], forKey: name)
     let answer = try target.run([(0, [Bytes](command: "FUNCTION LOAD REPLACE") + [code])])[0]
     confirmed[name] = answer.failure == nil ? code : former
-    if let failure = answer.failure { report(code, failure) } else { names.insert(answer.bytes ?? []) }
+    if let failure = answer.failure { report(code, failure) } else { names.insert(answer.content ?? []) }
   }
 
   private func remove(_ library: Library) throws {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 import RaftSystem
 import RaftTransport
 
@@ -6,7 +7,7 @@ import RaftTransport
 /// long pipeline blocks neither side.
 final class RedisLink {
   let address: String
-  var input = AnswerBuffer()
+  var input = ReplyParser(.importing)
   /// The time when bytes last moved, or were first expected, in milliseconds.
   private(set) var activeAt = SystemClock.milliseconds
 
@@ -91,14 +92,14 @@ final class RedisLink {
   }
 
   /// Returns the next answer that has arrived.
-  func answer() throws(NodeError) -> RedisAnswer? {
-    do { return try input.answer() } catch { throw unreadable }
+  func answer() throws(NodeError) -> Reply? {
+    do { return try input.next() } catch { throw unreadable }
   }
 
   var unreadable: NodeError { .unreachable(address, .other("its answer is not in the Redis protocol")) }
 
   /// Exchanges bytes until `take` finds something in the input.
-  func receive<Value>(_ take: (inout AnswerBuffer) throws -> Value?) throws(NodeError) -> Value {
+  func receive<Value>(_ take: (inout ReplyParser) throws -> Value?) throws(NodeError) -> Value {
     let start = SystemClock.milliseconds
     while true {
       do { if let value = try take(&input) { return value } } catch { throw unreadable }
@@ -109,12 +110,12 @@ final class RedisLink {
   }
 
   /// Sends commands, and waits for their answers.
-  func ask(all commands: [[Bytes]]) throws(NodeError) -> [RedisAnswer] {
+  func ask(all commands: [[Bytes]]) throws(NodeError) -> [Reply] {
     for command in commands { queue(command) }
-    return try commands.map { _ throws(NodeError) in try receive { try $0.answer() } }
+    return try commands.map { _ throws(NodeError) in try receive { try $0.next() } }
   }
 
-  func ask(_ command: [Bytes]) throws(NodeError) -> RedisAnswer { try ask(all: [command])[0] }
+  func ask(_ command: [Bytes]) throws(NodeError) -> Reply { try ask(all: [command])[0] }
 
-  func ask(_ text: String) throws(NodeError) -> RedisAnswer { try ask([Bytes](command: text)) }
+  func ask(_ text: String) throws(NodeError) -> Reply { try ask([Bytes](command: text)) }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 import RaftProcess
 import RaftRDB
 
@@ -48,7 +49,7 @@ struct DigestReader {
     let now = Timestamp.now.sinceEpoch
     return try keys.enumerated().map { index, key in
       let (time, dump) = (answers[2 * index], answers[2 * index + 1])
-      let value = dump.bytes.flatMap(DumpedValue.init)
+      let value = dump.content.flatMap(DumpedValue.init)
       // DUMP may be forbidden, and below feature level 6, nodes have a format of their own.
       guard time.failure == nil, value != nil || dump == .null else {
         return try paged(key, withEntries: withEntries)

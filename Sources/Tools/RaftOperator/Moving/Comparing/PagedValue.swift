@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 import RaftRDB
 
 /// Reads the items of one value with ordinary commands, about a mebibyte at a time. If the server refuses a command,
@@ -26,7 +27,7 @@ final class PagedValue {
 
   func read(_ kind: RDBKind, withEntries: Bool) throws {
     switch kind {
-    case .string: if let value = try ask("GET").bytes { take(.string(value)) }
+    case .string: if let value = try ask("GET").content { take(.string(value)) }
     case .list: try readList()
     case .set: try scan("SSCAN") { for member in $0 { take(.element(member)) } }
     case .sortedSet:
@@ -41,13 +42,13 @@ final class PagedValue {
     }
   }
 
-  private func ask(_ name: String, _ rest: [Bytes] = []) throws -> RedisAnswer {
+  private func ask(_ name: String, _ rest: [Bytes] = []) throws -> Reply {
     let answer = try server.run([key.command(name, rest)])[0]
     if let failure = answer.failure { throw RDBError.unsupported(failure) }
     return answer
   }
 
-  private func page(_ name: String, _ rest: [Bytes]) throws -> RedisAnswer {
+  private func page(_ name: String, _ rest: [Bytes]) throws -> Reply {
     let answer = try ask(name, rest)
     count = answer.size > 1 << 20 ? max(count / 2, 1) : min(count * 2, 2_048)
     return answer
@@ -64,7 +65,7 @@ final class PagedValue {
     while start < length {
       let range = [Bytes](command: "\(start) \(start + count - 1)")
       start += count
-      for element in try page("LRANGE", range).items { take(.element(element.bytes ?? [])) }
+      for element in try page("LRANGE", range).items { take(.element(element.content ?? [])) }
     }
   }
 
@@ -102,14 +103,14 @@ final class PagedValue {
       try walk {
         try page("XRANGE", [$0, last.text] + [Bytes](command: "COUNT \(count)"))
       } visit: { id, entry in
-        take(.entry(id, entry.last?.items.compactMap(\.bytes) ?? []))
+        take(.entry(id, entry.last?.items.compactMap(\.content) ?? []))
       }
     }
     for group in try ask("XINFO GROUPS").items {
-      let name = group["name"].bytes ?? []
+      let name = group["name"].content ?? []
       take(.group(name, last: Self.id(group["last-delivered-id"]), read: group["entries-read"].unsigned))
       for consumer in try ask("XINFO CONSUMERS", [name]).items {
-        let owner = consumer["name"].bytes ?? []
+        let owner = consumer["name"].content ?? []
         take(.consumer(owner, seen: 0))
         guard consumer["pending"].number != 0 else { continue }
         try walk {
@@ -123,7 +124,7 @@ final class PagedValue {
 
   /// Goes through pages whose rows start with ascending IDs. Redis 6.0 has no exclusive bounds.
   private func walk(
-    _ page: (_ start: Bytes) throws -> RedisAnswer, visit: (RDBStreamID, [RedisAnswer]) -> Void
+    _ page: (_ start: Bytes) throws -> Reply, visit: (RDBStreamID, [Reply]) -> Void
   ) throws {
     var start = RDBStreamID.zero
     while true {
@@ -134,7 +135,7 @@ final class PagedValue {
     }
   }
 
-  private static func id(_ answer: RedisAnswer?) -> RDBStreamID {
+  private static func id(_ answer: Reply?) -> RDBStreamID {
     let numbers = answer?.string?.split(separator: "-").compactMap { UInt64($0) } ?? []
     return RDBStreamID(numbers.first ?? 0, numbers.last ?? 0)
   }

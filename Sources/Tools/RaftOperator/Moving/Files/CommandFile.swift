@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 
 /// The commands in an append-only file.
 struct CommandFile {
@@ -17,7 +18,7 @@ struct CommandFile {
 
   /// Passes on the changes. Only the first reading includes those of an unfinished transaction.
   mutating func read(progress: (UInt64) throws -> Void, _ take: (SourceChange) throws -> Void) throws {
-    var (buffer, offset, whole) = (AnswerBuffer(), start, start)
+    var (buffer, offset, whole) = (ReplyParser(.importing), start, start)
     var (database, isInTransaction) = (UInt64(0), false)
     while whole < end {
       let position = start + buffer.takenBytes
@@ -33,12 +34,12 @@ struct CommandFile {
         let change = SourceChange(words, in: database)
         switch change.name {
         case "select":
-          guard let number = change.number(1) else { throw AnswerBuffer.Unreadable() }
+          guard let number = change.number(1) else { throw ReplyParser.Unreadable() }
           database = number
         case "multi", "exec": isInTransaction = change.name == "multi"
         default: if change.isOfData { try take(change) }
         }
-      } catch is AnswerBuffer.Unreadable {
+      } catch is ReplyParser.Unreadable {
         throw file.refusal(
           "it is damaged: there is no valid command at byte \(position); see redis-check-aof")
       }
@@ -47,12 +48,12 @@ struct CommandFile {
   }
 
   /// Returns the words of the next command, none for an annotation, and nil if more bytes are needed.
-  private static func next(in buffer: inout AnswerBuffer) throws(AnswerBuffer.Unreadable) -> [Bytes]? {
+  private static func next(in buffer: inout ReplyParser) throws(ReplyParser.Unreadable) -> [Bytes]? {
     if buffer.first == UInt8(ascii: "#") { return try buffer.line().map { _ in [] } }
-    guard [nil, UInt8(ascii: "*")].contains(buffer.first) else { throw AnswerBuffer.Unreadable() }
-    guard let items = try buffer.answer()?.items else { return nil }
-    let words = items.compactMap(\.bytes)
-    guard words.count == items.count, !words.isEmpty else { throw AnswerBuffer.Unreadable() }
+    guard [nil, UInt8(ascii: "*")].contains(buffer.first) else { throw ReplyParser.Unreadable() }
+    guard let items = try buffer.next()?.items else { return nil }
+    let words = items.compactMap(\.content)
+    guard words.count == items.count, !words.isEmpty else { throw ReplyParser.Unreadable() }
     return words
   }
 }

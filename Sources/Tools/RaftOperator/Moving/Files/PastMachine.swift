@@ -47,7 +47,7 @@ final class PastMachine {
   private func read(_ key: RDBKey, _ take: (RDBEvent) throws -> Void) throws {
     let answer = ask(key.command("DUMP").words, in: key.database)
     let expiry = ask(key.command("PEXPIRETIME").words, in: key.database).unsigned
-    let value = answer.bytes.flatMap(DumpedValue.init)
+    let value = answer.content.flatMap(DumpedValue.init)
     try take(.key(key, value?.kind ?? .module, expiry: expiry.map(real)))
     if value == nil { try take(.item(.skipped(answer.failure ?? "its type belongs to a module of Redis"))) }
     try value?.read { item in
@@ -63,36 +63,25 @@ final class PastMachine {
 
   private func real(_ time: UInt64) -> UInt64 { time < Self.realTimes ? time + shift : time }
 
-  private func apply(_ words: [Bytes], in database: UInt64) -> RedisAnswer {
+  private func apply(_ words: [Bytes], in database: UInt64) -> Reply {
     revision += 1
     let context = ApplyContext(revision: revision, time: Self.clock)
     let outcome = machine.apply(.run([Self.call(words, in: database)]), at: context)
     guard case .replies(let replies) = outcome, let reply = replies.first else {
       return .error("it was not run")
     }
-    return Self.answer(reply)
+    return reply
   }
 
-  private func ask(_ words: [Bytes], in database: UInt64) -> RedisAnswer {
+  private func ask(_ words: [Bytes], in database: UInt64) -> Reply {
     guard case .replies(let replies) = machine.read(.run([Self.call(words, in: database)])),
       let reply = replies.first
     else { return .error("it was not read") }
-    return Self.answer(reply)
+    return reply
   }
 
   private static func call(_ words: [Bytes], in database: UInt64) -> KeyValueCall {
     let namespace = database == 0 ? Databases.first : Bytes(ImportTarget.name(of: database).utf8)
     return KeyValueCall(namespace: namespace, arguments: words)
-  }
-
-  private static func answer(_ reply: Reply) -> RedisAnswer {
-    switch reply {
-    case .error(let text): RedisAnswer(failure: text)
-    case .integer(let number): .integer(number)
-    case .bulk(let bytes): .text(bytes)
-    case .array(let items): .array(items.map(answer))
-    case .map(let pairs): .array(pairs.flatMap { [answer($0.key), answer($0.value)] })
-    default: .null
-    }
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 import RaftProcess
 import RaftRDB
 
@@ -92,7 +93,7 @@ final class ChangeApplier {
   }
 
   /// - Parameter answers: The answers to the commands for the change; nil if they are lost.
-  private func check(_ step: Step, _ answers: ArraySlice<RedisAnswer>?) throws {
+  private func check(_ step: Step, _ answers: ArraySlice<Reply>?) throws {
     let (change, hasFailed) = (step.change, answers == nil || answers?.last?.failure != nil)
     let keys = try change.keys ?? probe.keys(of: change)
     let isExpiry = change.expiryRequest != nil && answers?.first.map(showsExpiry) == true
@@ -110,7 +111,7 @@ final class ChangeApplier {
   }
 
   /// Whether all that a change removes had expired in the cluster, or was about to.
-  private func showsExpiry(_ answer: RedisAnswer) -> Bool {
+  private func showsExpiry(_ answer: Reply) -> Bool {
     let horizon = probe.now + ValueDigest.Terms.margin
     return (answer.items.isEmpty ? [answer] : answer.items).allSatisfy {
       $0.number == -2 || $0.unsigned ?? .max <= horizon

@@ -89,7 +89,7 @@ struct RedisSource {
   func open(seconds: Int) throws -> RedisLink {
     let session = context.map { TLSSession($0, .visiting(host: endpoint.host)) }
     let login = password.map { [Bytes("AUTH".utf8)] + (user.map { [$0] } ?? []) + [$0] }
-    let (link, answer): (RedisLink, RedisAnswer)
+    let (link, answer): (RedisLink, Reply)
     do throws(NodeError) {
       link = try RedisLink(to: endpoint, session, seconds: seconds)
       answer = try link.ask(login ?? [Bytes](command: "PING"))

@@ -34,9 +34,9 @@ final class ReplicaFeed {
   private var (start, received): (UInt64, UInt64) = (0, 0)
   private let backlog: ScratchFile
   private var backlogOffset: UInt64 = 0
-  private var changes = AnswerBuffer()
+  private var changes = ReplyParser(.importing)
   private var acknowledgedAt = 0
-  private var stateAtRequest = RedisAnswer.null
+  private var stateAtRequest = Reply.null
 
   /// A Redis pings its replicas every ten seconds by default, and gives up on them after a minute.
   private static let silenceMilliseconds = 60_000
@@ -174,11 +174,11 @@ final class ReplicaFeed {
   /// Returns the next change that has arrived.
   func next() throws -> [Bytes]? {
     while true {
-      do { if let change = try changes.answer() { return change.items.compactMap(\.bytes) } } catch {
+      do { if let change = try changes.next() { return change.items.compactMap(\.content) } } catch {
         throw unreadable
       }
       guard backlogOffset < backlog.bytes else { return nil }
-      let piece = try backlog.read(max(1 << 20, changes.count), at: backlogOffset)
+      let piece = try backlog.read(1 << 20, at: backlogOffset)
       changes.append(piece)
       backlogOffset += UInt64(piece.count)
       guard backlogOffset == backlog.bytes else { continue }

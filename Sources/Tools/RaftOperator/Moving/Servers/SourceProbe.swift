@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 import RaftProcess
 import RaftRDB
 import RaftSystem
@@ -53,7 +54,7 @@ final class SourceProbe: KeyServer {
   /// Brings ``offset`` up to date.
   func poll() throws { _ = try ask([]) }
 
-  func run(_ commands: [DatabaseCommand]) throws -> [RedisAnswer] {
+  func run(_ commands: [DatabaseCommand]) throws -> [Reply] {
     var (queue, places) = ([[Bytes]](), [(selection: Int, command: Int)]())
     for (index, command) in commands.enumerated() {
       let selects = index == 0 || commands[index - 1].database != command.database
@@ -77,7 +78,7 @@ final class SourceProbe: KeyServer {
 
   /// Returns the keys of a command that nodes don't know.
   func keys(of change: SourceChange) throws -> [RDBKey] {
-    try ask([[Bytes](command: "COMMAND GETKEYS") + change.words])[0].items.compactMap(\.bytes)
+    try ask([[Bytes](command: "COMMAND GETKEYS") + change.words])[0].items.compactMap(\.content)
       .map { RDBKey($0, in: change.database) }
   }
 
@@ -101,7 +102,7 @@ final class SourceProbe: KeyServer {
       guard answers.count == 3 else {
         throw NodeError.notInTime("the source's copy of \(key.title) is incomplete")
       }
-      let dump = try Self.isSelected(own[0]) ? answers[2].bytes : nil
+      let dump = try Self.isSelected(own[0]) ? answers[2].content : nil
       return (key, dump, expiry(in: answers[1], now: now), try offset(in: answers[0]))
     }
   }
@@ -117,7 +118,7 @@ final class SourceProbe: KeyServer {
   }
 
   /// Sends commands, and makes sure that the answers come from current data.
-  func ask(_ commands: [[Bytes]]) throws -> [RedisAnswer] {
+  func ask(_ commands: [[Bytes]]) throws -> [Reply] {
     try patience.outlast {
       let start = SystemClock.milliseconds
       var answers = try exchange(commands + [Self.information])
@@ -129,7 +130,7 @@ final class SourceProbe: KeyServer {
     }
   }
 
-  private func exchange(_ commands: [[Bytes]]) throws -> [RedisAnswer] {
+  private func exchange(_ commands: [[Bytes]]) throws -> [Reply] {
     // After an error, the connection may be within an answer or a transaction, so it isn't kept.
     let current = try link.take() ?? source.open(seconds: patience.seconds)
     let answers = try current.ask(all: commands)
@@ -140,7 +141,7 @@ final class SourceProbe: KeyServer {
 
   /// Counter-example to trusting any answer: the source has restarted without data, so all keys seem to be only in the
   /// cluster, and are removed.
-  private func check(_ state: RedisAnswer) throws {
+  private func check(_ state: Reply) throws {
     let latest = try offset(in: state)
     isReplica = state.field("role") != "master"
     guard !isReplica || state.field("master_link_status") == "up" else {
@@ -158,7 +159,7 @@ final class SourceProbe: KeyServer {
     offset = latest
   }
 
-  private func offset(in answer: RedisAnswer) throws(NodeError) -> UInt64 {
+  private func offset(in answer: Reply) throws(NodeError) -> UInt64 {
     if let offset = answer.field("master_repl_offset").flatMap({ UInt64($0) }), offset < 1 << 63 {
       return offset
     }
@@ -169,7 +170,7 @@ final class SourceProbe: KeyServer {
   private static func selection(_ database: UInt64) -> [Bytes] { [Bytes](command: "SELECT \(database)") }
 
   /// Returns false if the source has no such database, and so no keys in it.
-  private static func isSelected(_ answer: RedisAnswer) throws(NodeError) -> Bool {
+  private static func isSelected(_ answer: Reply) throws(NodeError) -> Bool {
     guard let failure = answer.failure else { return true }
     if !failure.hasSuffix("out of range"), !failure.hasSuffix("in cluster mode") {
       try answer.granted("SELECT")
