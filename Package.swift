@@ -36,8 +36,11 @@ func name(_ path: String) -> String {
   return (folder.first?.isLowercase == true ? "raft" : "Raft") + folder
 }
 
-func library(_ path: String, _ imports: String) -> Target {
-  .target(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+/// Embedded files become arrays of bytes, so a program needs neither Foundation nor a bundle beside it.
+func library(_ path: String, _ imports: String, embedding files: [String] = []) -> Target {
+  .target(
+    name: name(path), dependencies: dependencies(imports), path: path,
+    resources: files.map { .embedInCode($0) }, swiftSettings: settings)
 }
 
 func program(_ path: String, _ imports: String) -> Target {
@@ -107,7 +110,10 @@ let package = Package(
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
     library(
       "Sources/RaftServer",
-      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON DequeModule"),
+      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON DequeModule",
+      embedding: ["page.html", "page.css", "basics.js", "charts.js", "keys.js", "cluster.js"].map {
+        "Operations/Page/" + $0
+      }),
     library(
       "Sources/RaftKVMachine",
       "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftRDB RaftDigest DequeModule"),

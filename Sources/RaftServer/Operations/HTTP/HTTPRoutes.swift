@@ -34,7 +34,7 @@ extension OperatedReplica {
   {
     switch path {
     case "/":
-      var response = HTTPResponse(.ok, type: "text/html; charset=utf-8", body: Bytes(StatusPage.html.utf8))
+      var response = HTTPResponse(.ok, type: "text/html; charset=utf-8", body: StatusPage.html)
       response.policy = StatusPage.policy
       return response
     case "/charts": return HTTPResponse(charts)

@@ -2,22 +2,24 @@ import RaftCore
 import RaftDigest
 
 /// The page that shows the state of the cluster, as known to one node. It loads nothing from other servers.
+///
+/// Package.swift compiles the web files of this folder into `PackageResources`.
 enum StatusPage {
-  private static let script = [basicScript, chartScript, keyScript, clusterScript].joined(separator: "\n")
+  private static let style = PackageResources.page_css
+  private static let script = Bytes(
+    [
+      PackageResources.basics_js, PackageResources.charts_js, PackageResources.keys_js,
+      PackageResources.cluster_js,
+    ].joined())
 
-  static let html = """
-    <!doctype html>
-    <html lang="en">
-    <meta charset="utf-8">
-    <meta name="viewport" content="width=device-width, initial-scale=1">
-    <title>raftnode</title>
-    <link rel="icon" href="data:,">
-    <style>\(style)</style>
-    \(markup)
-    <script>\(script)</script>
-    </html>
-
-    """
+  /// `page.html`, with the style sheet and the script in the two lines that it has for them.
+  static let html: Bytes = PackageResources.page_html.split(separator: 0x0A).flatMap { line -> Bytes in
+    switch String(decoding: line, as: UTF8.self) {
+    case "<style></style>": element("style", style)
+    case "<script></script>": element("script", script)
+    default: Bytes(line) + [0x0A]
+    }
+  }
 
   /// The content security policy.
   static let policy =
@@ -26,8 +28,12 @@ enum StatusPage {
     // The browser then refuses to parse any string of the script as HTML.
     + "require-trusted-types-for 'script'"
 
+  private static func element(_ name: String, _ content: Bytes) -> Bytes {
+    Bytes("<\(name)>".utf8) + content + Bytes("</\(name)>\n".utf8)
+  }
+
   /// Returns the hash by which a policy allows a part of the page.
-  private static func hash(_ text: String) -> String {
-    "sha256-" + String(decoding: SHA256Digest.of(Bytes(text.utf8)).base64, as: UTF8.self)
+  private static func hash(_ text: Bytes) -> String {
+    "sha256-" + String(decoding: SHA256Digest.of(text).base64, as: UTF8.self)
   }
 }
