@@ -63,9 +63,10 @@ struct MemberClockTests {
     let leader = try network.elect()
     let other = (leader + 1) % 3
     network.clockErrors[other] = 24 * Self.hour
-    network.drivers[other].core.clock = LogClock(startingAt: network.moment(at: other), tickMilliseconds: 10)
+    network.drivers[other].core.time.clock = LogClock(
+      startingAt: network.moment(at: other), tickMilliseconds: 10)
     try pass(&network, ticks: 150)
-    let time = Int64(network.drivers[other].core.proposalTime)
+    let time = Int64(network.drivers[other].proposalTime)
     #expect(abs(time - Int64(network.wallMilliseconds)) < 300)
   }
 
@@ -95,14 +96,14 @@ struct MemberClockTests {
       network.now += 10
       try network.deliver { _, to, frame in to != other || frame.header.kind != .clock }
     }
-    let (waiting, time) = (network.frames, network.drivers[other].core.proposalTime)
+    let (waiting, time) = (network.frames, network.drivers[other].proposalTime)
     #expect(waiting.count >= 18)
     network.frames = []
     for item in waiting {
       let sender = network.drivers[item.from].id
       network.drivers[other].receive(item.frame, from: sender)
-      let correction = network.drivers[other].core.clocks.correction
-      let shown = network.drivers[other].core.clock.time(at: network.moment)
+      let correction = network.drivers[other].core.time.clocks.correction
+      let shown = network.drivers[other].core.time.clock.time(at: network.moment)
       #expect(correction == 0)
       #expect(abs(Int64(shown) - Int64(time)) < 300)
     }

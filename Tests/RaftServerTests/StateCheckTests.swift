@@ -328,7 +328,7 @@ struct RepairTests {
     #expect(cluster.shelves[wrong].aside.withLock { $0 } == [104])
     let status = try cluster.status(wrong)
     #expect(status.difference == nil && status.repair?.aside == "aside" && status.repair?.failure == nil)
-    #expect(cluster.network.drivers[right].core.loan == nil)
+    #expect(cluster.network.drivers[right].core.lender.loan == nil)
     // The store has the entries behind the copy, although the node had acknowledged them before.
     let log = try #require(cluster.network.stores[wrong].recover())
     #expect(log.base.index == status.repair?.index)

@@ -55,12 +55,11 @@ package struct Driver<Machine: StateMachine>: Sendable {
         var reader = reader
         return (try? Machine.Command(from: &reader)) != nil && reader.remaining == 0
       })
-    core.appliedTime = self.applier.time
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
     core.machine.dataBytes = ownApplier.machine.dataBytes
     core.machine.mayRunAhead = !Machine.hasOwnFiles
     core.disk.peakBytes = core.machine.dataBytes
-    core.keepUp(with: self.applier.time)
+    core.time.didApply(at: self.applier.time)
     if self.applier.state != nil { core.disk.flushed = self.applier.last.index }
   }
 
@@ -87,7 +86,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
     _modify { yield &core.effects }
   }
   /// Whether any requests are pending.
-  var hasRequests: Bool { mutating get { core.hasRequests } }
+  var hasRequests: Bool { mutating get { core.requestCount > 0 } }
   var status: NodeStatus { core.status }
 
   // The properties that the shell reads on every turn have mutating getters, although they change nothing.
@@ -139,7 +138,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// Handles the loss of a connection *from* a peer. Responses may be lost, and it may be the first sign that
   /// the peer has crashed.
   package mutating func inboundDown(_ peer: NodeID, _ trafficClass: TrafficClass) {
-    core.inboundDown(peer, trafficClass)
+    core.node.connectionLost(to: peer, into: &core.outputs)
   }
 
   /// Handles frames that weren't sent to a peer because its queue was full.
@@ -186,18 +185,21 @@ package struct Driver<Machine: StateMachine>: Sendable {
   package mutating func changeConfiguration(
     _ changes: [ConfigurationChange], deadline: Ticks
   ) throws(ConfigurationChangeError) -> UInt64 {
-    try core.changeConfiguration(changes, deadline: deadline)
+    try core.node.changeConfiguration(changes, into: &core.outputs)
+    let ticket = core.takeTicket()
+    core.memberChanges.add(.init(ticket: ticket, entry: core.node.lastEntry, deadline: deadline))
+    return ticket
   }
 
   /// Starts transferring leadership to `target`.
   ///
   /// - Throws: `TransferError` if the transfer can't start. Nothing has changed then.
   package mutating func transferLeadership(to target: NodeID) throws(TransferError) {
-    try core.transferLeadership(to: target)
+    try core.node.transferLeadership(to: target, into: &core.outputs)
   }
 
   /// Transfers leadership to the most suitable voter.
-  package mutating func stepDown() { core.stepDown() }
+  package mutating func stepDown() { core.node.stepDown(into: &core.outputs) }
 
   /// Starts transferring leadership because the node is about to stop.
   ///
@@ -283,9 +285,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   mutating func takeEndings() {
     guard !core.endings.isEmpty else { return }
     core.hasCompletions = true
-    for case .write(let ticket, let error) in core.endings {
-      completions.append(.write(ticket: ticket, .failure(error)))
-    }
+    for (ticket, error) in core.endings { completions.append(.write(ticket: ticket, .failure(error))) }
     core.endings.removeAll(keepingCapacity: true)
   }
 
@@ -328,7 +328,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   private mutating func takeWork() -> DiskTask? {
     core.disk.isWorksTurn = false
-    while !core.isStateNext || isStorable, let work = core.takeWork() {
+    while !core.isStateNext || isStorable, let work = core.disk.takeWork() {
       if case .flush = work, let state = applier.state {
         let bytes = core.machine.dataBytes
         let hasShrunk = core.disk.didSeal(dataBytes: bytes)
@@ -351,7 +351,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
         if core.disk.flushed == nil { core.disk.bytesSinceSnapshot = 0 }
         return .save(frozen, view, configuration)
       }
-      core.didNotSave()
+      core.disk.didNotSave()
     }
     return nil
   }

@@ -24,7 +24,7 @@ extension DriverCore {
       isReadable: isReadable, command)
     {
     case .added: break
-    case .unreadable: endings.append(.write(ticket: ticket, .notExecuted(.unreadable)))
+    case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
     case .large(let bytes):
       submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: CommandPieces([bytes])))
     }
@@ -55,7 +55,7 @@ extension DriverCore {
     } else {
       return true
     }
-    endings.append(.write(ticket: ticket, .notExecuted(reason)))
+    endings.append((ticket, .notExecuted(reason)))
     return false
   }
 
@@ -65,9 +65,9 @@ extension DriverCore {
     if write.pieces.bytes > options.largeCommandBytesMax || write.pieces.bytes > UInt32.max
       || committedLevel < FeatureLevel.ofChains
     {
-      endings.append(.write(ticket: write.ticket, .notExecuted(.tooLarge)))
+      endings.append((write.ticket, .notExecuted(.tooLarge)))
     } else if !largeWrites.add(write) {
-      endings.append(.write(ticket: write.ticket, .notExecuted(.busy)))
+      endings.append((write.ticket, .notExecuted(.busy)))
     }
   }
 
@@ -96,13 +96,13 @@ extension DriverCore {
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
     if !largeWrites.isEmpty { largeWrites.feed(&writes) }
     suspectLoss()
-    guard writes.hasWaiting || resendAfter != nil, let leader = node.leader, lastApplied.term == node.term,
+    guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
     else { return }
     writes.begin(node.term, since: configuration.index)
     if leader == id { return appendWrites() }
-    if let resendAfter, now.ticks >= resendAfter {
-      self.resendAfter = nil
+    if let due = resend.due, now.ticks >= due {
+      resend.cancel()
       for batch in writes.sent { hand(batch.writer.bytes, to: leader) }
     }
     while !writes.isGathering(at: now.ticks), writes.prepare() {
@@ -133,43 +133,25 @@ extension DriverCore {
 
   /// Appends this leader's own batches. Batches that don't fit wait.
   private mutating func appendWrites() {
-    resendAfter = nil
+    resend.cancel()
     while !writes.isGathering(at: now.ticks), writes.prepare() {
-      let time = proposalTime
+      let time = time.proposalTime
       writes.stampNext(time)
       guard append(writes.next, at: time) != nil else { return }
       writes.didSend(at: now.ticks)
     }
   }
 
-  /// Schedules resending the batches that the leader may lack. If frames were lost because a queue was full,
-  /// waits a while first.
+  /// Schedules resending the batches that the leader may lack.
   mutating func didLoseFrames(isFull: Bool) {
     guard writes.hasSent, writes.term == node.term else { return }
-    resendAfter = now.ticks + (isFull ? Self.resendTicks : 0)
+    resend.plan(at: now.ticks, isFull: isFull)
   }
 
-  private static var resendTicks: Int { 10 }
-
-  /// Resends the batches if none has been applied for a long time. The leader ignores duplicates.
-  /// Counter-example to relying on connection events: the leader's host closes a connection before it has
-  /// read everything. The batch is lost, the next connection is reported before the end of this one, and
-  /// clients wait until there is another leader.
   private mutating func suspectLoss() {
-    guard writes.hasSent else { return didMakeProgress() }
-    guard now.ticks >= waitingSince + patience else { return }
-    waitingSince = now.ticks
-    patience = min(2 * patience, Self.patienceMax)
-    didLoseFrames(isFull: false)
+    guard writes.hasSent else { return resend.didProgress(at: now.ticks) }
+    if resend.suspectsLoss(at: now.ticks) { didLoseFrames(isFull: false) }
   }
-
-  private mutating func didMakeProgress() {
-    waitingSince = now.ticks
-    patience = Self.patienceMin
-  }
-
-  static var patienceMin: Int { 20 }
-  private static var patienceMax: Int { 1_000 }
 
   // MARK: - On the leader
 
@@ -179,8 +161,7 @@ extension DriverCore {
   mutating func append(_ batch: Bytes, at time: UInt64) -> LogIndex? {
     do {
       let entry = try node.append(batch, bytes: UInt32(clamping: batch.count))
-      lastLeaderTime = time
-      keepUp(with: time)
+      self.time.didPropose(at: time)
       hasAppended = true
       return entry.index
     } catch {
@@ -243,7 +224,7 @@ extension DriverCore {
     var hasRoom = true
     for (source, payload) in intake.takeHeld() {
       var payload = payload
-      let time = proposalTime
+      let time = time.proposalTime
       payload.stampBatch(time: time)
       if hasRoom, let index = append(payload, at: time) {
         intake.await(index, for: source.node)
@@ -271,7 +252,7 @@ extension DriverCore {
     case .payload(let batch):
       var lost: [UInt64] = []
       isApplyingOwn = writes.isFirst(batch, in: entry.id.term, lost: &lost)
-      for ticket in lost { endings.append(.write(ticket: ticket, .notExecuted(.unreadable))) }
+      for ticket in lost { endings.append((ticket, .notExecuted(.unreadable))) }
     }
     positionInOwn = 0
   }
@@ -291,7 +272,7 @@ extension DriverCore {
         largeWrites.didProgress(until: deadline(in: nil))
       }
       writes.removeFirst()
-      didMakeProgress()
+      resend.didProgress(at: now.ticks)
     }
     isApplyingOwn = false
   }
@@ -299,24 +280,20 @@ extension DriverCore {
   // MARK: - Completing requests
 
   /// Completes writes whose outcome is unknown.
-  mutating func giveUp(_ tickets: [UInt64], _ reason: ReplicaError.Reason) {
+  private mutating func giveUp(_ tickets: [UInt64], _ reason: ReplicaError.Reason) {
     guard !tickets.isEmpty else { return }
-    for ticket in tickets { endings.append(.write(ticket: ticket, .unknown(reason))) }
+    for ticket in tickets { endings.append((ticket, .unknown(reason))) }
     effects.report(.gaveUp(writes: tickets.count, term: writes.term, reason: reason))
   }
 
   private mutating func end(_ ended: [ClientWrites.Ended], with reason: ReplicaError.Reason) {
-    for write in ended where !write.isSent {
-      endings.append(.write(ticket: write.ticket, .notExecuted(reason)))
-    }
+    for write in ended where !write.isSent { endings.append((write.ticket, .notExecuted(reason))) }
     giveUp(ended.filter(\.isSent).map(\.ticket), reason)
   }
 
   /// Completes large writes that are certain not to run, because their last part doesn't exist yet.
   private mutating func endLarge(with reason: ReplicaError.Reason, where isDue: (LargeWrites.Write) -> Bool) {
-    for ticket in largeWrites.end(where: isDue) {
-      endings.append(.write(ticket: ticket, .notExecuted(reason)))
-    }
+    for ticket in largeWrites.end(where: isDue) { endings.append((ticket, .notExecuted(reason))) }
   }
 
   /// Handles a committed configuration that doesn't include this node. The leader has accepted nothing from
@@ -325,7 +302,7 @@ extension DriverCore {
   ///
   /// A joining node also applies configurations from before it was added. It hasn't sent anything yet, so its
   /// clients keep waiting.
-  mutating func wasRemoved() {
+  private mutating func wasRemoved() {
     guard writes.since != nil else { return }
     writes.takeBack()
     writes.rename()
@@ -339,7 +316,7 @@ extension DriverCore {
     giveUp(writes.removeSent(), .snapshot)
     writes.rename()
     for change in memberChanges.takeAll(through: last.index) {
-      endings.append(.write(ticket: change.ticket, .unknown(.snapshot)))
+      endings.append((change.ticket, .unknown(.snapshot)))
     }
   }
 
@@ -350,9 +327,7 @@ extension DriverCore {
     end(writes.expire(at: now.ticks), with: reason)
     endLarge(with: reason) { [now] in $0.deadline.ticks <= now.ticks }
     for ticket in reads.expire(at: now.ticks) { readQueue.fail(ticket, reason) }
-    for change in memberChanges.expire(at: now.ticks) {
-      endings.append(.write(ticket: change.ticket, .unknown(reason)))
-    }
+    for change in memberChanges.expire(at: now.ticks) { endings.append((change.ticket, .unknown(reason))) }
   }
 
   /// Completes requests whose callers no longer wait. A write that hasn't left the node never will.
@@ -362,7 +337,7 @@ extension DriverCore {
     for ticket in reads.cancel(where: isCancelled) { readQueue.fail(ticket, .deadline) }
     readQueue.fail(with: .deadline) { isCancelled($0.ticket) }
     for change in memberChanges.cancel(where: isCancelled) {
-      endings.append(.write(ticket: change.ticket, .unknown(.deadline)))
+      endings.append((change.ticket, .unknown(.deadline)))
     }
   }
 
@@ -387,7 +362,7 @@ extension DriverCore {
     endClientRequests(with: .stopping)
     readQueue.fail(with: .stopping) { _ in true }
     for change in memberChanges.takeAll(through: LogIndex(.max)) {
-      endings.append(.write(ticket: change.ticket, .unknown(.stopping)))
+      endings.append((change.ticket, .unknown(.stopping)))
     }
   }
 }

@@ -3,14 +3,9 @@ import RaftStore
 import RaftTransport
 
 /// The parts of a ``Driver`` that don't depend on the state machine, which is nearly everything. This type
-/// isn't generic, so its code is compiled and optimized once for all state machines. Each
-/// `DriverCore+….swift` file covers one concern.
+/// isn't generic, so its code is compiled and optimized once for all state machines. A concern with its own state is a
+/// value among its properties. The extensions connect these values to the protocol and to the effects.
 struct DriverCore: Sendable {
-  /// The outcome of a write that ended without a result from the state machine.
-  enum Ending: Sendable {
-    case write(ticket: UInt64, ReplicaError)
-  }
-
   let id: NodeID
   let boot: UInt64
   let address: String
@@ -19,8 +14,8 @@ struct DriverCore: Sendable {
   var node: RaftNode<Bytes>
   var outputs: Outputs
   var effects = DriverEffects()
-  /// The ended requests, in order.
-  var endings: [Ending] = []
+  /// The writes that ended without a result from the state machine, in order.
+  var endings: [(ticket: UInt64, error: ReplicaError)] = []
   /// The revisions of the writes among the latest completions.
   var completedRevisions: [(ticket: UInt64, revision: UInt64)] = []
   /// Whether the driver holds completions that the shell hasn't taken yet.
@@ -29,6 +24,7 @@ struct DriverCore: Sendable {
 
   // The store.
   var disk: DiskWork
+  var compactor: LogCompactor
   /// The number of chunks in ``outputs`` that have been collected, and the number of discarded snapshots.
   var piecesSeen = 0
   var discardsSeen = 0
@@ -37,26 +33,13 @@ struct DriverCore: Sendable {
   var lastTicket: UInt64 = 0
   var writes: ClientWrites
   var largeWrites: LargeWrites
-  /// The time to resend the batches that the leader may lack; nil if there is no need.
-  var resendAfter: Ticks?
-  /// The time since which the leader has held writes without any being applied here, and the number of ticks
-  /// after which that suggests a loss.
-  var waitingSince = Ticks.zero
-  var patience = DriverCore.patienceMin
+  var resend = ResendTimer()
   /// The batches received from other nodes while this one leads.
   var intake = BatchIntake()
   var memberChanges = MemberChanges()
   /// Whether there are new entries that haven't been sent to the followers yet.
   var hasAppended = false
-  /// The time in the log.
-  var clock: LogClock
-  /// The clocks of the other members.
-  var clocks = ClockTable()
-  var nextClockReading = Ticks.zero
-  /// The timestamp of the last proposal.
-  var lastLeaderTime: UInt64 = 0
-  /// The time of the last applied command.
-  var appliedTime: UInt64 = 0
+  var time: Timekeeper
   /// The last applied entry.
   var lastApplied: EntryID
   /// Whether the entry being applied is the first of the sent batches, and how many of its operations have
@@ -83,28 +66,22 @@ struct DriverCore: Sendable {
   /// Returns whether a command can be read.
   let isReadable: @Sendable (ByteReader) -> Bool
 
-  // Checks of the state, and repairs; see the folder Checks.
-  var checks = StateChecks()
+  // Checks of the state, and repairs.
+  var checks: StateChecks
+  var checkPlan = CheckPlan()
+  var repair = StateRepair()
+  var lender: StateLender
   /// Whether the node serves no clients and no snapshots, because it is outvoted or being repaired.
   var isWithdrawn = false
-  var repair: Repair?
-  var lastRepair: StateCheckStatus.Repair?
-  var loan: RepairCopy?
+  /// The earliest time at which a withdrawn leader tries to hand over again.
+  var nextHandover = Ticks.zero
   /// The space on the node's disk; nil if it is unknown.
   var space: VolumeSpace?
 
   // The peers, and what was last reported about them.
   var links: LinkTable
-  var reportedRole = ReplicaRole.learner
-  var reportedLeader: NodeID?
-  var reportedTerm = Term.zero
-  var nextDeadlineCheck = Ticks.zero
-  /// The members that were reported as left behind.
-  var leftBehind: [NodeID] = []
-  /// Whether the store was reported to hang.
-  var isStoreReported = false
-  /// Whether lost entries were reported and haven't been regained yet.
-  var isLossReported = false
+  var reported = ReportedState()
+  private var nextDeadlineCheck = Ticks.zero
 
   init(
     id: NodeID, boot: UInt64, address: String, recovered: RecoveredState<Bytes>, applied: EntryID,
@@ -118,13 +95,16 @@ struct DriverCore: Sendable {
     self.now = now
     self.isReadable = isReadable
     lastApplied = applied
-    clock = LogClock(startingAt: now, tickMilliseconds: options.tickMilliseconds)
+    time = Timekeeper(startingAt: now, tickMilliseconds: options.tickMilliseconds)
     outputs = Outputs(isTracing: isTracing)
     disk = DiskWork(newest: recovered.snapshot, keepsLogBehindSnapshot: keepsLogBehindSnapshot)
     writes = ClientWrites(node: id, run: boot, queueBytes: options.transport.linkQueueBytesMax)
     largeWrites = LargeWrites(boot: boot, options: options)
     reads = ReadBatches(boot: boot)
     links = LinkTable(options)
+    compactor = LogCompactor(options)
+    checks = StateChecks(id: id, options: options)
+    lender = StateLender(chunkBytes: UInt64(options.raft.snapshotChunkBytes))
     pacing = SnapshotPacing(
       bytesPerSecond: options.snapshotBytesPerSecond, tickMilliseconds: options.tickMilliseconds)
     node = try RaftNode(id: id, recovered: recovered, options: options.raft, seed: seed, now: now.ticks)
@@ -138,27 +118,32 @@ struct DriverCore: Sendable {
     links.excuseSilence(since: now.ticks, now: moment.ticks)
     noteMachine(until: moment.ticks)
     now = moment
-    clock.advance(to: agreedMoment)
+    time.advance(to: moment)
     node.advance(to: moment.ticks, into: &outputs)
     if moment.ticks >= nextDeadlineCheck {
       nextDeadlineCheck = moment.ticks + Self.deadlineCheckTicks
       pauseDeadlines()
       expireRequests()
       expireQueuedReads()
-      reportSilentMembers()
-      reportLeftBehind()
-      reportStore()
+      reportDelays()
       raiseLevel()
       advanceChecks()
     }
-    tellTime()
+    if time.isReadingDue(tickMilliseconds: options.tickMilliseconds) {
+      for member in node.configuration.members where member.id != id { tellTime(to: member.id) }
+    }
     sendPacedPieces()
   }
 
   /// Returns the time that lies `milliseconds` ahead. If that is nil, uses the default request timeout.
-  func deadline(in milliseconds: UInt64?) -> Ticks {
+  @inline(__always) func deadline(in milliseconds: UInt64?) -> Ticks {
     let limit = min(milliseconds ?? options.requestMilliseconds, 1 << 40)
     return now.ticks + max(1, Int(limit) / options.tickMilliseconds)
+  }
+
+  /// Returns the deadline of a request. Only the default one pauses while the node's own machine works.
+  mutating func requestDeadline(in milliseconds: UInt64?) -> Deadline {
+    Deadline(ticks: deadline(in: milliseconds), pauses: milliseconds == nil)
   }
 
   /// The interval between checks for expired requests, in ticks.
@@ -183,10 +168,12 @@ struct DriverCore: Sendable {
         var reader = frame.bodyReader()
         try receive(try HandedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
-      case .clock: receive(try decode(ClockReading.self, from: frame), from: peer)
+      case .clock:
+        let ahead = time.receive(try decode(ClockReading.self, from: frame), from: peer, on: node)
+        if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }
       case .check:
         var reader = frame.bodyReader()
-        receive(try CheckNote(from: &reader), from: peer)
+        carryOut(checks.receive(try CheckNote(from: &reader), from: peer, in: situation))
       case .repair: receive(try decode(RepairMessage.self, from: frame), from: peer)
       default:
         break
@@ -201,7 +188,7 @@ struct DriverCore: Sendable {
   ///
   /// A repair applies nothing until the log has reached its copy, so it is exempt.
   private var isFarBehind: Bool {
-    mutating get { node.unappliedBytes / 2 > UInt64(options.raft.unappliedBytesMax) && repair == nil }
+    mutating get { node.unappliedBytes / 2 > UInt64(options.raft.unappliedBytesMax) && !repair.isRunning }
   }
 
   /// The maximum number of terms that a message may be ahead of this node, equal to three weeks of continuous
@@ -246,7 +233,7 @@ struct DriverCore: Sendable {
   /// During a flush, returns nil once as much new state is waiting in memory as is being written to disk.
   mutating func takeCommitted() -> (after: LogIndex, through: LogIndex)? {
     if let applyingThrough { return (lastApplied.index, applyingThrough) }
-    guard repair == nil else { return nil }
+    guard !repair.isRunning else { return nil }
     guard !disk.isFlushing || disk.recentBytes < 2 * options.stateBytes else {
       // The state machine isn't stuck, and another node's disk is hardly faster. If the disk hangs, the time
       // limit reveals it.
@@ -266,8 +253,7 @@ struct DriverCore: Sendable {
   /// Records that committed entries were applied, up to `last`.
   mutating func didApply(through last: EntryID, time: UInt64) {
     lastApplied = last
-    appliedTime = time
-    keepUp(with: time)
+    self.time.didApply(at: time)
     node.didApply(through: last.index)
   }
 
@@ -277,20 +263,17 @@ struct DriverCore: Sendable {
     reportChanges()
   }
 
-  /// Whether any requests are pending.
-  var hasRequests: Bool { requestCount > 0 }
-
   /// The latest time at which the shell must call ``advance(to:)`` again.
   var nextDeadline: Ticks {
     var deadline = now.ticks + Int(clamping: node.ticksUntilNextDeadline)
     if requestCount > 0 || machine.isBusy || readQueue.views > 0 || links.hasUnreportedSilence
-      || repair != nil
+      || repair.isRunning
     {
       deadline = min(deadline, nextDeadlineCheck)
     }
     let isGathering = hasAppended || writes.hasSent && writes.hasWaiting
     if !pacing.waiting.isEmpty || isGathering || !largeWrites.isEmpty { deadline = now.ticks + 1 }
-    if let resendAfter { deadline = min(deadline, resendAfter) }
+    if let due = resend.due { deadline = min(deadline, due) }
     if let readDeadline = reads.nextDeadline, canAskForReads { deadline = min(deadline, readDeadline) }
     return max(deadline, now.ticks + 1)
   }
@@ -315,6 +298,19 @@ struct DriverCore: Sendable {
     discardsSeen = 0
   }
 
+  /// Sends a frame if the peer is connected.
+  mutating func send(_ body: some ByteCodable, _ kind: FrameKind, _ link: TrafficClass, to peer: NodeID) {
+    guard links.isUp(peer, link) else { return }
+    let header = FrameHeader(kind: kind, trafficClass: link, target: peer, sender: id, boot: boot)
+    effects.write(to: peer, link) { $0.writeFrame(header) { body.encode(into: &$0) } }
+  }
+
+  mutating func tellTime(to peer: NodeID) { send(time.reading, .clock, .consensus, to: peer) }
+
+  func name(of peer: NodeID) -> String { node.configuration.name(of: peer) }
+}
+
+extension Configuration {
   /// Returns a peer's address if it is a member, and its ID otherwise.
-  func name(of peer: NodeID) -> String { node.configuration.member(peer)?.address ?? peer.description }
+  func name(of peer: NodeID) -> String { member(peer)?.address ?? peer.description }
 }

@@ -34,5 +34,5 @@ extension Driver {
   var currentAsOf: Ticks? { core.reads.currentAsOf }
 
   /// The timestamp that a proposal would get now.
-  var proposalTime: UInt64 { core.proposalTime }
+  var proposalTime: UInt64 { core.time.proposalTime }
 }

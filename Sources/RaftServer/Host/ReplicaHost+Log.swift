@@ -29,7 +29,7 @@ extension ReplicaHost: AppliedLog {
     return base <= applied ? base...applied : nil
   }
 
-  func retainEntries(after index: LogIndex?) { running?.driver.core.disk.backedUp = index }
+  func retainEntries(after index: LogIndex?) { running?.driver.core.compactor.backedUp = index }
 
   /// Retains entries from the start. Counter-example to waiting for the schedule: a restarted node compacts while it
   /// reapplies its log.

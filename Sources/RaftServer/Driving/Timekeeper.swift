@@ -1,26 +1,20 @@
 import RaftCore
 import RaftTransport
 
-// Clock synchronization. Nodes exchange their clock readings, and the time in the log follows the clocks that
-// most of them agree on.
-
 extension FrameKind {
   /// A member's clock reading, sent once a second.
   static let clock = FrameKind(rawValue: 24)
 }
 
 /// The current time according to a member.
-struct ClockReading: ByteCodable, Hashable {
+struct ClockReading: Hashable {
   /// The time of the machine's clock, in milliseconds since 1970.
   var wallMilliseconds: UInt64
   /// The time in the log; 0 if the member doesn't know it.
   var logTime: UInt64
+}
 
-  init(wallMilliseconds: UInt64, logTime: UInt64) {
-    self.wallMilliseconds = wallMilliseconds
-    self.logTime = logTime
-  }
-
+extension ClockReading: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     writer.write(wallMilliseconds)
     writer.write(logTime)
@@ -111,9 +105,28 @@ struct ClockTable: Sendable {
   }
 }
 
-extension DriverCore {
+/// A node's knowledge of the time in the log. Nodes exchange their clock readings, and that time follows the clocks
+/// that most of them agree on.
+struct Timekeeper: Sendable {
+  var clock: LogClock
+  private(set) var clocks = ClockTable()
+  private var now: Moment
+  private var nextReading = Ticks.zero
+  /// The timestamps of the last proposal, and of the last applied command.
+  private var lastProposed: UInt64 = 0
+  private var lastApplied: UInt64 = 0
+
+  init(startingAt now: Moment, tickMilliseconds: Int) {
+    (self.now, clock) = (now, LogClock(startingAt: now, tickMilliseconds: tickMilliseconds))
+  }
+
+  mutating func advance(to moment: Moment) {
+    now = moment
+    clock.advance(to: agreedMoment)
+  }
+
   /// The current time according to the clocks that most members agree on.
-  var agreedMoment: Moment {
+  private var agreedMoment: Moment {
     let correction = clocks.correction
     let (wall, isTooFar) =
       correction < 0
@@ -123,26 +136,35 @@ extension DriverCore {
   }
 
   /// The timestamp that a proposal would get now, in milliseconds since 1970.
-  var proposalTime: UInt64 { max(lastLeaderTime, appliedTime, clock.time(at: agreedMoment)) }
+  var proposalTime: UInt64 { max(lastProposed, lastApplied, clock.time(at: agreedMoment)) }
+
+  mutating func didPropose(at time: UInt64) {
+    lastProposed = time
+    keepUp(with: time)
+  }
+
+  mutating func didApply(at time: UInt64) {
+    lastApplied = time
+    keepUp(with: time)
+  }
+
+  mutating func didBecomeLeader() { if !clock.isSet { clock.set(to: proposalTime, at: agreedMoment) } }
 
   /// Continues from the last timestamp if the clock has fallen behind it.
-  mutating func keepUp(with time: UInt64) {
+  private mutating func keepUp(with time: UInt64) {
     if clock.time(at: agreedMoment) < time { clock.set(to: time, at: agreedMoment) }
   }
 
-  /// Sends this node's clock reading to the members once a second.
-  mutating func tellTime() {
-    guard now.ticks >= nextClockReading else { return }
-    nextClockReading = now.ticks + max(1, 1_000 / options.tickMilliseconds)
-    for member in node.configuration.members where member.id != id { tellTime(to: member.id) }
+  var reading: ClockReading {
+    ClockReading(
+      wallMilliseconds: now.wallMilliseconds, logTime: clock.isSet ? clock.time(at: agreedMoment) : 0)
   }
 
-  mutating func tellTime(to peer: NodeID) {
-    guard links.isUp(peer, .consensus) else { return }
-    let reading = ClockReading(
-      wallMilliseconds: now.wallMilliseconds, logTime: clock.isSet ? clock.time(at: agreedMoment) : 0)
-    let header = FrameHeader(kind: .clock, trafficClass: .consensus, target: peer, sender: id, boot: boot)
-    effects.write(to: peer, .consensus) { $0.writeFrame(header) { reading.encode(into: &$0) } }
+  /// Returns true once a second, when the members should get the ``reading``.
+  mutating func isReadingDue(tickMilliseconds: Int) -> Bool {
+    guard now.ticks >= nextReading else { return false }
+    nextReading = now.ticks + max(1, 1_000 / tickMilliseconds)
+    return true
   }
 
   /// Handles a member's clock reading. This node follows the leader's log time. While it doesn't know the
@@ -150,18 +172,22 @@ extension DriverCore {
   ///
   /// Counter-example to trusting the node's own clock at startup: a machine whose clock is a day ahead
   /// restarts and is elected. Everything with less than a day to live expires immediately.
-  mutating func receive(_ reading: ClockReading, from peer: NodeID) {
+  ///
+  /// - Returns: The offset of the member's clock, if it should be reported.
+  mutating func receive(_ reading: ClockReading, from peer: NodeID, on node: borrowing RaftNode<Bytes>)
+    -> Int64?
+  {
+    let leader = node.leader
     let difference = Int64(clamping: reading.wallMilliseconds) - Int64(clamping: now.wallMilliseconds)
     // A node that doesn't know the time may be elected before a second reading arrives.
     let isUrgent = !clock.isSet
     let ahead = clocks.note(
       difference, sent: reading.wallMilliseconds, of: peer, among: node.configuration, isUrgent: isUrgent)
-    if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }
-    guard reading.logTime > 0, !node.isLeader else { return }
-    guard isUrgent || (peer == node.leader && clocks.isPrompt(difference, of: peer)) else { return }
+    guard reading.logTime > 0, !node.isLeader else { return ahead }
+    guard isUrgent || (peer == leader && clocks.isPrompt(difference, of: peer)) else { return ahead }
     let known = clock.time(at: agreedMoment)
     let distance = known > reading.logTime ? known - reading.logTime : reading.logTime - known
-    guard !clock.isSet || distance > LogClock.slackMilliseconds else { return }
-    clock.set(to: reading.logTime, at: agreedMoment)
+    if isUrgent || distance > LogClock.slackMilliseconds { clock.set(to: reading.logTime, at: agreedMoment) }
+    return ahead
   }
 }

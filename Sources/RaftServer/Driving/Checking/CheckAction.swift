@@ -1,0 +1,31 @@
+import RaftCore
+
+/// A decision about checks or repairs. The driver carries out these actions in order, before any other input.
+enum CheckAction {
+  case store(DiskWorkItem)
+  /// Drops the chunks of a copy.
+  case discard(Snapshot)
+  case send(RepairMessage, to: NodeID)
+  case sendNote
+  case notify(CheckNotice.Kind, String)
+  /// Stops or resumes serving, because this node was outvoted or reinstated, or a repair began or ended.
+  case updateWithdrawal
+}
+
+/// The facts about a node on which those decisions depend.
+struct CheckSituation {
+  let now: Ticks
+  let tickMilliseconds: Int
+  /// The time in the log.
+  let time: UInt64
+  let term: Term
+  let applied: EntryID
+  let configuration: Configuration
+  let links: LinkTable
+  let isWithdrawn: Bool
+
+  func deadline(in milliseconds: Int) -> Ticks { now + max(1, milliseconds / tickMilliseconds) }
+
+  /// Returns the time since a check began, in milliseconds.
+  func age(of round: CheckRound) -> UInt64 { time - min(time, round.time) }
+}

@@ -1,0 +1,83 @@
+import RaftCore
+
+extension Driver {
+  /// Continues the checks of an earlier process. Call this before any input.
+  ///
+  /// - Parameters:
+  ///   - record: The bytes last passed to the shelf; nil if there are none. If they can't be read, the node
+  ///     counts as outvoted until a check shows otherwise.
+  ///   - shelf: The place for the record, and for states that are replaced.
+  package mutating func resumeChecks(from record: Bytes?, on shelf: any CheckShelf) {
+    let stored = record.map { (try? CheckRecord(decoding: $0)) ?? CheckRecord(isOutvoted: true) }
+    core.carryOut(core.checks.resume(from: stored, on: shelf, applied: core.lastApplied))
+  }
+
+  /// Whether the node serves no clients, because it is outvoted or being repaired.
+  package var isWithdrawn: Bool { mutating get { core.isWithdrawn } }
+
+  /// The state of the checks; nil if they are off.
+  package var checkStatus: StateCheckStatus? {
+    mutating get { core.checks.status(with: core.repair.status, in: core.situation) }
+  }
+
+  /// Changes the machine behind the back of the log, so that a simulation can test checks.
+  package mutating func tamper(_ change: (inout Machine) -> Void) { applier.withMachine(change) }
+
+  /// Starts a check if the entry that was just applied asks for one.
+  mutating func checkState(after payload: Bytes) {
+    guard core.checks.isOn, let request = CheckRequest(payload), let state = frozenState(),
+      let configuration = core.node.configuration(at: state.last.index)?.configuration
+    else { return }
+    let round = CheckRound(at: state.last, time: applier.time, among: configuration)
+    core.carryOut(core.checks.begin(round, of: state, isKept: request.isKept, in: core.situation))
+  }
+
+  /// Returns the current state, which must be between two entries. Returns nil while it is being replaced, or
+  /// if it can't be read.
+  func frozenState() -> FrozenState? {
+    core.node.configuration(at: applier.last.index).flatMap { FrozenState(applier, $0) }
+  }
+
+  /// Starts a check if this node leads, for which the members keep their states for a while.
+  ///
+  /// - Returns: The index of its entry; nil if it can't start now.
+  package mutating func requestCheck() -> LogIndex? { core.requestCheck(isKept: true) }
+
+  /// Starts to replace this node's state with that of another member. ``checkStatus`` shows the progress.
+  ///
+  /// - Throws: ``RepairError`` if the repair can't start.
+  package mutating func beginRepair(from source: NodeID) throws(RepairError) {
+    // The copy, the state that is made from it, and the former state as a file.
+    guard hasRoom(forCopies: 3) else {
+      throw RepairError("the disk of this node has no room for three copies of its data")
+    }
+    try core.beginRepair(from: source)
+  }
+
+  /// Returns whether the disk has room for copies of the state, which also store metadata for each value.
+  func hasRoom(forCopies count: Int) -> Bool {
+    let bytes = core.estimatedDataBytes
+    return core.space?.hasRoom(for: count * (bytes + bytes / 4)) ?? true
+  }
+
+  /// Returns the state that must be set aside before `snapshot` replaces it; nil if it isn't in doubt.
+  mutating func stateToSetAside(before snapshot: Snapshot) -> (state: FrozenState, shelf: any CheckShelf)? {
+    guard core.isWithdrawn, let shelf = core.checks.shelf else { return nil }
+    if !applier.isBetweenEntries {
+      // No client waits for the rest of the entry.
+      while (try? applier.next()) != nil {}
+      guard applier.isBetweenEntries else { return nil }
+      applier.commit()
+    }
+    return FrozenState(applier, snapshot.configuration).map { ($0, shelf) }
+  }
+
+  /// Returns the task that copies the current state for the loan, or refuses the loan.
+  mutating func copyForLoan() -> DiskTask? {
+    let fits = hasRoom(forCopies: 1)
+    if fits, let state = frozenState() { return .work(.check(.copy(state))) }
+    let reason = fits ? "its own state is being replaced" : "its disk has no room for a copy of its data"
+    core.carryOut(core.lender.refuse(reason))
+    return nil
+  }
+}
