@@ -175,8 +175,35 @@ final class DiskQueue: @unchecked Sendable {
     run(on: queue, { [self] in result(of: body) }, then: handler)
   }
 
+  /// Writes a copy of the state in the background and makes the store hold it. Calls the handler on the loop.
+  func hold(
+    _ write: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Snapshot,
+    then handler: @escaping @Sendable (Result<Snapshot, HoldFailure>) -> Void
+  ) {
+    use { store in
+      store.beginSnapshot()
+    } then: { [self] draft in
+      guard case .success(let draft) = draft else {
+        return handler(.failure(.store(.failed("the store is closed"))))
+      }
+      inBulk(draft, write) { [self] written in
+        use { store throws(StoreError) -> Result<Snapshot, HoldFailure> in
+          if draft.hasMachineFailed, case .failure(let error) = written {
+            try draft.discard()
+            return .failure(.machine(error))
+          }
+          let snapshot = try written.get()
+          try store.hold(snapshot, draft)
+          return .success(snapshot)
+        } then: { result in
+          handler(result.mapError(HoldFailure.store).flatMap { $0 })
+        }
+      }
+    }
+  }
+
   /// Writes a draft in the background. Calls the handler on the loop.
-  func inBulk<Value: Sendable>(
+  private func inBulk<Value: Sendable>(
     _ draft: SnapshotDraft, _ body: @escaping @Sendable (SnapshotDraft) throws(StoreError) -> Value,
     then handler: @escaping @Sendable (Result<Value, StoreError>) -> Void
   ) {

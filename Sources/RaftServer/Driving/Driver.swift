@@ -88,6 +88,10 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// Whether any requests are pending.
   var hasRequests: Bool { mutating get { core.requestCount > 0 } }
   var status: NodeStatus { core.status }
+  /// The latest known time at which the current state included every acknowledged write; nil if there is none.
+  var currentAsOf: Ticks? { core.reads.currentAsOf }
+  /// The timestamp that a proposal would get now.
+  var proposalTime: UInt64 { core.time.proposalTime }
 
   // The properties that the shell reads on every turn have mutating getters, although they change nothing.
   // Swift then accesses the driver in place. Otherwise it would first copy the driver with all its

@@ -9,7 +9,8 @@ extension ReplicaHost {
     let now = loop.milliseconds
     if let load = activity.gauge?.measure(at: now) { tellFellows(.load) { load.encode(into: &$0) } }
     var traffic = measurements.traffic.map { [$0] } ?? []
-    var members = [Timeline.Member(address: address, load: activity.gauge?.load, freeBytes: space?.freeBytes)]
+    let freeBytes = space.volume?.freeBytes
+    var members = [Timeline.Member(address: address, load: activity.gauge?.load, freeBytes: freeBytes)]
     for member in status.members where member.isReachable {
       guard let vitals = measurements.vitals.latest(of: member.id, now: loop.nanoseconds) else { continue }
       if let other = vitals.traffic { traffic.append(other) }
@@ -99,12 +100,14 @@ extension ReplicaHost {
 
   /// Sends a frame to all connected nodes of the cluster.
   func tellFellows(_ kind: FrameKind, _ body: (inout ByteWriter) -> Void) {
-    for peer in cluster.around.linked where peer.cluster == identity.cluster {
-      let header = FrameHeader(
-        kind: kind, trafficClass: .consensus, target: peer.node, sender: identity.node, boot: identity.boot)
-      var writer = ByteWriter(capacity: FrameHeader.byteCount + 16)
-      writer.writeFrame(header) { body(&$0) }
-      _ = transport.send(writer.bytes, to: peer.node, class: .consensus)
-    }
+    for peer in cluster.around.linked where peer.cluster == identity.cluster { tell(peer.node, kind, body) }
+  }
+
+  func tell(_ peer: NodeID, _ kind: FrameKind, _ body: (inout ByteWriter) -> Void) {
+    let header = FrameHeader(
+      kind: kind, trafficClass: .consensus, target: peer, sender: identity.node, boot: identity.boot)
+    var writer = ByteWriter(capacity: FrameHeader.byteCount + 16)
+    writer.writeFrame(header) { body(&$0) }
+    _ = transport.send(writer.bytes, to: peer, class: .consensus)
   }
 }

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftTransport
 
-// The replicated state of backups, and the wait that makes it or a snapshot current.
+// The replicated state of backups, copies of the whole state, and the wait that makes either current.
 
 extension ReplicaHost {
   var appliedBackups: Result<BackupState, ReplicaError> {
@@ -23,7 +23,7 @@ extension ReplicaHost {
       return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
     }
     beginInput(running)
-    let deadline = Deadline(ticks: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil)
+    let deadline = running.driver.core.requestDeadline(in: milliseconds)
     let waiter = PendingRead()
     (waiter.begin, waiter.whenCurrent) = (loop.nanoseconds, handler)
     readers.add(waiter, under: running.driver.core.submitRead(deadline: deadline))
@@ -37,5 +37,35 @@ extension ReplicaHost {
     }
     measurements.metrics.readDurations.record(now &- min(now, waiter.begin), times: 1)
     waiter.whenCurrent?(.success(()))
+  }
+
+  /// Takes a copy of the state and holds it.
+  ///
+  /// - Parameter isLabelled: Whether the copy begins with a ``SnapshotLabel``.
+  func holdSnapshot(isLabelled: Bool = false, then handler: @escaping HeldSnapshots.TakenHandler) {
+    loop.preconditionOnLoop()
+    guard !shutdown.isDraining, running?.driver.isWithdrawn == false, let cluster = identity.cluster else {
+      return handler(.failure(.notExecuted(reasonNotRunning)))
+    }
+    // A copy that doesn't fit would stop the node.
+    guard withDriver({ $0.hasRoom(forCopies: 1) }) ?? true else {
+      return handler(.failure(.notExecuted(.diskFull)))
+    }
+    let isWhole = !isMachineBusy && running?.driver.applier.isBetweenEntries == true
+    guard isWhole || !isMachineBusy && running?.driver.core.applyingThrough == nil else {
+      return whenMachineIsFree { [self] in holdSnapshot(isLabelled: isLabelled, then: handler) }
+    }
+    guard isWhole, !held.isFull, let state = withDriver({ $0.frozenState() }) ?? nil else {
+      return handler(.failure(.notExecuted(.busy)))
+    }
+    let label = isLabelled ? running.map { SnapshotLabel(of: $0.driver.applier).encoded() } : nil
+    held.hold(state, of: cluster, label: label, then: handler)
+  }
+
+  func readHeld(_ id: UInt64, from offset: UInt64, then handler: @escaping HeldSnapshots.PieceHandler) {
+    loop.preconditionOnLoop()
+    guard !shutdown.isDraining else { return handler(.failure(.notExecuted(.stopping))) }
+    guard running?.driver.isWithdrawn != true else { return handler(.failure(.notExecuted(.notReady))) }
+    held.read(id, from: offset, then: handler)
   }
 }

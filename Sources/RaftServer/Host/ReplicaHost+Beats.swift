@@ -21,14 +21,28 @@ extension ReplicaHost {
     measurements.beats &+= 1
     if measurements.beats % (1_000 / LinkTable.beatMilliseconds) == 0 { shareVitals() }
     guard withDriver({ _ in }) != nil else { return }
-    note(room: room.own, of: identity.node)
+    note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()
-    tellFellows(.beat) { if let bytes = room.own { $0.write(UInt64(bytes)) } }
+    tellFellows(.beat) { if let bytes = space.room.own { $0.write(UInt64(bytes)) } }
   }
 
   func receiveBeat(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
     note(room: (try? reader.readUInt64()).map { Int(clamping: $0) }, of: peer)
     _ = withDriver { $0.receive(frame, from: peer) }
+  }
+
+  /// Starts measuring the room that the beats announce.
+  func watchSpace(of path: String) {
+    space.watch(path) { [weak self] folderBytes in
+      guard let self else { return }
+      note(room: space.room.own, of: identity.node)
+      running?.driver.core.space = space.volume
+      measurements.metrics.databaseBytes = folderBytes
+    }
+  }
+
+  private func note(room bytes: Int?, of member: NodeID) {
+    if let running { space.note(room: bytes, of: member, in: running.driver.configuration) }
   }
 }

@@ -16,24 +16,13 @@ extension ReplicaHost {
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
     for action in cluster.takeActions() where !isStopped { carryOut(action) }
-    scheduleCluster()
+    if let deadline = cluster.nextDeadline { clusterAlarm.fire(by: deadline, on: loop) }
     return value
   }
 
   /// Notifies the cluster of changes in the log.
   func noticeStanding() {
     if let running, running.driver.standing != cluster.standing { withCluster { _ in } }
-  }
-
-  private func scheduleCluster() {
-    guard let deadline = cluster.nextDeadline, deadline < clusterDeadline, !isStopped else { return }
-    clusterTimer?.cancel()
-    clusterDeadline = deadline
-    clusterTimer = loop.schedule(at: deadline) { [weak self] in
-      guard let self, !isStopped else { return }
-      clusterDeadline = .max
-      withCluster { _ in }
-    }
   }
 
   private func carryOut(_ action: Cluster.Action) {
@@ -64,10 +53,7 @@ extension ReplicaHost {
         }
       }
       withCluster { $0.proposed(proposal, refusal: refusal) }
-    case .stop:
-      let done = whenLeft
-      whenLeft = nil
-      stopGracefully(then: done ?? {})
+    case .stop: stopGracefully(then: shutdown.whenLeft.take() ?? {})
     case .report(let event): report(event)
     }
   }
@@ -80,25 +66,14 @@ extension ReplicaHost {
       guard let self, !isStopped else { return }
       switch result {
       case .failure(let error): fail(error)
-      case .success(let keepsLog): run(beginning, keepsLogBehindSnapshot: keepsLog)
+      case .success(let keepsLog):
+        guard beginDriver(first, beginning.state, in: beginning.identity.cluster, keepsLog: keepsLog) else {
+          return
+        }
+        withCluster { $0.entered() }
+        scheduleFlush()
       }
     }
-  }
-
-  private func run(_ beginning: Cluster.Beginning, keepsLogBehindSnapshot: Bool) {
-    do {
-      running = Running(
-        try Driver(
-          id: identity.node, boot: identity.boot, address: address, blank: blank, applier: first,
-          recovered: beginning.state, keepsLogBehindSnapshot: keepsLogBehindSnapshot, options: options,
-          seed: random.next(), now: moment))
-    } catch {
-      return fail(.corrupt("\(error)"))
-    }
-    first = nil
-    resumeChecks(in: beginning.identity.cluster)
-    withCluster { $0.entered() }
-    scheduleFlush()
   }
 
   private func beginAgain() {
@@ -124,8 +99,8 @@ extension ReplicaHost {
   /// Removes this node from its cluster, then stops it. After a timeout, stops it in any case.
   func leave(then done: @escaping @Sendable () -> Void) {
     loop.preconditionOnLoop()
-    guard whenLeft == nil, !isDraining, !isStopped else { return stopGracefully(then: done) }
-    whenLeft = done
+    guard shutdown.whenLeft == nil, !shutdown.hasBegun else { return stopGracefully(then: done) }
+    shutdown.whenLeft = done
     withCluster { $0.leave() }
   }
 
@@ -157,9 +132,7 @@ extension ReplicaHost {
       changeMembers(changes, within: nil) { result in handler(result.mapError(\.untilLater)) }
     }
   }
-}
 
-extension ReplicaHost {
   /// Starts a change. Returns its ticket, or nil if it has ended already.
   @discardableResult
   func changeMembers(

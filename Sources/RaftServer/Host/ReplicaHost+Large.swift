@@ -17,7 +17,7 @@ extension ReplicaHost {
       return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
     }
     beginInput(running)
-    let deadline = Deadline(ticks: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil)
+    let deadline = running.driver.core.requestDeadline(in: milliseconds)
     let ticket = running.driver.core.submit(
       pieces, session: session, level: level, version: version, deadline: deadline)
     let many = pieces.count >= Self.manyPieces ? pieces : nil

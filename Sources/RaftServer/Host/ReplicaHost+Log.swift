@@ -70,7 +70,7 @@ extension ReplicaHost: AppliedLog {
   func readEntries(
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void
   ) {
-    guard let running, !isDraining else { return handler([]) }
+    guard let running, !shutdown.isDraining else { return handler([]) }
     let border = min(max(after, running.driver.core.node.loadedBase), through)
     let loaded = Array(running.driver.core.node.entries(after: border, through: through) ?? [])
     guard after < border else { return handler(loaded) }

@@ -25,13 +25,14 @@ extension ReplicaHost {
   /// Tells the observers if the state was replaced. Call this before entries are applied, because the event that says
   /// so comes after the commands that follow the gap.
   func noticeReplacement(_ running: Running<Machine>) {
-    // In an idle cluster, a repair replaces the state without changing the index.
-    let isWithdrawn = running.driver.isWithdrawn
-    if let observedIndex, running.driver.appliedIndex != observedIndex || wasWithdrawn && !isWithdrawn {
+    if progress.noticeGap(before: running.driver.appliedIndex, isWithdrawn: running.driver.isWithdrawn) {
       observers.changes.interrupt(with: ChangesMissed.snapshot)
-      noticedIndex = .zero
     }
-    (observedIndex, wasWithdrawn) = (running.driver.appliedIndex, isWithdrawn)
+  }
+
+  /// Tells the handlers of changes. Call this after the responses to clients.
+  func noticeApplied() {
+    if progress.hasHandlers, let running { progress.notice(applied: running.driver.appliedIndex) }
   }
 
   /// Passes the commands of a job to the observers.
@@ -44,13 +45,11 @@ extension ReplicaHost {
 
   /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise, and while it
   /// serves no requests.
-  var leadingTerm: Term? { isDraining || isStopped ? nil : running?.driver.leadingTerm }
+  var leadingTerm: Term? { shutdown.hasBegun ? nil : running?.driver.leadingTerm }
 
   func noticeLeadership() {
     let term = leadingTerm
-    guard term != observedTerm else { return }
-    observedTerm = term
-    observers.leadership.send(term)
+    if progress.notice(leadingTerm: term) { observers.leadership.send(term) }
   }
 }
 

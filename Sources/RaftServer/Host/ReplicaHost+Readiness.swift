@@ -1,16 +1,6 @@
 import RaftCore
 import RaftTransport
 
-// Callers waiting until the replica can serve requests.
-
-/// A caller that waits until the replica can serve requests.
-final class ReadinessWaiter {
-  fileprivate var timer: LoopTimer?
-  fileprivate let handler: (Result<Void, ReplicaError>) -> Void
-
-  fileprivate init(_ handler: @escaping (Result<Void, ReplicaError>) -> Void) { self.handler = handler }
-}
-
 extension ReplicaHost {
   /// Calls the handler as soon as the replica can serve requests, once it is certain that it never will, or
   /// after the timeout.
@@ -20,28 +10,14 @@ extension ReplicaHost {
     within milliseconds: UInt64?, _ handler: @escaping (Result<Void, ReplicaError>) -> Void
   ) -> () -> Void {
     loop.preconditionOnLoop()
-    let waiter = ReadinessWaiter(handler)
-    let giveUp = { [weak self, weak waiter] in
-      guard let self, let position = awaitingReadiness.firstIndex(where: { $0 === waiter }) else { return }
-      let ended = awaitingReadiness.remove(at: position)
-      ended.timer?.cancel()
-      ended.handler(.failure(.notExecuted(.deadline)))
-    }
-    waiter.timer = milliseconds.map { loop.schedule(after: $0, giveUp) }
-    awaitingReadiness.append(waiter)
+    let giveUp = readiness.wait(within: milliseconds, on: loop, handler)
     noticeReadiness()
     return giveUp
   }
 
   /// Calls the waiting handlers if the replica's readiness is known.
   func noticeReadiness() {
-    guard !awaitingReadiness.isEmpty, let result = readiness else { return }
-    let waiters = awaitingReadiness
-    awaitingReadiness = []
-    for waiter in waiters {
-      waiter.timer?.cancel()
-      waiter.handler(result)
-    }
+    if readiness.hasWaiters, let result = resultOfWaiting { readiness.endWaits(with: result) }
   }
 
   /// The maximum number of committed entries that a replica may lack and still count as up to date. An entry
@@ -51,7 +27,7 @@ extension ReplicaHost {
   /// The reason not to send requests to this replica right now; nil if it can serve them.
   var unreadyReason: String? {
     loop.preconditionOnLoop()
-    if isStopped || isDraining { return "the node is stopping" }
+    if shutdown.hasBegun { return "the node is stopping" }
     if cluster.around.isGone { return "the node was removed from its cluster" }
     guard let running else { return "the node is in no cluster yet" }
     if cluster.around.isJoining { return "the node is joining its cluster" }
@@ -85,17 +61,17 @@ extension ReplicaHost {
   /// a moment before it hears from the leader again.
   var isCutOff: Bool {
     let patience = max(4_000, 4 * electionMillisecondsMax, options.requestMilliseconds / 5 * 2)
-    return leaderlessBeats > patience / LinkTable.beatMilliseconds && leaderlessReason != nil
+    return readiness.leaderlessBeats > patience / LinkTable.beatMilliseconds && leaderlessReason != nil
   }
 
   func countLeaderlessBeat() {
-    leaderlessBeats = leaderlessReason == nil ? 0 : leaderlessBeats + 1
-    if isCutOff { for handler in whileCutOff { handler() } }
+    readiness.countBeat(hasLeader: leaderlessReason == nil)
+    if isCutOff { for handler in readiness.whileCutOff { handler() } }
   }
 
   /// The result for callers that wait until the replica is ready; nil while it is still unknown.
-  private var readiness: Result<Void, ReplicaError>? {
-    if isStopped || isDraining || cluster.around.isGone { return .failure(.notExecuted(.stopping)) }
+  private var resultOfWaiting: Result<Void, ReplicaError>? {
+    if shutdown.hasBegun || cluster.around.isGone { return .failure(.notExecuted(.stopping)) }
     guard let running, running.driver.hasLeader, replay == nil, !cluster.around.isJoining else { return nil }
     return running.driver.isWithdrawn ? nil : .success(())
   }

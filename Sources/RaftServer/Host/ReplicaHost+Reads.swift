@@ -26,7 +26,7 @@ extension ReplicaHost {
       return nil
     }
     beginInput(running)
-    let deadline = Deadline(ticks: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil)
+    let deadline = running.driver.core.requestDeadline(in: milliseconds)
     let ticket = running.driver.core.submitRead(
       deadline: deadline, isLinearizable: isLinearizable, isShared: clients > 1)
     let waiter: PendingRead = ReadWaiter<Machine>(query, handler)
@@ -51,6 +51,18 @@ extension ReplicaHost {
     let failure = isLent ? running.job.applier.failure : running.driver.ownApplier.failure
     return failure ?? running.driver.core.obstacle == nil
       ? .success(answer) : .failure(.notExecuted(.stopping))
+  }
+
+  /// The maximum time by which the state machine may be out of date, in milliseconds; nil if unknown.
+  ///
+  /// The leader's last message proves nothing. It may have been delayed on the network, or this node may have
+  /// been suspended before reading it. Only a query that the leader answered does, and it counts from the
+  /// time when this node sent it.
+  var ageMilliseconds: UInt64? {
+    loop.preconditionOnLoop()
+    guard let asked = running?.driver.currentAsOf else { return nil }
+    let instant = asked.rawValue * UInt64(options.tickMilliseconds)
+    return loop.milliseconds - min(instant, loop.milliseconds)
   }
 
   /// Carries out the driver's actions for this turn. The replica may stop in the meantime.

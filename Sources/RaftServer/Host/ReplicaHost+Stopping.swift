@@ -20,11 +20,9 @@ extension ReplicaHost {
   /// closes everything. A further call can shorten the wait.
   func stopGracefully(within milliseconds: UInt64? = nil, then done: @escaping @Sendable () -> Void) {
     loop.preconditionOnLoop()
-    guard awaitingStop?.append(done) != nil else { return done() }
-    drainDeadline = min(
-      drainDeadline, loop.milliseconds + min(milliseconds ?? options.handoverMilliseconds, 1 << 40))
-    guard !isDraining, !isStopped else { return }
-    isDraining = true
+    shutdown.whenClosed(done)
+    let patience = min(milliseconds ?? options.handoverMilliseconds, 1 << 40)
+    guard shutdown.drain(until: loop.milliseconds + patience) else { return }
     cluster.isStopping = true
     noticeReadiness()
     _ = withDriver {
@@ -42,25 +40,24 @@ extension ReplicaHost {
     let isBusy = running.map {
       $0.driver.node.isTransferring || $0.driver.hasRequests || !$0.driver.isStorable
     }
-    guard isBusy == true, loop.milliseconds < drainDeadline else {
+    guard isBusy == true, loop.milliseconds < shutdown.deadline else {
       withCluster { $0.sayLastWords(isFailure: false, "it was told to") }
       return stop(isFailing: false)
     }
-    timer?.cancel()
-    timerDeadline = 0
-    timer = loop.schedule(after: UInt64(options.tickMilliseconds)) { [weak self] in self?.drain() }
+    flushAlarm.stop()
+    shutdown.timer = loop.schedule(after: UInt64(options.tickMilliseconds)) { [weak self] in self?.drain() }
   }
 
   private func stop(isFailing: Bool) {
     guard !isStopped else { return }
-    isStopped = true
+    shutdown.stop()
+    flushAlarm.stop()
+    clusterAlarm.stop()
+    beatTimer?.cancel()
+    space.stop()
+    held.stop()
     noticeReadiness()
     noticeLeadership()
-    timer?.cancel()
-    clusterTimer?.cancel()
-    beatTimer?.cancel()
-    spaceTimer?.cancel()
-    heldTimer?.cancel()
     // A state that failed, or whose disk did, isn't worth keeping because the log has everything. A state
     // that contains half an entry must not be kept either, since that entry would be reapplied as a whole.
     // The same goes for a state that is ahead of the log.
@@ -68,7 +65,7 @@ extension ReplicaHost {
     let state = isKept ? running?.driver.applier.state : nil
     endDriver()
     first = nil
-    if let left = whenLeft.take() { awaitingStop?.append(left) }
+    if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }
     // The store is closed before any caller learns that the node has stopped, because callers may then reopen
     // it.
     transport.stop { [self] in close(writing: state) }
@@ -81,7 +78,7 @@ extension ReplicaHost {
     }
     disk.close(writing: state) { [self] in
       report(.stopped)
-      for done in awaitingStop.take() ?? [] { done() }
+      shutdown.didClose()
     }
   }
 }

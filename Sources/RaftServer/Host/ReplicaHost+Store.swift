@@ -76,21 +76,36 @@ struct Replay {
 }
 
 extension ReplicaHost {
-  /// Resumes where the node stopped, if it was a member of a cluster.
-  func resume(_ opened: OpenedStore<Machine>, since start: UInt64) {
-    loop.preconditionOnLoop()
-    guard let recovered = opened.recovered, let cluster = opened.identity.cluster else { return }
+  /// Starts a driver, with the files of its checks. Returns false if the replica had to stop instead. A node that is
+  /// entering a cluster doesn't have it in its identity yet.
+  func beginDriver(
+    _ applier: Applier<Machine>?, _ recovered: RecoveredState<Bytes>, in cluster: ClusterID?, keepsLog: Bool
+  ) -> Bool {
     do {
       running = Running(
         try Driver(
-          id: identity.node, boot: identity.boot, address: address, blank: blank, applier: opened.applier,
-          recovered: recovered, keepsLogBehindSnapshot: opened.keepsLogBehindSnapshot, options: options,
-          seed: random.next(), now: moment))
+          id: identity.node, boot: identity.boot, address: address, blank: blank, applier: applier,
+          recovered: recovered, keepsLogBehindSnapshot: keepsLog, options: options, seed: random.next(),
+          now: moment))
     } catch {
-      return fail(.corrupt("\(error)"))
+      fail(.corrupt("\(error)"))
+      return false
     }
     first = nil
-    resumeChecks(in: cluster)
+    running?.driver.core.space = space.volume
+    guard let path = options.checks?.folder, let cluster else { return true }
+    let folder = CheckFolder(
+      path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
+    running?.driver.resumeChecks(from: folder.record(), on: folder)
+    return true
+  }
+
+  /// Resumes where the node stopped, if it was a member of a cluster.
+  func resume(_ opened: OpenedStore<Machine>, since start: UInt64) {
+    loop.preconditionOnLoop()
+    guard let recovered = opened.recovered, let cluster = opened.identity.cluster,
+      beginDriver(opened.applier, recovered, in: cluster, keepsLog: opened.keepsLogBehindSnapshot)
+    else { return }
     retainEntries(for: opened.applier)
     let applied = opened.applier.last.index
     let through = max(recovered.commitIndex, applied)
@@ -169,17 +184,5 @@ extension ReplicaHost {
 
   private static func abandon(_ result: consuming Result<DiskResult, StoreError>) {
     if case .success(let result) = consume result { result.abandon() }
-  }
-}
-
-extension ReplicaHost {
-  /// Gives a new driver the files of its checks. A node that is entering a cluster doesn't have it in its
-  /// identity yet.
-  func resumeChecks(in cluster: ClusterID?) {
-    running?.driver.core.space = space
-    guard let path = options.checks?.folder, let cluster else { return }
-    let folder = CheckFolder(
-      path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
-    running?.driver.resumeChecks(from: folder.record(), on: folder)
   }
 }

@@ -14,10 +14,10 @@ extension ReplicaHost {
     status.clusterID = running == nil ? nil : identity.cluster
     status.store = identity.store
     status.version = options.version
-    status.space = space
+    status.space = space.volume
     status.founders = cluster.founders
     status.dataBytes = running?.driver.core.estimatedDataBytes ?? 0
-    status.dataBytesMax = [dataBytesMax, dataPolicy.bytesMax].compactMap { $0 }.min()
+    status.dataBytesMax = [dataSize.limit, dataPolicy.bytesMax].compactMap { $0 }.min()
     status.evicts = dataPolicy.evicts ? true : nil
     addVitals(to: &status)
     if let awaited = cluster.awaited { status.awaited = awaited }
@@ -44,14 +44,9 @@ extension ReplicaHost {
       let heard = measurements.vitals.peer(member.id)
       let vitals = Vitals(
         time: now, echo: heard?.latest?.time ?? 0, heldNanoseconds: heard.map { now &- $0.receivedAt } ?? 0,
-        traffic: measurements.traffic, space: space, lags: lags,
+        traffic: measurements.traffic, space: space.volume, lags: lags,
         caughtUp: status.role == .leader ? caughtUp : nil)
-      let header = FrameHeader(
-        kind: .vitals, trafficClass: .consensus, target: member.id, sender: identity.node, boot: identity.boot
-      )
-      var writer = ByteWriter()
-      writer.writeFrame(header) { vitals.encode(into: &$0) }
-      _ = transport.send(writer.bytes, to: member.id, class: .consensus)
+      tell(member.id, .vitals) { vitals.encode(into: &$0) }
     }
     recordActivity(status)
   }
@@ -66,7 +61,7 @@ extension ReplicaHost {
   }
 
   /// Adds the data reported by the other members to a status.
-  func addVitals(to status: inout NodeStatus) {
+  private func addVitals(to status: inout NodeStatus) {
     status.traffic = measurements.traffic
     let now = loop.nanoseconds
     let leader = status.members.first { $0.address == status.leaderAddress }
@@ -85,17 +80,13 @@ extension ReplicaHost {
       status.members[position].space = vitals.space
     }
   }
-}
 
-extension NodeStatus {
-  /// Returns the number of committed entries that a member lacks. Returns nil unless this node leads and the
-  /// member is another node.
-  func lag(of member: MemberStatus) -> UInt64? {
-    member.matchIndex.map { UInt64($0.distance(to: commitIndex)) }
+  var isDataFull: Bool {
+    loop.preconditionOnLoop()
+    guard let limit = dataSize.limit, let running else { return false }
+    return running.driver.dataBytes > limit
   }
-}
 
-extension ReplicaHost {
   var metrics: ReplicaMetrics {
     loop.preconditionOnLoop()
     var metrics = measurements.metrics
@@ -113,5 +104,13 @@ extension ReplicaHost {
         roundTrips: measurements.vitals.peer(member.id)?.roundTrips ?? DurationHistogram())
     }
     return metrics
+  }
+}
+
+extension NodeStatus {
+  /// Returns the number of committed entries that a member lacks. Returns nil unless this node leads and the
+  /// member is another node.
+  func lag(of member: MemberStatus) -> UInt64? {
+    member.matchIndex.map { UInt64($0.distance(to: commitIndex)) }
   }
 }

@@ -1,4 +1,3 @@
-import Dispatch
 import RaftCore
 import RaftStore
 import RaftSystem
@@ -31,9 +30,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
   let memberFile: MemberFile?
-  var clusterTimer: LoopTimer?
-  /// The time at which `clusterTimer` fires.
-  var clusterDeadline = UInt64.max
+  let clusterAlarm = Alarm()
   /// The progress of reapplying the log after a restart; nil once that is done.
   var replay: Replay? { didSet { noticeAvailability() } }
   var random: RandomSource
@@ -42,43 +39,19 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
   var running: Running<Machine>? { didSet { noticeAvailability() } }
   /// The number of earlier drivers. Each driver's tickets start over.
-  var driversEnded = 0
-  var isStopped = false
-  /// Whether the node is stopping. It finishes pending work and accepts no new requests.
-  var isDraining = false
-  /// The time at which a stopping node no longer waits for pending work.
-  var drainDeadline = UInt64.max
-  /// The handlers to call when the node has stopped; nil once it has.
-  var awaitingStop: [@Sendable () -> Void]? = []
-  /// The handler to call when this node has left its cluster and stopped; nil if it isn't leaving.
-  var whenLeft: (@Sendable () -> Void)?
+  private(set) var driversEnded = 0
+  let shutdown = Shutdown()
   var beatTimer: LoopTimer?
-  /// The space on the file system of the node's directory.
-  var space: VolumeSpace?
-  var spaceTimer: LoopTimer?
-  var room = DiskRoom() { didSet { dataSize.limit = dataBytesMax } }
-  let dataSize = DataSize()
+  let space: DiskSpace
   var dataPolicy = DataPolicy()
-  /// The number of beats since the node last had a leader, and the handlers for when that has lasted too long.
-  var leaderlessBeats: UInt64 = 0
-  var whileCutOff: [() -> Void] = []
-  /// Copies of the state that callers have requested.
-  var held = HeldSnapshots()
-  var heldTimer: LoopTimer?
+  let held: HeldSnapshots
   let ownBackups = Machine.knownBackups
   var isTestingBackups = false
 
-  /// The handler to call when the state machine has changed; see ReplicaHost+Freshness.swift.
-  var whenApplied: (() -> Void)?
-  /// The same for this package's own modules, so that a program's handler doesn't displace them.
-  var alsoWhenApplied: [() -> Void] = []
-  var noticedIndex = LogIndex.zero
+  let progress = ProgressWatch()
+  let readiness = ReadinessWatch()
   /// The ticket of the write whose handler is running.
-  var endingWrite: UInt64?
-  /// The last news for observers; see ReplicaHost+Observers.swift.
-  var observedIndex: LogIndex?
-  var observedTerm: Term?
-  var wasWithdrawn = false
+  private(set) var endingWrite: UInt64?
 
   /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
   var writers = TicketTable<AnyObject>()
@@ -89,8 +62,6 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
   var isMachineBusy = false
   var awaitingMachine: [() -> Void] = []
-  /// Callers waiting until the replica can serve requests; see ReplicaHost+Readiness.swift.
-  var awaitingReadiness: [ReadinessWaiter] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []
   @exclusivity(unchecked) private var isFlushScheduled = false
@@ -98,10 +69,10 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   private lazy var scheduledFlush: @Sendable () -> Void = { [weak self] in self?.flushAsScheduled() }
   /// The actions that submit the requests which servers have gathered in this turn.
   var gatherers: [() -> Void] = []
-  /// Fires at `timerDeadline`. It is replaced only if something is due earlier, because creating a timer
-  /// costs more than a flush.
-  var timer: LoopTimer?
-  var timerDeadline = UInt64.max
+  let flushAlarm = Alarm()
+
+  var isStopped: Bool { shutdown.isStopped }
+  var dataSize: DataSize { space.dataSize }
 
   init(
     opened: OpenedStore<Machine>, blank: Applier<Machine>, address: String, peers: [String],
@@ -126,7 +97,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       options: options, seed: self.random.next())
     transport = DispatchTransport(loop: loop, options: options.transport, seed: self.random.next())
     self.memberFile = memberFile
-    dataSize.limit = dataBytesMax
+    space = DiskSpace(options, loop: loop, report: self.report)
+    held = HeldSnapshots(disk, loop: loop, notices: observers.checks)
+    held.whenStoreFails = { [weak self] in self?.fail($0) }
+    flushAlarm.action = { [weak self] in self?.flush() }
+    clusterAlarm.action = { [weak self] in self?.withCluster { _ in } }
   }
 
   /// Opens the port and starts looking for the peers.
@@ -172,9 +147,9 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       return nil
     }
     beginInput(running)
-    let ticket = running.driver.submit(
-      kind, session: session, level: level, version: version,
-      deadline: running.driver.deadline(in: milliseconds), pauses: milliseconds == nil, encoded: encoded,
+    let deadline = running.driver.core.requestDeadline(in: milliseconds)
+    let ticket = running.driver.core.submit(
+      kind, session: session, level: level, version: version, deadline: deadline, encoded: encoded,
       command: command)
     writers.add(WriteWaiter<Machine>(begunAt: loop.nanoseconds, clients: clients, handler), under: ticket)
     measurements.metrics.pendingWrites += clients
@@ -196,11 +171,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   /// The reason to reject all requests right now. A joining node could answer a read only after catching up,
   /// however long that takes, while every other node answers at once.
   var refusal: ReplicaError.Reason? {
-    if isDraining || cluster.isGone && !isMember(identity.node) { return .stopping }
+    if shutdown.isDraining || cluster.isGone && !isMember(identity.node) { return .stopping }
     return cluster.around.isJoining ? .notReady : nil
   }
 
-  var reasonNotRunning: ReplicaError.Reason { isStopped || isDraining ? .stopping : .notReady }
+  var reasonNotRunning: ReplicaError.Reason { shutdown.hasBegun ? .stopping : .notReady }
 
   // MARK: - The loop
 
@@ -324,7 +299,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     }
   }
 
-  func sendAll() {
+  private func sendAll() {
     guard let running, running.driver.effects.hasFrames else { return }
     let outboxes = running.driver.effects.takeOutboxes()
     for position in outboxes.indices where outboxes[position].writer.count > 0 {
@@ -353,22 +328,9 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   private func schedule(at deadline: Ticks) {
     let instant = deadline.rawValue.multipliedReportingOverflow(by: UInt64(options.tickMilliseconds))
-    guard !instant.overflow, instant.partialValue < timerDeadline else { return }
-    wake(at: instant.partialValue)
+    if !instant.overflow { flushAlarm.fire(by: instant.partialValue, on: loop) }
   }
 
-  private func wake(at instant: UInt64) {
-    timer?.cancel()
-    timerDeadline = instant
-    timer = loop.schedule(at: instant) { [weak self] in
-      guard let self else { return }
-      timerDeadline = .max
-      flush()
-    }
-  }
-}
-
-extension ReplicaHost {
   /// Completes all of the driver's pending requests, then discards the driver.
   func endDriver() {
     let ended = running
@@ -376,7 +338,8 @@ extension ReplicaHost {
     ended?.driver.endAll()
     sendAll()
     running = nil
-    (cancelled, observedIndex, driversEnded) = ([], nil, driversEnded + 1)
+    (cancelled, driversEnded) = ([], driversEnded + 1)
+    progress.didObserve(through: nil)
     for completion in ended?.driver.takeCompletions() ?? [] { finish(completion) }
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
       readers.remove(ticket)?.fail(error)

@@ -12,9 +12,8 @@ package final class PacedTask {
   private let loop: EventLoop
   private let period: UInt64
   private let work: () -> Void
-  private var timer: LoopTimer?
-  /// The time at which the timer fires, and the earliest one at which it may, in milliseconds.
-  @exclusivity(unchecked) private var due = UInt64.max
+  private let alarm = Alarm()
+  /// The earliest time of the next run, in milliseconds.
   @exclusivity(unchecked) private var earliest: UInt64 = 0
 
   /// Schedules the first run. The work runs for as long as this object exists.
@@ -22,6 +21,7 @@ package final class PacedTask {
   /// - Parameter period: The minimum time between two runs, in milliseconds.
   package init(following replica: any OperatedReplica, period: UInt64, _ work: @escaping () -> Void) {
     (loop, self.period, self.work) = (replica.loop, period, work)
+    alarm.action = { [weak self] in self?.fire() }
     replica.alsoWhenApplied { [weak self] in self?.runSoon() }
     runSoon()
   }
@@ -30,16 +30,11 @@ package final class PacedTask {
   package func runSoon() { run(by: 0) }
 
   /// Runs the work no later than at a time of the loop, if the period allows.
-  package func run(by deadline: UInt64) {
-    guard max(deadline, earliest) < due else { return }
-    due = max(deadline, earliest)
-    timer?.cancel()
-    timer = loop.schedule(at: due) { [weak self] in self?.fire() }
-  }
+  package func run(by deadline: UInt64) { alarm.fire(by: max(deadline, earliest), on: loop) }
 
   private func fire() {
     let now = loop.milliseconds
-    (due, earliest) = (.max, now + period)
+    earliest = now + period
     work()
     // At round times, all tasks share one wake-up.
     run(by: (now / Self.idleMilliseconds + 1) * Self.idleMilliseconds)

@@ -11,7 +11,7 @@ extension Replica {
   }
 
   /// Releases a copy early. Call this on ``loop``, once for each ``holdSnapshot(then:)``.
-  public func releaseSnapshot(_ id: UInt64) { host.releaseHeld(id) }
+  public func releaseSnapshot(_ id: UInt64) { host.held.release(id) }
 
   /// Reads a chunk of at most 512 KiB from a held copy. The chunk is empty past the end of the copy, and nil
   /// if there is no such copy. Call this on ``loop``, which also runs the handler.

@@ -7,13 +7,13 @@ extension Replica {
   /// on ``loop``, which also runs the handler.
   public func whenApplied(_ handler: @escaping () -> Void) {
     loop.preconditionOnLoop()
-    host.whenApplied = handler
+    host.progress.whenApplied = handler
   }
 
   /// Adds a handler like that of ``whenApplied(_:)``, without replacing any. Call this on ``loop``.
   package func alsoWhenApplied(_ handler: @escaping () -> Void) {
     loop.preconditionOnLoop()
-    host.alsoWhenApplied.append(handler)
+    host.progress.alsoWhenApplied.append(handler)
   }
 
   /// The maximum time by which this replica may lag behind writes that others have acknowledged, in
@@ -38,5 +38,5 @@ extension Replica {
   package var isCutOff: Bool { onLoop { host.isCutOff } }
 
   /// Adds a handler that runs several times a second while the replica ``isCutOff``. Call this on ``loop``.
-  package func whileCutOff(_ handler: @escaping () -> Void) { host.whileCutOff.append(handler) }
+  package func whileCutOff(_ handler: @escaping () -> Void) { host.readiness.whileCutOff.append(handler) }
 }

@@ -1,0 +1,25 @@
+import RaftTransport
+
+/// A timer that is replaced only if something is due earlier, because creating a timer costs more than a flush.
+final class Alarm {
+  var action: () -> Void = {}
+  private var timer: LoopTimer?
+  @exclusivity(unchecked) private var due = UInt64.max
+
+  /// Runs the action no later than at a time of the loop.
+  func fire(by deadline: UInt64, on loop: EventLoop) {
+    guard deadline < due else { return }
+    timer?.cancel()
+    due = deadline
+    timer = loop.schedule(at: deadline) { [weak self] in
+      self?.due = .max
+      self?.action()
+    }
+  }
+
+  /// Keeps the action from ever running again.
+  func stop() {
+    timer?.cancel()
+    due = 0
+  }
+}

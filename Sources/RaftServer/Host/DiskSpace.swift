@@ -1,0 +1,53 @@
+import Dispatch
+import RaftCore
+import RaftTransport
+
+/// The space on this node's disk, and the limit on the data that follows from the disks of all members.
+///
+/// `@unchecked Sendable`: confined to the replica's loop.
+final class DiskSpace: @unchecked Sendable {
+  let dataSize = DataSize()
+  /// The space on the file system of the node's directory.
+  private(set) var volume: VolumeSpace?
+  private(set) var room = DiskRoom()
+  private let options: ReplicaOptions
+  private let loop: EventLoop
+  private let report: (ReplicaEvent) -> Void
+  private var timer: LoopTimer?
+  private var isStopped = false
+
+  init(_ options: ReplicaOptions, loop: EventLoop, report: @escaping (ReplicaEvent) -> Void) {
+    (self.options, self.loop, self.report) = (options, loop, report)
+    dataSize.limit = options.dataBytesMax
+  }
+
+  /// Starts measuring a directory every two seconds, and passes its size to the handler on the loop. The measurement
+  /// runs on a separate thread, so a file system that hangs blocks nothing else.
+  func watch(_ path: String, then handler: @escaping @Sendable (UInt64) -> Void) {
+    DispatchQueue(label: "raftnode.space").async { [weak self, loop] in
+      let usage = FolderUsage(at: path)
+      let (used, space) = (usage.bytes, usage.space)
+      loop.async { [weak self] in
+        guard let self, !isStopped else { return }
+        if let space, space.isLow, volume?.isLow != true {
+          report(.diskAlmostFull(freeBytes: space.freeBytes))
+        }
+        volume = space
+        room.measure(space, folderBytes: used, options, at: loop.milliseconds)
+        handler(used)
+        timer = loop.schedule(after: 2_000) { [weak self] in self?.watch(path, then: handler) }
+      }
+    }
+  }
+
+  /// Records a member's room; nil if it has no disk.
+  func note(room bytes: Int?, of member: NodeID, in configuration: Configuration) {
+    room.note(bytes, of: member, in: configuration)
+    dataSize.limit = options.dataBytesMax ?? room.limit
+  }
+
+  func stop() {
+    isStopped = true
+    timer?.cancel()
+  }
+}

@@ -1,0 +1,38 @@
+import RaftTransport
+
+/// The stages in which a replica stops, and the callers that wait for its end.
+final class Shutdown {
+  typealias Handler = @Sendable () -> Void
+
+  /// Whether the node was told to stop. It finishes pending work and accepts no new requests.
+  private(set) var isDraining = false
+  private(set) var isStopped = false
+  /// The time at which a stopping node no longer waits for pending work.
+  private(set) var deadline = UInt64.max
+  /// The timer for the next look at that work.
+  var timer: LoopTimer?
+  /// The handler to call when this node has left its cluster and stopped; nil if it isn't leaving.
+  var whenLeft: Handler?
+  /// The handlers to call when the store is closed; nil once it is.
+  private var waiting: [Handler]? = []
+
+  var hasBegun: Bool { isDraining || isStopped }
+
+  /// Calls the handler once the store is closed, which may be now.
+  func whenClosed(_ done: @escaping Handler) { if waiting?.append(done) == nil { done() } }
+
+  /// Begins to drain, or moves the deadline forward. Returns whether it began.
+  func drain(until limit: UInt64) -> Bool {
+    deadline = min(deadline, limit)
+    guard !hasBegun else { return false }
+    isDraining = true
+    return true
+  }
+
+  func stop() {
+    isStopped = true
+    timer?.cancel()
+  }
+
+  func didClose() { for done in waiting.take() ?? [] { done() } }
+}
