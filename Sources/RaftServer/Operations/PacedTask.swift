@@ -1,5 +1,11 @@
 import RaftTransport
 
+/// A replica that calls handlers on its loop when its state has changed.
+package protocol FollowedReplica: AnyObject, Sendable {
+  var loop: EventLoop { get }
+  func alsoWhenApplied(_ handler: @escaping () -> Void)
+}
+
 /// Work that follows the changes of a replica's state, at most once in a period. While nothing changes, it runs only
 /// once a second, for changes that no entry announces, such as a smaller disk.
 ///
@@ -19,7 +25,7 @@ package final class PacedTask {
   /// Schedules the first run. The work runs for as long as this object exists.
   ///
   /// - Parameter period: The minimum time between two runs, in milliseconds.
-  package init(following replica: any OperatedReplica, period: UInt64, _ work: @escaping () -> Void) {
+  package init(following replica: any FollowedReplica, period: UInt64, _ work: @escaping () -> Void) {
     (loop, self.period, self.work) = (replica.loop, period, work)
     alarm.action = { [weak self] in self?.fire() }
     replica.alsoWhenApplied { [weak self] in self?.runSoon() }

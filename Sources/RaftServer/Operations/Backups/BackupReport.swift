@@ -10,7 +10,7 @@ package struct BackupReport: Hashable, Sendable {
   let runner: String?
 }
 
-extension OperatedReplica {
+extension BackupSource {
   /// The backup schedule and results as known to this node; nil if it knows nothing yet.
   var latestBackups: BackupState? { try? appliedBackups.get() }
 

@@ -18,7 +18,7 @@ package final class BackupScheduler: @unchecked Sendable {
   /// The interval between progress reports, in milliseconds.
   private static var reportPeriod: UInt64 { 30_000 }
 
-  private weak let replica: (any OperatedReplica)?
+  private weak let replica: (any BackupSource)?
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
   private let uploader: LogUploader
   private var task: PacedTask?
@@ -35,7 +35,7 @@ package final class BackupScheduler: @unchecked Sendable {
   ///   - replica: The replica. All work except the uploads happens on its loop.
   ///   - tell: Writes a line to the log.
   package init(
-    of replica: any OperatedReplica, tell: @escaping @Sendable (_ line: String, _ isFailure: Bool) -> Void
+    of replica: any BackupSource, tell: @escaping @Sendable (_ line: String, _ isFailure: Bool) -> Void
   ) {
     self.replica = replica
     self.tell = tell

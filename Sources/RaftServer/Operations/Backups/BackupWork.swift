@@ -15,7 +15,7 @@ final class BackupWork: @unchecked Sendable {
   /// The number of bytes read for the upload.
   let sentBytes = Atomic<UInt64>(0)
   var copy: HeldSnapshot?
-  private weak let replica: (any OperatedReplica)?
+  private weak let replica: (any BackupSource)?
   let loop: EventLoop
   private let schedule: BackupState.Schedule
   private let address: String
@@ -27,7 +27,7 @@ final class BackupWork: @unchecked Sendable {
   private static var confirmationsMax: Int { 300 }
 
   init(
-    _ replica: any OperatedReplica, _ run: BackupState.Run, _ schedule: BackupState.Schedule,
+    _ replica: any BackupSource, _ run: BackupState.Run, _ schedule: BackupState.Schedule,
     _ name: BackupName,
     _ address: String
   ) {
@@ -100,7 +100,7 @@ final class BackupWork: @unchecked Sendable {
   /// Sends a request to the replica on its loop, and waits for the answer.
   private func ask<Value: Sendable>(
     _ question:
-      @escaping @Sendable (any OperatedReplica, @escaping (Result<Value, ReplicaError>) -> Void) -> Void
+      @escaping @Sendable (any BackupSource, @escaping (Result<Value, ReplicaError>) -> Void) -> Void
   ) -> Result<Value, ReplicaError> {
     let answer = BackupAnswer<Value>()
     loop.async { [weak replica] in

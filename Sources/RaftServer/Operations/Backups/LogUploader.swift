@@ -30,7 +30,7 @@ final class LogUploader: @unchecked Sendable {
   /// The time after which an upload counts as failed, although it may still end.
   private static var uploadMillisecondsMax: UInt64 { 30_000 }
 
-  private weak let replica: (any OperatedReplica)?
+  private weak let replica: (any BackupSource)?
   private let loop: EventLoop
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
   private var lane = Lane(place: "")
@@ -42,7 +42,7 @@ final class LogUploader: @unchecked Sendable {
   private var scan: (after: LogIndex, through: LogIndex, change: UInt64?) = (.zero, .zero, nil)
   private var lacking: (after: LogIndex, since: UInt64)?
 
-  init(of replica: any OperatedReplica, tell: @escaping @Sendable (String, Bool) -> Void) {
+  init(of replica: any BackupSource, tell: @escaping @Sendable (String, Bool) -> Void) {
     (self.replica, loop, self.tell) = (replica, replica.loop, tell)
   }
 
@@ -83,7 +83,7 @@ final class LogUploader: @unchecked Sendable {
   }
 
   /// Returns whether a change has waited for half of the allowed time, or a backup has overtaken it.
-  private func isDue(_ range: ClosedRange<LogIndex>, _ state: BackupState, _ replica: any OperatedReplica)
+  private func isDue(_ range: ClosedRange<LogIndex>, _ state: BackupState, _ replica: any BackupSource)
     -> Bool
   {
     if scan.after != range.lowerBound { scan = (range.lowerBound, range.lowerBound, nil) }
