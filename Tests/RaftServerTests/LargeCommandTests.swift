@@ -19,7 +19,10 @@ extension DriverNetwork {
     within ticks: UInt64 = 20_000
   ) -> UInt64 {
     drivers[position].advance(to: moment(at: position))
-    return drivers[position].submit(.command, session: stamp, deadline: Ticks(now + ticks)) {
+    let deadline = Deadline(ticks: Ticks(now + ticks))
+    return drivers[position].core.submit(
+      .command, session: stamp, level: 1, version: 1, deadline: deadline, encoded: nil
+    ) {
       Register.Add(amount, padding: bytes - 8).encode(into: &$0)
     }
   }

@@ -92,10 +92,7 @@ package enum DiskTask: ~Copyable, Sendable {
   package var entries: ArraySlice<Entry<Bytes>> {
     switch self {
     case .persist(_, let entries, _): entries
-    case .save: []
-    case .copy: []
-    case .flush: []
-    case .work: []
+    default: []
     }
   }
 

@@ -9,7 +9,10 @@ extension Driver {
   ///   - shelf: The place for the record, and for states that are replaced.
   package mutating func resumeChecks(from record: Bytes?, on shelf: any CheckShelf) {
     let stored = record.map { (try? CheckRecord(decoding: $0)) ?? CheckRecord(isOutvoted: true) }
-    core.carryOut(core.checks.resume(from: stored, on: shelf, applied: core.lastApplied))
+    core.carryOut(core.checks.resume(from: stored, on: shelf))
+    // The state may have been replaced just before the process ended.
+    guard let stored, stored.isOutvoted else { return }
+    core.checks.askForCheck(after: max(core.lastApplied, stored.ledger.latest?.entry ?? .zero))
   }
 
   /// Whether the node serves no clients, because it is outvoted or being repaired.

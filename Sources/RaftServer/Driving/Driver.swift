@@ -148,36 +148,21 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// Handles frames that weren't sent to a peer because its queue was full.
   package mutating func didLoseFrames() { core.didLoseFrames(isFull: true) }
 
-  /// Accepts a write.
+  /// Accepts a write whose command is already encoded.
   ///
   /// - Parameters:
   ///   - level: The lowest ``FeatureLevel`` that supports the command.
   ///   - version: The first version of the state machine that supports it.
   ///   - pauses: Whether the deadline moves while the write only waits for this node's own work.
-  ///   - encoded: The bytes that `command` writes, if the caller has them.
-  ///   - command: Encodes the command.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
-  mutating func submit(
-    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    deadline: Ticks, pauses: Bool = false, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void
-  ) -> UInt64 {
-    core.submit(
-      kind, session: session, level: level, version: version,
-      deadline: Deadline(ticks: deadline, pauses: pauses),
-      encoded: encoded, command: command)
-  }
-
-  /// Accepts a write whose command is already encoded.
   package mutating func submit(
     _ kind: OperationKind, session: SessionStamp, operation: Bytes,
     level: UInt8 = FeatureLevel.lowest, version: Int = 1, deadline: Ticks, pauses: Bool = false
   ) -> UInt64 {
-    submit(
-      kind, session: session, level: level, version: version, deadline: deadline, pauses: pauses,
-      encoded: operation
-    ) {
-      $0.writeRaw(operation)
-    }
+    core.submit(
+      kind, session: session, level: level, version: version,
+      deadline: Deadline(ticks: deadline, pauses: pauses),
+      encoded: operation, command: { $0.writeRaw(operation) })
   }
 
   /// Starts a configuration change if this node leads.

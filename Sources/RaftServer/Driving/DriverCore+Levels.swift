@@ -74,12 +74,9 @@ extension DriverCore {
 
   /// Returns whether this node can apply the entries under a configuration. If not, it stops.
   private mutating func canFollow(_ indexed: IndexedConfiguration) -> Bool {
-    guard
-      let reason = indexed.configuration.obstacle(
-        reading: options.featureLevel, running: options.machineVersion)
-    else {
-      return true
-    }
+    let reason = indexed.configuration.obstacle(
+      reading: options.featureLevel, running: options.machineVersion)
+    guard let reason else { return true }
     stop(at: indexed.index, because: reason)
     return false
   }

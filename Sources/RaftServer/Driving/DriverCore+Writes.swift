@@ -159,14 +159,10 @@ extension DriverCore {
   ///
   /// - Returns: The index of the entry; nil if there is no room, or if a leadership transfer is in progress.
   mutating func append(_ batch: Bytes, at time: UInt64) -> LogIndex? {
-    do {
-      let entry = try node.append(batch, bytes: UInt32(clamping: batch.count))
-      self.time.didPropose(at: time)
-      hasAppended = true
-      return entry.index
-    } catch {
-      return nil
-    }
+    guard let entry = try? node.append(batch, bytes: UInt32(clamping: batch.count)) else { return nil }
+    self.time.didPropose(at: time)
+    hasAppended = true
+    return entry.index
   }
 
   /// Handles a batch of client writes from another node.

@@ -73,7 +73,7 @@ struct DriverCore: Sendable {
   var lender: StateLender
   /// Whether the node serves no clients and no snapshots, because it is outvoted or being repaired.
   var isWithdrawn = false
-  /// The earliest time at which a withdrawn leader tries to hand over again.
+  /// The earliest time at which a withdrawn leader tries again to transfer leadership.
   var nextHandover = Ticks.zero
   /// The space on the node's disk; nil if it is unknown.
   var space: VolumeSpace?

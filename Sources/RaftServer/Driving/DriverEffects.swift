@@ -23,19 +23,18 @@ package struct DriverEffects: Sendable {
   }
 
   private(set) var outboxes: [Outbox] = []
-  private(set) var events: [ReplicaEvent] = []
+  private var events: [ReplicaEvent] = []
   private var notices: [CheckNotice] = []
   /// The core's decisions; empty unless tracing is on.
-  private(set) var traces: [TraceEvent] = []
+  private var traces: [TraceEvent] = []
+
+  var hasFrames: Bool { mutating get { outboxes.contains { $0.writer.count > 0 } } }
 
   mutating func trace(_ events: [TraceEvent]) {
     if !events.isEmpty { traces += events }
   }
 
-  package mutating func takeTraces() -> [TraceEvent] {
-    defer { traces = [] }
-    return traces
-  }
+  package mutating func takeTraces() -> [TraceEvent] { exchange(&traces, with: []) }
 
   mutating func report(_ event: ReplicaEvent) { events.append(event) }
 
@@ -43,10 +42,7 @@ package struct DriverEffects: Sendable {
     notices.append(CheckNotice(kind: kind, description: text))
   }
 
-  package mutating func takeNotices() -> [CheckNotice] {
-    defer { notices = [] }
-    return notices
-  }
+  package mutating func takeNotices() -> [CheckNotice] { exchange(&notices, with: []) }
 
   /// Appends a frame to those for `peer`.
   mutating func write(
@@ -62,10 +58,7 @@ package struct DriverEffects: Sendable {
   }
 
   /// Removes and returns all frames to send. Call ``reuse(_:)`` afterwards.
-  package mutating func takeOutboxes() -> [Outbox] {
-    defer { outboxes = [] }
-    return outboxes
-  }
+  package mutating func takeOutboxes() -> [Outbox] { exchange(&outboxes, with: []) }
 
   /// Takes back the sent outboxes, and gives them new buffers.
   ///
@@ -83,8 +76,5 @@ package struct DriverEffects: Sendable {
   /// Drops all frames that haven't been sent.
   mutating func disown() { outboxes = [] }
 
-  package mutating func takeEvents() -> [ReplicaEvent] {
-    defer { events = [] }
-    return events
-  }
+  package mutating func takeEvents() -> [ReplicaEvent] { exchange(&events, with: []) }
 }

@@ -3,7 +3,8 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-/// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers.
+/// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. A concern with its own
+/// state is an object among its properties, which isn't generic and doesn't retain the host.
 ///
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
@@ -228,8 +229,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     guard let running else { return }
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {
-      let tickets = cancelled
-      cancelled = []
+      let tickets = exchange(&cancelled, with: [])
       running.driver.core.cancel(where: tickets.contains)
     }
     var hasMore = false
@@ -346,10 +346,6 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     }
     noticeMachine()
   }
-}
-
-extension DriverEffects {
-  fileprivate var hasFrames: Bool { mutating get { outboxes.contains { $0.writer.count > 0 } } }
 }
 
 // MARK: - Transport events

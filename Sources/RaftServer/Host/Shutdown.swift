@@ -5,8 +5,8 @@ final class Shutdown {
   typealias Handler = @Sendable () -> Void
 
   /// Whether the node was told to stop. It finishes pending work and accepts no new requests.
-  private(set) var isDraining = false
-  private(set) var isStopped = false
+  @exclusivity(unchecked) private(set) var isDraining = false
+  @exclusivity(unchecked) private(set) var isStopped = false
   /// The time at which a stopping node no longer waits for pending work.
   private(set) var deadline = UInt64.max
   /// The timer for the next look at that work.
@@ -21,7 +21,7 @@ final class Shutdown {
   /// Calls the handler once the store is closed, which may be now.
   func whenClosed(_ done: @escaping Handler) { if waiting?.append(done) == nil { done() } }
 
-  /// Begins to drain, or moves the deadline forward. Returns whether it began.
+  /// Begins to drain, or shortens the wait. Returns whether it began.
   func drain(until limit: UInt64) -> Bool {
     deadline = min(deadline, limit)
     guard !hasBegun else { return false }

@@ -39,12 +39,9 @@ struct StateChecks: Sendable {
   var settleMilliseconds: UInt64 { min(30_000, intervalMilliseconds ?? 0) }
 
   /// Continues from the record of an earlier process.
-  mutating func resume(from stored: CheckRecord?, on shelf: any CheckShelf, applied: EntryID) -> [CheckAction]
-  {
+  mutating func resume(from stored: CheckRecord?, on shelf: any CheckShelf) -> [CheckAction] {
     self.shelf = shelf
     guard let stored else { return [] }
-    // The state may have been replaced just before the process ended.
-    if stored.isOutvoted { askForCheck(after: max(applied, stored.ledger.latest?.entry ?? .zero)) }
     let before = exchange(&record, with: stored)
     return verdicts(since: before)
   }
