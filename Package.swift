@@ -110,16 +110,16 @@ let package = Package(
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
     library(
       "Sources/RaftServer",
-      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON DequeModule",
+      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
       embedding: ["page.html", "page.css", "basics.js", "charts.js", "keys.js", "cluster.js"].map {
         "Operations/Page/" + $0
       }),
     library(
       "Sources/RaftKVMachine",
-      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftRDB RaftDigest DequeModule"),
+      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftText RaftRDB RaftDigest DequeModule"),
     library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftRDB RaftCOpenSSL DequeModule"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL DequeModule"
     ),
     program(
       "Sources/raftnode",
@@ -142,22 +142,24 @@ let package = Package(
     .systemLibrary(name: "RaftCZlib", path: "Sources/Support/RaftCZlib", providers: [.apt(["zlib1g-dev"])]),
     library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
-    library("Sources/Support/RaftJSON", "RaftCore"),
-    library("Sources/Support/RaftRDB", "RaftCore"),
-    library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
+    library("Sources/Support/RaftText", "RaftCore"),
+    library("Sources/Support/RaftJSON", "RaftCore RaftText"),
+    library("Sources/Support/RaftRDB", "RaftCore RaftText"),
+    library("Sources/Support/RaftDigest", "RaftCore RaftText RaftCOpenSSL"),
     library(
       "Sources/Support/RaftBackup",
-      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
+      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
 
     // The parts of the executable besides the node.
-    library("Sources/Tools/RaftBench", "RaftCore RaftTransport RaftSystem"),
+    library("Sources/Tools/RaftBench", "RaftCore RaftTransport RaftSystem RaftJSON"),
     library(
       "Sources/Tools/RaftProcess",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftLogging Logging"),
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftLogging Logging"
+    ),
     library(
       "Sources/Tools/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftRDB RaftCZlib RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftCZlib RaftBench RaftProcess ArgumentParser"
     ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer RaftExplorer"),
@@ -189,24 +191,25 @@ let package = Package(
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
-    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer"),
+    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin",
       isLarge: true),
     tests(
       "RaftNodeTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator ArgumentParser Logging"
     ),
+    tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),
     tests("RaftRDBTests", "RaftCore RaftRDB", exclude: ["Files"]),
-    tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest"),
+    tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest RaftText"),
     tests(
       "RaftOperatorTests",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBench RaftProcess RaftOperator ArgumentParser"
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBench RaftProcess RaftOperator ArgumentParser"
     ),
     tests(
       "RaftSimulationTests",

@@ -83,11 +83,12 @@ struct AnswerTests {
   }
 
   @Test("credentials from a service are read from its JSON")
-  func flatJSON() {
-    let fields = FlatJSON(
-      Bytes(#"{ "Code" : "Success", "Token": "a\/b=", "Expiration":"2026-01-31T08:00:00Z"}"#.utf8))
-    #expect(fields["Token"] == "a/b=" && fields["Other"] == nil)
-    #expect(fields["Expiration"].flatMap { CalendarTime(spelled: $0) }?.compact == "20260131T080000Z")
+  func credentials() throws {
+    let text =
+      #"{ "AccessKeyId" : "a", "SecretAccessKey":"s", "Token": "a\/b=", "Expiration":"2026-01-31T08:00:00Z"} done"#
+    let found = try CredentialSource.credentials(Bytes(text.utf8), of: "service")
+    #expect(found.sessionToken == "a/b=")
+    #expect(found.expiry == 1_769_846_400)
   }
 }
 

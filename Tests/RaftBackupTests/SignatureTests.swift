@@ -1,5 +1,6 @@
 import RaftCore
 import RaftDigest
+import RaftText
 import Testing
 
 @testable import RaftBackup

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 import Testing
 
 @testable import RaftBackup
@@ -129,7 +130,8 @@ struct StorageSettingsTests {
     for text in ["2026-01-31T08:00:00+00:00", "2026-01-31T09:30:00.5+01:30", "2026-01-31 03:00:00-0500"] {
       #expect(CalendarTime(spelled: text)?.compact == "20260131T080000Z")
     }
-    #expect(FlatJSON(Bytes(#"{"SessionToken":null,"Version":1}"#.utf8))["SessionToken"] == nil)
+    let answer = #"{"AccessKeyId":"a","SecretAccessKey":"s","Token":"","SessionToken":null,"Version":1}"#
+    #expect(try CredentialSource.credentials(Bytes(answer.utf8), of: "program").sessionToken == nil)
   }
 
   @Test("a server that is set anywhere replaces Amazon's, for both services", arguments: ["s3", "sts"])

@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftText
 import Testing
 
 @testable import RaftKV

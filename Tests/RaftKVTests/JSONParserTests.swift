@@ -128,8 +128,7 @@ struct JSONParserTests {
   func members() throws {
     let document = try parse(Bytes(#"{"a":{"a":0},"b":[1,{"c":2}],"\u0061":"x\u0000"}"#.utf8), inPiecesOf: 1)
     #expect(document.members.count == 3)
-    let range = try #require(document.value(of: Bytes("\"a\"".utf8)))
-    #expect(document.decodedString(at: range) == [UInt8(ascii: "x"), 0])
+    #expect(document["a"]?.bytes == [UInt8(ascii: "x"), 0])
     let distinct = document.distinctMembers.map { member in
       String(decoding: document.text[member.name] + document.text[member.value], as: UTF8.self)
     }
@@ -141,7 +140,7 @@ struct JSONParserTests {
   func decoding() throws {
     func decoded(_ text: String) throws -> Bytes? {
       let document = try parse(Bytes(text.utf8))
-      return document.decodedString(at: 0..<document.text.count)
+      return JSONSlice(document.text, at: 0..<document.text.count).bytes
     }
     #expect(
       try decoded(#""\"\\\/\b\f\n\r\t\u0001\u001f é\u00e9\ud83d\ude00""#)
@@ -215,6 +214,6 @@ struct JSONParserTests {
     writer.write(string)
     let document = try parse(writer.bytes)
     #expect(document.text == writer.bytes)
-    #expect(document.decodedString(at: 0..<writer.bytes.count) == Bytes(string.utf8))
+    #expect(JSONSlice(document.text, at: 0..<writer.bytes.count).bytes == Bytes(string.utf8))
   }
 }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftDigest
 import RaftServer
+import RaftText
 import Testing
 
 @testable import RaftKV

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftServer
 import Testing
 
@@ -353,6 +354,6 @@ struct ClusterReportTests {
       #expect(report.text.contains("! \(trouble.what)\n  \(trouble.advice)"))
     }
     let json = try #require(NodeReply(Array(report.json().utf8)))
-    #expect(json.text(of: "troubles").flatMap(NodeReply.elements)?.count == report.troubles.count)
+    #expect(json["troubles"]?.elements?.count == report.troubles.count)
   }
 }

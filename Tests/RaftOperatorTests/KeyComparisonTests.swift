@@ -1,6 +1,7 @@
 import RaftCore
 import RaftKV
 import RaftServer
+import RaftText
 import Testing
 
 @testable import RaftOperator

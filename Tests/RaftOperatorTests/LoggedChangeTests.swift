@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 import Testing
 
 @testable import RaftOperator
@@ -11,5 +12,5 @@ struct LoggedChangeTests {
       ("注文:5", "注文:5"), ("kunde:Müller 1", #""kunde:Müller 1""#), ("", #""""#),
       ("a\" \u{1B}[2J\n", #""a\x22 \x1b[2J\x0a""#), ("\u{202E}a", #""\xe2\x80\xaea""#),
     ])
-  func names(name: String, word: String) { #expect(LoggedChange.word(Bytes(name.utf8)) == word) }
+  func names(name: String, word: String) { #expect(Bytes(name.utf8).legibleWord == word) }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import RaftCore
+import RaftJSON
 import RaftServer
 import RaftSystem
 import Testing
@@ -125,13 +126,13 @@ struct NodeLinkTests {
     let request = NodeRequest("get", [("key", "k")])
     for addresses in [[good.address], [gone, good.address], [mute.address, waiting.address, good.address]] {
       let reply = try NodeLink.ask(request, anyOf: addresses, seconds: 5)
-      #expect(reply.text(of: "data", "value") == Bytes("1".utf8))
+      #expect(reply["data"]?["value"]?.digits == "1")
     }
     #expect(throws: NodeError.self) {
       try NodeLink.ask(request, anyOf: [mute.address, good.address], seconds: 5, isRepeatable: false)
     }
     let afterAll = try NodeLink.ask(request, anyOf: [gone, good.address], seconds: 5, isRepeatable: false)
-    #expect(afterAll.text(of: "type") != nil)
+    #expect(afterAll["type"] != nil)
   }
 
   @Test("nodes that name each other as the leader do not cause endless redirects")
@@ -185,6 +186,13 @@ struct NodeTextTests {
     let last = try ScanPage(
       try #require(NodeReply(Array(#"{"type":"scan","data":[],"cursor":null}"#.utf8))), of: "a:1")
     #expect(last.entries.isEmpty && last.cursor == nil)
+  }
+
+  @Test("a scan prints letters of all languages as they are, and no character that controls the display")
+  func shownKeys() {
+    #expect(ScanPage.shown("größe 🔑") == "größe 🔑")
+    #expect(ScanPage.shown("é\u{202E}") == #""é\u202e""#)
+    #expect(ScanPage.shown("\u{9B}2J\u{7F}") == #""\u009b2J\u007f""#)
   }
 
   @Test(

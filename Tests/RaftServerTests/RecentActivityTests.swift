@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import Testing
 
 @testable import RaftServer
@@ -50,18 +51,5 @@ struct RecentActivityTests {
     #expect(json["writes"] == .array(Array(repeating: .number("6.0"), count: 360)))
     let free: [JSONValue] = json["nodes"]?.elements?.first?["disk_free"]?.elements ?? []
     #expect(Array(free.suffix(2)) == [.number("5"), .null])
-  }
-
-  @Test("different names have different texts, without control characters")
-  func names() {
-    var random = RandomSource(seed: 1)
-    let alphabet = Bytes("\\x0a\n\"é\u{202E}\u{85}".utf8)
-    let names = Set(
-      (0..<2_000).map { count in
-        (0..<count % 6).map { _ in alphabet[Int(random.next() >> 8) % alphabet.count] }
-      })
-    let texts = Set(names.map(\.quotedName))
-    let hidden = texts.joined().unicodeScalars.filter { "\n\u{202E}\u{85}".unicodeScalars.contains($0) }
-    #expect(texts.count == names.count && hidden.isEmpty)
   }
 }

@@ -77,8 +77,11 @@ struct ModuleTests {
   /// Code whose observable behavior depends only on its inputs: the protocol, the driver around it, state
   /// machines with their commands, users and scripts, and the simulation.
   static let deterministic = SourceTree.sources.filter { file in
-    ["RaftCore", "RaftKVMachine", "RaftScript", "RaftJSON", "RaftDigest", "RaftSimulation", "RaftExplorer"]
-      .contains(file.module)
+    [
+      "RaftCore", "RaftKVMachine", "RaftScript", "RaftJSON", "RaftText", "RaftDigest", "RaftSimulation",
+      "RaftExplorer",
+    ]
+    .contains(file.module)
       || ["Machine", "Driving", "Batches", "Cluster"].contains { file.path.contains("/RaftServer/\($0)/") }
   }
 

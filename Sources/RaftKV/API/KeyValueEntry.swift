@@ -18,8 +18,8 @@ extension KeyValueEntry: Equatable where Value: Equatable {}
 extension StoreAnswer {
   /// Returns the key of an entry or event.
   func key() throws(KeyValueError) -> String {
-    if let key = string("key") { return key }
-    guard let encoded = string("key_base64") else { throw .unreadable }
+    if let key = self["key"]?.string { return key }
+    guard let encoded = self["key_base64"]?.string else { throw .unreadable }
     throw KeyValueError(.wrongType, "a key isn't UTF-8; in base 64, it is \(encoded)")
   }
 
@@ -30,9 +30,9 @@ extension StoreAnswer {
     func wrongType(_ cause: String) -> KeyValueError {
       KeyValueError(.wrongType, "the value can't be read as \(type): \(cause)", key: key)
     }
-    guard let text = text("value") else {
-      if let kind = string("kind") { throw wrongType("it is a \(kind) that JSON can't hold") }
-      if self.text("value_base64") != nil { throw wrongType("it isn't UTF-8") }
+    guard let text = self["value"].map({ Bytes($0.text) }) else {
+      if let kind = self["kind"]?.string { throw wrongType("it is a \(kind) that JSON can't hold") }
+      if self["value_base64"] != nil { throw wrongType("it isn't UTF-8") }
       return nil
     }
     let failure: any Error
@@ -40,7 +40,7 @@ extension StoreAnswer {
       failure = error
     }
     // Whatever a Redis client sets is a string, even if it is a number or the JSON text of an object.
-    guard let content = string("value") else { throw wrongType(Self.cause(of: failure)) }
+    guard let content = self["value"]?.string else { throw wrongType(Self.cause(of: failure)) }
     do {
       return try CodableJSON.decode(type, from: Bytes(content.utf8), isConventional: isConventional)
     } catch {
@@ -54,7 +54,7 @@ extension StoreAnswer {
   {
     let key = try key()
     guard let value = try value(as: type, of: key, isConventional: isConventional) else { return nil }
-    guard let version: UInt64 = integer("version") else { throw .unreadable }
+    guard let version = self["version"]?.integer() else { throw .unreadable }
     return KeyValueEntry(key: key, value: value, version: version, timeToLive: duration("ttl"))
   }
 

@@ -101,13 +101,13 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
 extension KeyValueError {
   /// Reads the `error` of an answer.
   init(refusal: StoreAnswer) {
-    let code = Code(ofProtocol: refusal.string("code") ?? "")
-    self.init(code, refusal.string("message") ?? "the node gave no reason")
+    let code = Code(ofProtocol: refusal["code"]?.string ?? "")
+    self.init(code, refusal["message"]?.string ?? "the node gave no reason")
     // These two report an unknown outcome only because of earlier copies, which the client knows better.
     mayHaveBeenApplied =
-      refusal.string("outcome") != "not_executed" && code != .sessionExpired && code != .dataFull
-    currentVersion = code == .conditionFailed ? refusal.integer("version") : nil
-    operation = refusal.integer("operation")
+      refusal["outcome"]?.string != "not_executed" && code != .sessionExpired && code != .dataFull
+    currentVersion = code == .conditionFailed ? refusal["version"]?.integer() : nil
+    operation = refusal["operation"]?.integer(Int.self)
   }
 
   /// Whether the state machine itself rejected the write. A session gives every copy of a write the same

@@ -33,12 +33,12 @@ public struct KeyValueEventKind: Hashable, Sendable, CustomStringConvertible {
 extension KeyValueEvent where Value: Decodable {
   /// Reads an event of the JSON protocol, whose value is in `content`.
   init(_ line: StoreAnswer, content: StoreAnswer, isConventional: Bool) throws(KeyValueError) {
-    let isCleared = line.isTrue("cleared")
+    let isCleared = line["cleared"]?.bool == true
     let key = isCleared ? "" : try line.key()
     let value = try content.value(as: Value.self, of: key, isConventional: isConventional)
     self.init(
       key: key, value: value,
-      kind: isCleared ? .cleared : line.isTrue("expired") ? .expired : value == nil ? .deleted : .put,
-      version: line.integer("index") ?? 0, hasMore: line.isTrue("more"))
+      kind: isCleared ? .cleared : line["expired"]?.bool == true ? .expired : value == nil ? .deleted : .put,
+      version: line["index"]?.integer() ?? 0, hasMore: line["more"]?.bool == true)
   }
 }

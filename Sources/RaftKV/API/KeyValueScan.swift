@@ -44,8 +44,8 @@ struct ScanPages: Sendable {
     guard !Task.isCancelled else { throw .cancelled }
     while items.isEmpty, !isLastPage {
       let page = try await store.perform(request.with("cursor", cursor), until: store.deadline(timeout))
-      items = page.objects("data").filter { !LockKeys.contain($0.string("key")) }[...]
-      cursor = page.string("cursor")
+      items = page.objects("data").filter { !LockKeys.contain($0["key"]?.string) }[...]
+      cursor = page["cursor"]?.string
       isLastPage = cursor == nil
     }
     return items.popFirst()

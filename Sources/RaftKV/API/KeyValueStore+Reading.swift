@@ -56,8 +56,8 @@ extension KeyValueStore {
     repeat {
       let request = StoreRequest("namespaces", on: .read).with("limit", 1_000).with("cursor", cursor)
       let answer = try await perform(request, until: deadline)
-      names += answer.strings("data")
-      cursor = answer.string("cursor")
+      names += answer["data"]?.elements?.compactMap(\.string) ?? []
+      cursor = answer["cursor"]?.string
     } while cursor != nil
     return names
   }

@@ -36,7 +36,7 @@ extension KeyValueStore {
     _ key: String, by amount: Int64 = 1, if condition: KeyValueCondition? = nil, timeout: Duration? = nil
   ) async throws(KeyValueError) -> Int64 {
     let answer = try await commit([.increment(key, by: amount, if: condition)], until: deadline(timeout))
-    guard let sum: Int64 = answer.results.last?.integer("value") else { throw Self.unreadableOutcome }
+    guard let sum = answer.results.last?["value"]?.integer(Int64.self) else { throw Self.unreadableOutcome }
     return sum
   }
 
@@ -73,7 +73,7 @@ extension KeyValueStore {
     var pauseMax = 1
     while true {
       let found = try await lookUp(key, until: deadline)
-      let unchanged = KeyValueCondition.version(found.integer("version") ?? 0)
+      let unchanged = KeyValueCondition.version(found["version"]?.integer() ?? 0)
       let remaining =
         timeToLive ?? found.duration("ttl").map { min(max($0, .milliseconds(1)), Deadline.longest) }
       let new = try change(try found.value(as: type, of: key, isConventional: usesConventionalJSON))
@@ -124,7 +124,7 @@ extension KeyValueStore {
       if fences.indices.contains(position) { throw fences[position].loss("it has expired or was released") }
       throw error.about(writes.dropFirst(max(0, position - fences.count)).first?.key)
     }
-    guard let version: UInt64 = answer.integer("version") else { throw Self.unreadableOutcome }
+    guard let version = answer["version"]?.integer() else { throw Self.unreadableOutcome }
     return (version, answer.objects("results"))
   }
 }

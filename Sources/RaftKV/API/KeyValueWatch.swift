@@ -53,7 +53,7 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
     private var changes: ChangeReader
     private var owesCurrentValues: Bool
     private var pages: ScanPages
-    private var lastValue: Bytes?
+    private var lastValue: ArraySlice<UInt8>?
     /// The change whose collection is being read. If the read fails, the next call tries again.
     private var unread: StoreAnswer?
     /// The latest such read, which serves all changes up to its version.
@@ -74,19 +74,19 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
       while owesCurrentValues {
         // The watch begins first. It reports every value from that version on, so the read omits those.
         let from = try await changes.begin()
-        guard let item = try await nextCurrent(), let version: UInt64 = item.integer("version"),
+        guard let item = try await nextCurrent(), let version = item["version"]?.integer(),
           version < from
         else { continue }
         guard let entry = try item.entry(as: Value.self, isConventional: watch.store.usesConventionalJSON)
         else { continue }
-        if watch.omitsRepeats { lastValue = item.text("value") }
+        if watch.omitsRepeats { lastValue = item["value"]?.text }
         return KeyValueEvent(
           key: entry.key, value: entry.value, kind: .put, version: entry.version, hasMore: true)
       }
       while true {
         let line = if let line = unread.take() { line } else { try await changes.next() }
-        if watch.isPrefix, LockKeys.contain(line.string("key")) { continue }
-        if watch.omitsRepeats, exchange(&lastValue, with: line.text("value")) == line.text("value") {
+        if watch.isPrefix, LockKeys.contain(line["key"]?.string) { continue }
+        if watch.omitsRepeats, exchange(&lastValue, with: line["value"]?.text) == line["value"]?.text {
           continue
         }
         guard let content = try await content(of: line) else { continue }
@@ -96,9 +96,9 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
 
     /// Returns the object with the value for a change; nil for a collection that is gone.
     private mutating func content(of line: StoreAnswer) async throws(KeyValueError) -> StoreAnswer? {
-      guard line.text("kind") != nil, let index: UInt64 = line.integer("index") else { return line }
-      if let collection, collection.text("key") == line.text("key"),
-        let version: UInt64 = collection.integer("version"), version >= index
+      guard line["kind"] != nil, let index = line["index"]?.integer() else { return line }
+      if let collection, collection["key"]?.text == line["key"]?.text,
+        let version = collection["version"]?.integer(), version >= index
       {
         return collection
       }
@@ -106,7 +106,7 @@ public struct KeyValueWatch<Value: Decodable & Sendable>: AsyncSequence, Sendabl
       unread = line
       let found = try await watch.store.lookUp(key, until: .never)
       (unread, collection) = (nil, found)
-      return ["value", "value_base64", "kind"].contains { found.text($0) != nil } ? found : nil
+      return (found["value"] ?? found["value_base64"] ?? found["kind"]) == nil ? nil : found
     }
 
     private mutating func nextCurrent() async throws(KeyValueError) -> StoreAnswer? {

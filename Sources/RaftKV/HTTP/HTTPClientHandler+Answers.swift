@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 import RaftTransport
 
 extension HTTPClientHandler {

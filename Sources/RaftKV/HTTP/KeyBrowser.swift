@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 
 /// Answers one request of the status page for keys or a value. It runs ordinary commands in queries, as the viewer's
 /// user. So it can't write, and the machine checks the current rights.

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 import RaftTransport
 
 /// The parts of the status page that only a key-value node has. Each needs the right to the command that tells the same.

@@ -23,11 +23,9 @@ enum FieldWarning {
     for member in document.members {
       if let text = text(for: document.text[member.name].dropFirst().dropLast()) { return text }
     }
-    guard kind == .batch, let list = document.value(of: JSONRequest.Field.ops) else { return nil }
-    for operation in document.elements(at: list) {
-      // The members of an object are separated like elements, and each begins with its name.
-      for member in document.elements(at: operation) {
-        let name = document.text[member].dropFirst().prefix { $0 != UInt8(ascii: "\"") }
+    guard kind == .batch else { return nil }
+    for operation in document["ops"]?.elements ?? [] {
+      for name in operation.names ?? [] {
         if let text = text(for: name) { return text }
       }
     }
@@ -54,18 +52,5 @@ enum FieldWarning {
   private static func isSlip(_ typed: Bytes, of field: Bytes) -> Bool {
     typed == field
       || (field.count >= 8 && typed.first == field.first && typed.difference(from: field).count <= 2)
-  }
-}
-
-extension JSONWriter {
-  /// Writes an answer, with the warning about its request as the last field.
-  mutating func write(_ answer: ClientAnswer, for template: ReplyTemplate, warning: String?) {
-    guard let warning else { return write(answer, for: template) }
-    var plain = JSONWriter()
-    plain.write(answer, for: template)
-    write(raw: plain.bytes.dropLast())
-    write(raw: #","warning":"#)
-    write(warning)
-    write(raw: "}")
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 // The answers to the requests that ``FieldReader`` reads in JSONRequest+Features.swift.
 
@@ -10,40 +11,28 @@ extension JSONWriter {
     switch outcome {
     case .made(let version, let results):
       if template.kind == .batch { return writeBatch(version, results) }
-      write(raw: #"{"type":"#)
-      write(raw: template.typeText)
-      writeEnd(of: results.first ?? .deleted)
-      if template.wantsVersion {
-        write(raw: #","version":"#)
-        write(version)
+      writeDone(type: template.kind.rawValue) {
+        if case .number(let number)? = results.first { $0.field("value", json: NumberText.text(number)) }
+        if template.wantsVersion { $0.field("version", version) }
       }
-      write(raw: "}")
     case .refused(let refusal): write(refusal, for: template)
     case .done, .replies, .changed: writeDone(template.kind)
     }
   }
 
   private mutating func writeBatch(_ version: UInt64, _ results: [KeyChangeResult]) {
-    write(raw: #"{"type":"batch","data":true,"version":"#)
-    write(version)
-    write(raw: #","results":"#)
-    writeList(results) { writer, result in
-      switch result {
-      case .put: writer.write(raw: #"{"type":"put""#)
-      case .deleted: writer.write(raw: #"{"type":"delete""#)
-      case .number: writer.write(raw: #"{"type":"incr""#)
+    writeDone(type: "batch") {
+      $0.field("version", version)
+      $0.name("results")
+      $0.array(results) { writer, result in
+        switch result {
+        case .put: writer.writeDone(.put)
+        case .deleted: writer.writeDone(.delete)
+        case .number(let number):
+          writer.writeDone(type: "incr") { $0.field("value", json: NumberText.text(number)) }
+        }
       }
-      writer.writeEnd(of: result)
-      writer.write(raw: "}")
     }
-    write(raw: "}")
-  }
-
-  private mutating func writeEnd(of result: KeyChangeResult) {
-    write(raw: #","data":true"#)
-    guard case .number(let number) = result else { return }
-    write(raw: #","value":"#)
-    write(raw: NumberText.text(number))
   }
 
   private mutating func write(_ refusal: KeyChangeRefusal, for template: ReplyTemplate) {
@@ -76,12 +65,8 @@ extension JSONWriter {
     writeError(
       type: template.typeText, code: code, message: message, mayBeExecuted: false
     ) { writer in
-      if template.kind == .batch {
-        writer.write(raw: #","operation":"#)
-        writer.write(UInt64(refusal.position))
-      }
-      writer.write(raw: #","version":"#)
-      writer.write(refusal.version)
+      if template.kind == .batch { writer.field("operation", UInt64(refusal.position)) }
+      writer.field("version", refusal.version)
     }
   }
 
@@ -128,21 +113,22 @@ extension JSONWriter {
   ) {
     let hasVersion = finding != nil && template.wantsVersion
     let hasTTL = finding != nil && template.wantsTTL
-    let added = ["value"] + (hasVersion ? ["version"] : []) + (hasTTL ? ["ttl"] : [])
-    write(raw: #"{"type":"get","data":"#)
-    writeFields(of: template.document, replacing: age == nil ? added : added + ["age"])
-    write(raw: #","value":"#)
-    if let value { write(raw: value) } else { write(raw: "null") }
-    if hasVersion {
-      write(raw: #","version":"#)
-      write(finding?.value?.version ?? 0)
+    var added: [StaticString] = ["value"]
+    if hasVersion { added.append("version") }
+    if hasTTL { added.append("ttl") }
+    if age != nil { added.append("age") }
+    object(type: "get") {
+      $0.object("data") {
+        $0.writeFields(of: template.document, replacing: added)
+        $0.field("value", json: value)
+        if hasVersion { $0.field("version", finding?.value?.version ?? 0) }
+        if hasTTL {
+          $0.name("ttl")
+          $0.write(seconds: finding.flatMap { found in found.value?.expiry.map { $0 - min($0, found.time) } })
+        }
+        if let age { $0.field("age", age?.json ?? .null) }
+      }
     }
-    if hasTTL {
-      write(raw: #","ttl":"#)
-      write(seconds: finding.flatMap { found in found.value?.expiry.map { $0 - min($0, found.time) } })
-    }
-    write(age)
-    write(raw: "}}")
   }
 
   private mutating func write(seconds milliseconds: UInt64?) {
@@ -155,87 +141,47 @@ extension JSONWriter {
     write(raw: digits)
   }
 
-  private mutating func write(_ age: UInt64??) {
-    guard let age else { return }
-    write(raw: #","age":"#)
-    if let age { write(age) } else { write(raw: "null") }
-  }
-
   private mutating func write(_ page: KeyPage, _ age: UInt64??, for template: ReplyTemplate) {
-    write(raw: #"{"type":"scan","data":"#)
-    writeList(page.items) { writer, item in
-      writer.write(raw: "{")
-      writer.write(text: item.key, named: "key")
-      if template.wantsValues { writer.write(member: item.value) }
-      if template.wantsVersion {
-        writer.write(raw: #","version":"#)
-        writer.write(item.value.version)
+    object(type: "scan") {
+      $0.name("data")
+      $0.array(page.items) { writer, item in
+        writer.object {
+          $0.write(key: item.key)
+          if template.wantsValues { $0.write(member: item.value) }
+          if template.wantsVersion { $0.field("version", item.value.version) }
+        }
       }
-      writer.write(raw: "}")
+      $0.field("cursor", plain: page.next?.hexadecimal)
+      $0.field("index", page.index)
+      if let age { $0.field("age", age?.json ?? .null) }
     }
-    writeCursor(page.next)
-    write(raw: #","index":"#)
-    write(page.index)
-    write(age)
-    write(raw: "}")
   }
 
   private mutating func write(_ page: NamespacePage, _ age: UInt64??) {
-    write(raw: #"{"type":"namespaces","data":"#)
-    writeList(page.names) { writer, name in
-      guard let text = String(validating: name, as: UTF8.self) else {
-        writer.write(raw: #"{"base64":""#)
-        writer.write(raw: name.base64)
-        return writer.write(raw: "\"}")
-      }
-      writer.write(text)
+    object(type: "namespaces") {
+      $0.name("data")
+      $0.array(page.names) { $0.write(JSONValue(name: $1)) }
+      $0.field("cursor", plain: page.next?.hexadecimal)
+      if let age { $0.field("age", age?.json ?? .null) }
     }
-    writeCursor(page.next)
-    write(age)
-    write(raw: "}")
   }
 
-  private mutating func writeCursor(_ next: Bytes?) {
-    write(raw: #","cursor":"#)
-    guard let next else { return write(raw: "null") }
-    write(raw: "\"")
-    write(raw: next.hexadecimal)
-    write(raw: "\"")
-  }
-
-  /// Writes a text field. If the text isn't valid UTF-8, writes its bytes in base64 under another name.
-  mutating func write(text: Bytes, named name: StaticString) {
-    write(raw: "\"")
-    write(raw: name)
-    if let string = String(validating: text, as: UTF8.self) {
-      write(raw: "\":")
-      write(string)
-    } else {
-      write(raw: "_base64\":\"")
-      write(raw: text.base64)
-      write(raw: "\"")
+  /// Writes the field with a key. If the key isn't valid UTF-8, writes its bytes in base64 under another name.
+  mutating func write(key: Bytes) {
+    guard let text = String(validating: key, as: UTF8.self) else {
+      return field("key_base64", plain: key.base64)
     }
+    field("key", text)
   }
 
   /// Writes a value as a further field of an object.
   mutating func write(member value: StoredValue) {
     if let json = value.json {
-      write(raw: #","value":"#)
-      write(raw: json)
+      field("value", json: json)
     } else if value.kind == .string {
-      write(raw: #","value_base64":""#)
-      write(raw: value.payload.base64)
-      write(raw: "\"")
+      field("value_base64", plain: value.payload.base64)
     } else {
-      write(raw: #","kind":""#)
-      write(raw: value.kind.jsonName.utf8)
-      write(raw: "\"")
+      field("kind", value.kind.jsonName)
     }
-  }
-
-  mutating func writeLease(_ isOn: Bool) {
-    write(raw: #"{"type":"lease","data":true,"on":"#)
-    write(isOn)
-    write(raw: "}")
   }
 }

@@ -89,10 +89,9 @@ struct ReplyTemplate: Hashable, Sendable {
       case .get, .ping: document
       default: nil
       }
-    wantsVersion = document.isTrue(JSONRequest.Field.version)
-    wantsTTL = document.isTrue(JSONRequest.Field.ttl)
-    wantsValues =
-      document.value(of: JSONRequest.Field.values) == nil || document.isTrue(JSONRequest.Field.values)
+    wantsVersion = document["version"]?.bool == true
+    wantsTTL = document["ttl"]?.bool == true
+    wantsValues = document["values"].map { $0.bool == true } ?? true
   }
 }
 
@@ -115,22 +114,20 @@ extension JSONWriter {
     case (.backup, .backup(let result)): write(result)
     case (_, .verify(let result)): write(result, type: template.kind.rawValue)
     case (.unwatch, .unwatched): writeDone(template.kind)
-    case (.lease, .leases(let isOn)): writeLease(isOn)
+    case (.lease, .leases(let isOn)): writeDone(type: "lease") { $0.field("on", isOn) }
     case (.session, .session(let result)):
       switch result {
       case .success(nil): writeDone(template.kind)
-      case .success(let id?):
-        write(raw: #"{"type":"session","data":true,"session":"#)
-        write(id)
-        write(raw: "}")
+      case .success(let id?): writeDone(type: "session") { $0.field("session", id) }
       case .failure(let error): write(error, for: template)
       }
     case (.snapshot, .snapshot(let result)): write(result)
     case (.ping, .status(let status)):
-      writeFields(of: template.document, replacing: ["is_alive", "addr"])
-      write(raw: #","is_alive":true,"addr":"#)
-      write(status.address)
-      write(raw: "}")
+      object {
+        $0.writeFields(of: template.document, replacing: ["is_alive", "addr"])
+        $0.field("is_alive", true)
+        $0.field("addr", status.address)
+      }
     case (.peers, .status(let status)):
       writePeers(status)
     case (.addPeer, .status(let status)):
@@ -153,19 +150,12 @@ extension JSONWriter {
     write(error, type: template.kind.rawValue)
   }
 
-  /// Writes an object with the fields of a request, but without the closing brace. It omits passwords, and
-  /// fields that the answer itself adds. If a field is repeated, the last one counts.
-  mutating func writeFields(of document: JSONDocument?, replacing names: [String]) {
+  /// Writes the fields of a request. It omits passwords, and fields that the answer itself adds. If a field is
+  /// repeated, the last one counts.
+  mutating func writeFields(of document: JSONDocument?, replacing names: [StaticString]) {
     guard let document else { return }
-    let replaced = names.map { Bytes("\"\($0)\"".utf8) } + [JSONRequest.Field.auth]
-    var separator: StaticString = "{"
-    for member in document.distinctMembers
-    where !replaced.contains(where: { document.text[member.name].elementsEqual($0) }) {
-      write(raw: separator)
-      write(raw: document.text[member.name])
-      write(raw: ":")
-      write(raw: document.text[member.value])
-      separator = ","
+    for member in document.distinctMembers where !document.text.has("auth", at: member.name) {
+      if !names.contains(where: { document.text.has($0, at: member.name) }) { field(member, of: document) }
     }
   }
 
@@ -173,27 +163,24 @@ extension JSONWriter {
 
   private mutating func writePeers(_ status: NodeStatus) {
     let others = status.members.filter { $0.address != status.leaderAddress }
-    write(raw: #"{"type":"peers","peers":"#)
-    writeList(others) { $0.write($1.address) }
-    // These lists follow the first one, in the same order, so that clients that read only a thousand bytes
-    // still find the addresses there.
-    write(raw: #","roles":"#)
-    writeList(others) { $0.write($1.isVoter ? "voter" : "learner") }
-    write(raw: #","reachable":"#)
-    writeList(others) { $0.write($1.isReachable) }
-    write(raw: "}")
+    object(type: "peers") {
+      $0.field("peers", others.map(\.address).json)
+      // These lists follow the first one, in the same order, so that clients that read only a thousand bytes
+      // still find the addresses there.
+      $0.field("roles", others.map { $0.isVoter ? "voter" : "learner" }.json)
+      $0.field("reachable", others.map(\.isReachable).json)
+    }
   }
 
   /// Changes nothing, because nodes join by themselves. The answer explains that in its last field.
   private mutating func writeKnownPeers(_ status: NodeStatus) {
-    write(raw: #"{"type":"add_peer","payload":"#)
-    writeList(status.members.filter { $0.address != status.address }) { $0.write($1.address) }
-    write(
-      raw:
-        #","added":false,"message":"a node joins by itself: start it with --peers naming any member; nothing was changed"}"#
-    )
+    object(type: "add_peer") {
+      $0.field("payload", status.members.map(\.address).filter { $0 != status.address }.json)
+      $0.field("added", false)
+      $0.field(
+        "message", "a node joins by itself: start it with --peers naming any member; nothing was changed")
+    }
   }
-
 }
 
 extension ClientAnswer {

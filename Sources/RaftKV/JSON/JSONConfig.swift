@@ -2,14 +2,10 @@ import RaftCore
 
 // A JSON client's request about the settings of the cluster.
 
-extension JSONRequest.Field {
-  fileprivate static let name = Bytes(#""name""#.utf8)
-}
-
 extension FieldReader {
   /// Returns the operation that reads all settings, or changes the one that the request names.
   func configOperation() throws(RequestRefusal) -> ClientOperation {
-    let (name, value) = (word(JSONRequest.Field.name), word(JSONRequest.Field.value))
+    let (name, value) = (word("name"), word("value"))
     guard name != nil || value != nil else { return .read(.figures) }
     guard let setting = name.flatMap({ ClusterSetting(named: $0.keyword.lowercased()) }) else {
       let names = ClusterSetting.allCases.map(\.name).joined(separator: ", ")
@@ -24,25 +20,16 @@ extension FieldReader {
   }
 
   /// Returns the text of a string, or any other value as it's written.
-  private func word(_ field: Bytes) -> Bytes? {
-    document.value(of: field).map { range in
-      (document.kind(of: range) == .string ? document.decodedString(at: range) : nil)
-        ?? Bytes(document.text[range])
-    }
+  private func word(_ name: StaticString) -> Bytes? {
+    document[name].map { $0.bytes ?? Bytes($0.text) }
   }
 }
 
 extension JSONWriter {
   /// Writes the answer with all settings.
   mutating func write(_ settings: ClusterSettings) {
-    write(raw: #"{"type":"config","data":"#)
-    for (position, setting) in ClusterSetting.allCases.enumerated() {
-      write(raw: position == 0 ? "{" : ",")
-      write(setting.name)
-      write(raw: ":")
-      write(setting.text(of: settings[setting]))
-    }
-    write(raw: "}}")
+    let members = ClusterSetting.allCases.map { JSONValue.Member($0.name, $0.text(of: settings[$0]).json) }
+    object(type: "config") { $0.field("data", JSONValue.object(members)) }
   }
 
   /// Writes the answer to a change of a setting.

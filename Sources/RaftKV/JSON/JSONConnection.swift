@@ -229,7 +229,7 @@ package struct JSONConnection: Sendable {
     isInRequest = false
     deadline = nil
     let document = parser.takeDocument()
-    lastStaysOpen = JSONRequest.keepsOpen(document)
+    lastStaysOpen = document["keep"]?.bool == true
     if lastStaysOpen { isPersistent = true }
     guard document.text.count < unreadBytesMin else {
       waitingBytes += document.text.count
@@ -420,7 +420,8 @@ package struct JSONConnection: Sendable {
         if let refusal = watches.note(answer, mayBegin: input == .open) {
           writer.write(refusal)
         } else {
-          writer.write(answer, for: template, warning: template.warning)
+          writer.write(answer, for: template)
+          if let warning = template.warning { writer.extendObject { $0.field("warning", warning) } }
         }
       case .refused(let refusal): writer.write(refusal)
       }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 
 // The parts of operators' requests that depend on users or keys.
 
@@ -57,15 +58,11 @@ extension JSONHandler {
 }
 
 extension RecordOwner {
-  /// The owner in the form of a reply. A name that isn't text is in base64, as in scans.
+  /// The owner in the form of a reply.
   package var json: JSONValue {
-    func text(_ bytes: Bytes) -> JSONValue {
-      String(validating: bytes, as: UTF8.self)?.json
-        ?? JSONValue(["base64": String(decoding: bytes.base64, as: UTF8.self)])
-    }
-    return .object([
-      .init("table", table.json), .init("namespace", namespace.map(text).json),
-      .init("key", name.map(text).json), .init("next", end.hexadecimalText.json),
+    JSONValue(inOrder: [
+      "table": table, "namespace": JSONValue(name: namespace), "key": JSONValue(name: name),
+      "next": end.hexadecimalText,
     ])
   }
 }

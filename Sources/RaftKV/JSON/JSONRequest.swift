@@ -91,20 +91,6 @@ struct JSONRequest: Hashable, Sendable {
   /// The approximate memory use.
   let bytes: Int
 
-  /// The names of fields, as canonical text.
-  enum Field {
-    static let type = Bytes(#""type""#.utf8)
-    static let key = Bytes(#""key""#.utf8)
-    static let value = Bytes(#""value""#.utf8)
-    static let namespace = Bytes(#""namespace""#.utf8)
-    static let keep = Bytes(#""keep""#.utf8)
-    static let action = Bytes(#""action""#.utf8)
-    static let session = Bytes(#""session""#.utf8)
-    static let seq = Bytes(#""seq""#.utf8)
-    static let acked = Bytes(#""acked""#.utf8)
-    static let close = Bytes(#""close""#.utf8)
-  }
-
   static let defaultNamespace = Bytes("default".utf8)
 
   private static let kinds = Kind.allCases.map { (name: Bytes("\"\($0.rawValue)\"".utf8), kind: $0) }
@@ -117,14 +103,15 @@ struct JSONRequest: Hashable, Sendable {
     guard document.kind == .object else {
       throw fields.refusal(.notAnObject, "a request is a JSON object")
     }
-    guard let range = document.value(of: Field.type) else {
+    guard let field = document["type"] else {
       throw fields.refusal(.badType, "the request has no 'type'")
     }
-    guard document.kind(of: range) == .string else {
+    guard field.kind == .string else {
       throw fields.refusal(.badType, "the 'type' of a request is a string")
     }
-    if range.count <= Self.echoedTypeBytesMax { fields.type = Bytes(document.text[range]) }
-    guard let kind = Self.kinds.first(where: { document.text[range].elementsEqual($0.name) })?.kind else {
+    let type = field.text
+    if type.count <= Self.echoedTypeBytesMax { fields.type = Bytes(type) }
+    guard let kind = Self.kinds.first(where: { type.elementsEqual($0.name) })?.kind else {
       throw fields.refusal(
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
@@ -142,12 +129,6 @@ struct JSONRequest: Hashable, Sendable {
     do throws(RequestRefusal) { return .success(try Self(document, options: options)) } catch {
       return .failure(error)
     }
-  }
-
-  /// Whether the request explicitly keeps the connection open.
-  static func keepsOpen(_ document: JSONDocument) -> Bool {
-    guard let range = document.value(of: Field.keep) else { return false }
-    return document.text[range].elementsEqual("true".utf8)
   }
 }
 
@@ -195,7 +176,7 @@ struct FieldReader: RequestFields {
     case .transfer:
       return .administer(try transfer())
     case .session:
-      return .session(closing: try number(of: JSONRequest.Field.close))
+      return .session(closing: try number(of: "close"))
     case .snapshot:
       return .snapshot(try SnapshotRequest(document, type: type))
     case .addPeer:
@@ -214,14 +195,12 @@ struct FieldReader: RequestFields {
 
   /// Returns the write as part of a session if the request names one.
   func stamped(_ operation: ClientOperation) throws(RequestRefusal) -> ClientOperation {
-    guard case .write(let command) = operation, let session = try number(of: JSONRequest.Field.session) else {
-      return operation
-    }
-    guard let sequence = try number(of: JSONRequest.Field.seq), sequence > 0, session > 0 else {
+    guard case .write(let command) = operation, let session = try number(of: "session") else { return operation }
+    guard let sequence = try number(of: "seq"), sequence > 0, session > 0 else {
       throw refusal(
         .badSession, "a write of a session has a 'seq', which is 1 for the first one and then grows")
     }
-    let acked = try number(of: JSONRequest.Field.acked) ?? 0
+    let acked = try number(of: "acked") ?? 0
     guard acked < sequence else {
       throw refusal(
         .badSession, "'acked' is \(acked), and must be less than the 'seq' of the write itself, \(sequence)")
@@ -237,21 +216,19 @@ struct FieldReader: RequestFields {
   }
 
   /// Reads an integer field from 0 to 2⁵³ - 1, the range that all languages read exactly.
-  private func number(of name: Bytes) throws(RequestRefusal) -> UInt64? {
-    guard let range = document.value(of: name) else { return nil }
-    guard let value = UInt64(String(decoding: document.text[range], as: UTF8.self)), value < 1 << 53 else {
-      throw refusal(
-        .badSession,
-        "\(String(decoding: name, as: UTF8.self)) is a whole number from 0 to 9007199254740991")
+  private func number(of name: StaticString) throws(RequestRefusal) -> UInt64? {
+    guard let field = document[name] else { return nil }
+    guard let value = field.integer(), value < 1 << 53 else {
+      throw refusal(.badSession, "\"\(name)\" is a whole number from 0 to 9007199254740991")
     }
     return value
   }
 
   func key() throws(RequestRefusal) -> Bytes {
-    guard let range = document.value(of: JSONRequest.Field.key) else {
+    guard let field = document["key"] else {
       throw refusal(.missingKey, "the request has no 'key'")
     }
-    guard document.kind(of: range) == .string, let key = document.decodedString(at: range) else {
+    guard let key = field.bytes else {
       throw refusal(.badKey, "a key is a string of valid Unicode")
     }
     guard key.count <= options.keyBytesMax else {
@@ -261,10 +238,8 @@ struct FieldReader: RequestFields {
   }
 
   func namespace() throws(RequestRefusal) -> Bytes {
-    guard let range = document.value(of: JSONRequest.Field.namespace) else {
-      return defaultNamespace
-    }
-    guard document.kind(of: range) == .string, let namespace = document.decodedString(at: range) else {
+    guard let field = document["namespace"] else { return defaultNamespace }
+    guard let namespace = field.bytes else {
       throw refusal(.badNamespace, "a namespace is a string of valid Unicode")
     }
     guard namespace.count <= options.namespaceBytesMax else {
@@ -276,14 +251,15 @@ struct FieldReader: RequestFields {
   }
 
   func value() throws(RequestRefusal) -> Bytes {
-    guard let range = document.value(of: JSONRequest.Field.value) else {
+    guard let field = document["value"] else {
       throw refusal(.missingValue, "the put has no 'value'")
     }
-    guard range.count <= options.valueBytesMax else {
+    guard field.text.count <= options.valueBytesMax else {
       throw refusal(
-        .valueTooLarge, "the value has \(range.count) bytes of JSON; the limit is \(options.valueBytesMax)")
+        .valueTooLarge,
+        "the value has \(field.text.count) bytes of JSON; the limit is \(options.valueBytesMax)")
     }
-    return Bytes(document.text[range])
+    return Bytes(field.text)
   }
 }
 

@@ -19,20 +19,20 @@ extension FieldReader {
   func watch() throws(RequestRefusal) -> WatchRequest {
     let id = try watchID()
     var from: UInt64?
-    if document.value(of: JSONRequest.Field.from) != nil {
-      guard let index: UInt64 = document.wholeNumber(JSONRequest.Field.from), index < 1 << 53 else {
+    if let field = document["from"] {
+      guard let index = field.integer(UInt64.self), index < 1 << 53 else {
         throw refusal(.badWatch, "'from' is a revision, as events tell it")
       }
       from = index
     }
-    let hasKey = document.value(of: JSONRequest.Field.key) != nil
-    let hasProgress = document.isTrue(JSONRequest.Field.progress)
-    guard let range = document.value(of: JSONRequest.Field.prefix) else {
+    let hasKey = document["key"] != nil
+    let hasProgress = document["progress"]?.bool == true
+    guard let field = document["prefix"] else {
       return WatchRequest(
         id: id, filter: KeyFilter(namespace: try namespace(), key: try key(), isPrefix: false), from: from,
         hasProgress: hasProgress)
     }
-    guard !hasKey, document.kind(of: range) == .string, let prefix = document.decodedString(at: range),
+    guard !hasKey, let prefix = field.bytes,
       prefix.count <= options.keyBytesMax
     else {
       throw refusal(
@@ -45,12 +45,12 @@ extension FieldReader {
   }
 
   func watchID() throws(RequestRefusal) -> Bytes? {
-    guard let range = document.value(of: JSONRequest.Field.id) else { return nil }
-    guard [.string, .number].contains(document.kind(of: range)), range.count <= Self.idBytesMax else {
+    guard let field = document["id"] else { return nil }
+    guard [.string, .number].contains(field.kind), field.text.count <= Self.idBytesMax else {
       throw refusal(
         .badWatch, "an 'id' is a string or a number of at most \(Self.idBytesMax) bytes of JSON")
     }
-    return Bytes(document.text[range])
+    return Bytes(field.text)
   }
 }
 
@@ -239,50 +239,46 @@ struct WatchTable: Sendable {
 
 extension JSONWriter {
   private mutating func write(id: Bytes?) {
-    guard let id else { return }
-    write(raw: #","id":"#)
-    write(raw: id)
+    if let id { field("id", json: id) }
   }
 
   /// Writes the confirmation that a watch has started.
   mutating func write(_ request: WatchRequest, from index: UInt64) {
-    write(raw: #"{"type":"watch","data":true"#)
-    write(id: request.id)
-    write(raw: #","from":"#)
-    write(index)
-    write(raw: "}")
+    writeDone(type: "watch") {
+      $0.write(id: request.id)
+      $0.field("from", index)
+    }
   }
 
   /// Writes a line for a change.
   fileprivate mutating func write(_ item: ChangePage.Item, id: Bytes?) {
-    write(raw: #"{"type":"event""#)
-    write(id: id)
-    write(raw: #","index":"#)
-    write(item.event.index)
-    write(raw: ",")
-    switch item.event.content {
-    case .put(let record):
-      write(text: item.event.key, named: "key")
-      if let value = StoredValue(encoded: record) { write(member: value) }
-    case .deleted:
-      write(text: item.event.key, named: "key")
-      write(raw: #","deleted":true"#)
-    case .expired:
-      write(text: item.event.key, named: "key")
-      write(raw: #","expired":true"#)
-    case .cleared, .published, .groupChanged: write(raw: #""cleared":true"#)
+    object(type: "event") {
+      $0.write(id: id)
+      $0.field("index", item.event.index)
+      switch item.event.content {
+      case .put(let record):
+        $0.write(key: item.event.key)
+        if let value = StoredValue(encoded: record) { $0.write(member: value) }
+      case .deleted:
+        $0.write(key: item.event.key)
+        $0.field("deleted", true)
+      case .expired:
+        $0.write(key: item.event.key)
+        $0.field("expired", true)
+      case .cleared, .published, .groupChanged: $0.field("cleared", true)
+      }
+      if item.hasMore { $0.field("more", true) }
     }
-    if item.hasMore { write(raw: #","more":true"#) }
-    write(raw: "}\n")
+    write(raw: "\n")
   }
 
   /// Writes a line that reports that all changes up to an index were sent.
   fileprivate mutating func writeProgress(_ index: UInt64, id: Bytes?) {
-    write(raw: #"{"type":"progress""#)
-    write(id: id)
-    write(raw: #","index":"#)
-    write(index)
-    write(raw: "}\n")
+    object(type: "progress") {
+      $0.write(id: id)
+      $0.field("index", index)
+    }
+    write(raw: "\n")
   }
 
   /// Writes a line with the reason why a watch has ended.
@@ -293,10 +289,8 @@ extension JSONWriter {
       mayBeExecuted: false
     ) { writer in
       writer.write(id: id)
-      writer.write(raw: #","from":"#)
-      writer.write(index)
-      writer.write(raw: #","oldest":"#)
-      writer.write(oldest)
+      writer.field("from", index)
+      writer.field("oldest", oldest)
     }
     write(raw: "\n")
   }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// ACL, which describes and changes users.
 enum ACLCommand {

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 import RaftTransport
 
 /// The cluster as Sentinel and Cluster clients see it. Every node accepts every command, so the master is only
@@ -47,8 +48,7 @@ struct Topology: Sendable {
 
   /// Clients abbreviate ids, so the digits that differ come first.
   private static func name(of number: UInt64) -> String {
-    let digits = String(number, radix: 16)
-    return String(repeating: "0", count: 16 - digits.count) + digits + String(repeating: "0", count: 24)
+    String(number, digits: 16, radix: 16) + String(repeating: "0", count: 24)
   }
 }
 

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 extension User {
   private var flagWords: [String] {

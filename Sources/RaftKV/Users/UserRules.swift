@@ -1,5 +1,6 @@
 import RaftCore
 import RaftDigest
+import RaftText
 
 /// The reason why a rule is invalid, in the words of Redis.
 struct RuleError: Error, Hashable {

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftStore
+import RaftText
 
 // MARK: - Counting
 

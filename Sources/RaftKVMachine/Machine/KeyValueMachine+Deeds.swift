@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 
 extension KeyValueMachine {
   /// The number of notable changes that the machine keeps for its replica.

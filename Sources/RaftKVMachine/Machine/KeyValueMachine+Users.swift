@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 
 // Rights are checked when data is accessed, that is, when a command is applied or a query is answered. So a
 // change to a user is effective on all nodes as soon as it's acknowledged.

@@ -1,7 +1,9 @@
 import RaftCore
 import RaftDigest
+import RaftJSON
 import RaftServer
 import RaftStore
+import RaftText
 
 /// The digests of consecutive stored records. Keys and digests are in hexadecimal, which keeps their order.
 package struct RecordPage: Hashable, Sendable, JSONRecord {

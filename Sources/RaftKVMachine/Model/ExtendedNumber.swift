@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// A binary floating-point number with 64 bits of precision. Some processors support this format and others
 /// don't, so the arithmetic here uses integers and gives the same result on all of them.
@@ -252,7 +253,7 @@ private struct WrittenDigits {
     while let byte = rest.first {
       if byte == 0x2E, !hasPoint {
         hasPoint = true
-      } else if let digit = isHexadecimal ? NumberText.hexadecimalDigit(byte) : NumberText.digit(byte) {
+      } else if let digit = isHexadecimal ? byte.hexadecimalValue : NumberText.digit(byte) {
         hasDigits = true
         if digit == 0, digits.isEmpty {
           if hasPoint { point -= 1 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// Splits a line into words like a shell, at spaces and with support for quotes and escapes.
 /// Log entries read the first line of a library with it, so its results must not change.
@@ -61,7 +62,7 @@ package enum InlineWords {
     case UInt8(ascii: "b"): return 0x08
     case UInt8(ascii: "a"): return 0x07
     case UInt8(ascii: "x"):
-      let digits = rest.prefix(2).compactMap(NumberText.hexadecimalDigit)
+      let digits = rest.prefix(2).compactMap(\.hexadecimalValue)
       guard digits.count == 2 else { return byte }
       rest.removeFirst(2)
       return digits[0] << 4 | digits[1]

@@ -48,13 +48,4 @@ import struct RaftSystem.ByteFiller
   @inlinable package static func digit(_ byte: UInt8) -> UInt8? {
     (0x30...0x39).contains(byte) ? byte - 0x30 : nil
   }
-
-  package static func hexadecimalDigit(_ byte: UInt8) -> UInt8? {
-    switch byte {
-    case 0x30...0x39: byte - 0x30
-    case 0x41...0x46: byte - 0x37
-    case 0x61...0x66: byte - 0x57
-    default: nil
-    }
-  }
 }

@@ -77,27 +77,21 @@ enum JSONView {
   private static func object<Value>(
     _ members: [(Bytes, Value)], _ write: (Value, inout JSONWriter) -> Bool
   ) -> Bytes? {
-    var writer = JSONWriter()
-    writer.write(raw: "{")
-    for (place, (name, value)) in members.enumerated() {
-      if place > 0 { writer.write(raw: ",") }
-      guard writer.write(text: name) else { return nil }
-      writer.write(raw: ":")
-      guard write(value, &writer) else { return nil }
+    var (writer, isText) = (JSONWriter(), true)
+    writer.object {
+      for (name, value) in members where isText {
+        let name = String(validating: name, as: UTF8.self)
+        $0.name(text: name ?? "")
+        isText = name != nil && write(value, &$0)
+      }
     }
-    writer.write(raw: "}")
-    return writer.bytes
+    return isText ? writer.bytes : nil
   }
 
   private static func array(_ items: [Bytes]) -> Bytes? {
-    var writer = JSONWriter()
-    writer.write(raw: "[")
-    for (place, item) in items.enumerated() {
-      if place > 0 { writer.write(raw: ",") }
-      guard writer.write(text: item) else { return nil }
-    }
-    writer.write(raw: "]")
-    return writer.bytes
+    var (writer, isText) = (JSONWriter(), true)
+    writer.array(items) { if isText { isText = $0.write(text: $1) } }
+    return isText ? writer.bytes : nil
   }
 }
 

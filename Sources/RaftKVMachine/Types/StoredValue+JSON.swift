@@ -27,7 +27,7 @@ extension StoredValue {
     let inside = text[1..<(text.count - 1)]
     // Most strings have no escapes.
     return inside.isPlainInJSON
-      ? inside : JSONDocument(text: text, members: []).decodedString(at: 0..<text.count)?[...]
+      ? inside : JSONSlice(text, at: text.indices).bytes?[...]
   }
 
   /// The maximum size of the six-byte escapes in one string, which is the most that a JSON client can put.
@@ -48,9 +48,7 @@ extension StoredValue {
         writer.write(text)
         return writer.bytes
       }
-      writer.write(raw: "\"")
-      writer.write(raw: payload)
-      writer.write(raw: "\"")
+      writer.write(plain: payload)
       return writer.bytes
     }
   }

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 import RaftSystem
+import RaftText
 
 /// The files of the checks in a node's directory. Version 0.3 ignores them.
 ///

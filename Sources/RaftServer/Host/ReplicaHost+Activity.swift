@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 import RaftTransport
 
 // The sources of `RecentActivity`. It has no timer of its own.

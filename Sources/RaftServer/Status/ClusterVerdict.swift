@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 
 /// The judgment of a cluster that `raftnode status`, the status page and `/health` share: its problems, and the
 /// nodes that it can do without right now.

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 
 /// A node's view of itself and its cluster at one point in time.
 ///

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 
 /// A node's knowledge of the checks by which replicas prove that their states are equal.
 public struct StateCheckStatus: Hashable, Sendable {

@@ -1,4 +1,5 @@
 import DequeModule
+import RaftJSON
 
 /// The figures of the whole cluster during the last hour, as one node has heard them.
 struct Timeline {

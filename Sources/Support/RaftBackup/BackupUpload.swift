@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftText
 
 /// Splits a stream into parts of equal length. Object stores accept at most 10,000 parts, and some require
 /// them to be equal.

@@ -1,5 +1,6 @@
 import RaftCOpenSSL
 import RaftCore
+import RaftText
 
 /// The SHA-256 digest, as computed by OpenSSL.
 package enum SHA256Digest {
@@ -15,18 +16,16 @@ package enum SHA256Digest {
     return digest
   }
 
-  package static func hexadecimal(of content: Bytes) -> String { hexadecimal(of(content)) }
+  package static func hexadecimal(of content: Bytes) -> String { of(content).hexadecimalText }
 
-  package static func hexadecimal(of content: UnsafeRawBufferPointer) -> String { hexadecimal(of(content)) }
+  package static func hexadecimal(of content: UnsafeRawBufferPointer) -> String {
+    of(content).hexadecimalText
+  }
 
   package static func hmac(_ message: Bytes, key: Bytes) -> Bytes {
     var digest = Bytes(repeating: 0, count: bytes)
     _ = HMAC(EVP_sha256(), key, Int32(clamping: key.count), message, message.count, &digest, nil)
     return digest
-  }
-
-  package static func hexadecimal(_ digest: Bytes) -> String {
-    digest.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
   }
 }
 

@@ -34,27 +34,23 @@ public struct JSONDocument: Hashable, Sendable {
     self.members = members
   }
 
-  /// The type of the whole value.
-  public var kind: Kind { kind(at: 0) }
-
-  /// Returns the type of the value at `range`.
-  package func kind(of range: Range<Int>) -> Kind { kind(at: range.lowerBound) }
-
-  private func kind(at offset: Int) -> Kind {
-    switch text[offset] {
-    case UInt8(ascii: "n"): .null
-    case UInt8(ascii: "t"), UInt8(ascii: "f"): .bool
-    case UInt8(ascii: "\""): .string
-    case UInt8(ascii: "["): .array
-    case UInt8(ascii: "{"): .object
-    default: .number
-    }
+  /// Parses a whole text. Returns nil if it is invalid, or if `mayFollow` rejects a byte after its end.
+  package init?(
+    _ text: Bytes, limits: JSONLimits = JSONLimits(),
+    followedBy mayFollow: (UInt8) -> Bool = { " \t\r\n".utf8.contains($0) }
+  ) {
+    var parser = JSONParser(limits: limits)
+    guard let end = try? parser.parse(text), text[end...].allSatisfy(mayFollow), (try? parser.finish()) != nil
+    else { return nil }
+    self = parser.takeDocument()
   }
 
-  /// Returns the range of the member with this name, which must be canonical text with quotes. If there are
-  /// several, the last one counts.
-  package func value(of name: Bytes) -> Range<Int>? {
-    members.last { text[$0.name].elementsEqual(name) }?.value
+  /// The type of the whole value.
+  public var kind: Kind { JSONSlice(text, at: text.indices).kind }
+
+  /// Returns the value of the last member with a name, which must need no escapes.
+  package subscript(name: StaticString) -> JSONSlice? {
+    members.last { text.has(name, at: $0.name) }.map { JSONSlice(text, at: $0.value) }
   }
 
   /// The members without repeated names. Each name has its first position and its last value.
@@ -70,39 +66,5 @@ public struct JSONDocument: Hashable, Sendable {
       }
     }
     return distinct
-  }
-
-  /// Decodes the string at `range` to UTF-8. Returns nil if it holds half of a surrogate pair, which UTF-8
-  /// cannot represent. Also returns nil if the text isn't canonical, because text from another node isn't
-  /// parsed again.
-  package func decodedString(at range: Range<Int>) -> Bytes? {
-    let end = range.upperBound - 1
-    var index = range.lowerBound + 1
-    var decoded: Bytes = []
-    decoded.reserveCapacity(max(end - index, 0))
-    while index < end {
-      guard text[index] == UInt8(ascii: "\\") else {
-        decoded.append(text[index])
-        index += 1
-        continue
-      }
-      index += 2
-      guard index <= end else { return nil }
-      switch text[index - 1] {
-      case UInt8(ascii: "b"): decoded.append(0x08)
-      case UInt8(ascii: "t"): decoded.append(0x09)
-      case UInt8(ascii: "n"): decoded.append(0x0A)
-      case UInt8(ascii: "f"): decoded.append(0x0C)
-      case UInt8(ascii: "r"): decoded.append(0x0D)
-      case UInt8(ascii: "u"):
-        // Canonical text has numeric escapes only for U+0000 to U+001F and for halves of surrogate pairs.
-        guard index + 4 <= end, text[index] == UInt8(ascii: "0") else { return nil }
-        let digits = text[(index + 2)..<(index + 4)]
-        decoded.append(digits.reduce(0) { $0 << 4 | (JSONParser.hexDigitValue($1) ?? 0) })
-        index += 4
-      case let quoted: decoded.append(quoted)
-      }
-    }
-    return decoded
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 extension JSONParser {
   /// Returns the end of a run of bytes that need no escaping or decoding. These are all ASCII characters
@@ -75,7 +76,7 @@ extension JSONParser {
   }
 
   mutating func takeHexDigit(_ byte: UInt8) throws(JSONError) {
-    guard let digit = Self.hexDigitValue(byte) else { throw unexpected(byte) }
+    guard let digit = byte.hexadecimalValue else { throw unexpected(byte) }
     escapedUnit = escapedUnit << 4 | UInt16(digit)
     escapedDigits += 1
     guard escapedDigits == 4 else { return }
@@ -107,15 +108,6 @@ extension JSONParser {
     guard let scalar = UnicodeScalar(value) else { return }
     for byte in UTF8.encode(scalar) ?? UTF8.encodedReplacementCharacter {
       JSONWriter.append(asciiOrUTF8: byte, to: &text)
-    }
-  }
-
-  static func hexDigitValue(_ byte: UInt8) -> UInt8? {
-    switch byte {
-    case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-    case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-    case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10
-    default: nil
     }
   }
 }

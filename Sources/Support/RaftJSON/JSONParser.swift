@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// Parses one JSON text (strict RFC 8259) in parts of any size, and finds the byte where it ends.
 ///
@@ -292,7 +293,7 @@ public struct JSONParser: Sendable {
   func unexpected(_ byte: UInt8) -> JSONError {
     let name =
       (0x21...0x7E).contains(byte)
-      ? "'\(Character(UnicodeScalar(byte)))'" : "byte 0x\(byte < 16 ? "0" : "")\(String(byte, radix: 16))"
+      ? "'\(Character(UnicodeScalar(byte)))'" : "byte 0x\(String(byte, digits: 2, radix: 16))"
     let expected =
       switch state {
       case .value: "a value"

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// The reason why bytes in the format of Redis can't be read.
 package enum RDBError: Error, Hashable, CustomStringConvertible {
@@ -72,17 +73,8 @@ package struct RDBKey: Hashable, Sendable {
 
   package init(_ name: Bytes, in database: UInt64) { (self.database, self.name) = (database, name) }
 
-  /// The name in quotes, in the notation of `redis-cli`, and cut short if it's long.
-  package var quoted: String {
-    let text = name.prefix(200).map { byte in
-      switch byte {
-      case 0x22, 0x5C: "\\" + String(UnicodeScalar(byte))
-      case 0x20..<0x7F: String(UnicodeScalar(byte))
-      default: (byte < 16 ? "\\x0" : "\\x") + String(byte, radix: 16)
-      }
-    }
-    return "\"\(text.joined())\"" + (name.count > 200 ? "..." : "")
-  }
+  /// The name in quotes, cut short if it's long.
+  package var quoted: String { name.quoted(upTo: 200) }
 }
 
 /// A part of a file.

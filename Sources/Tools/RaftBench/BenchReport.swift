@@ -1,3 +1,5 @@
+import RaftJSON
+
 /// The results of a load test.
 @_documentation(visibility: package)
 public struct BenchReport: Sendable {
@@ -114,46 +116,29 @@ extension BenchReport {
 extension BenchReport {
   /// Returns the report and its plan as one JSON object. Latencies are in microseconds.
   public func json(of plan: BenchPlan) -> String {
-    let codes = failures.map { "\(Self.quoted($0.code)):\($0.count)" }.joined(separator: ",")
-    let examples = failures.map { "\(Self.quoted($0.code)):\(Self.quoted($0.example))" }.joined(
-      separator: ",")
-    let nodes = plan.nodes.map { Self.quoted("\($0.host):\($0.port)") }.joined(separator: ",")
-    let fields = [
-      "\"nodes\":[\(nodes)]", "\"protocol\":\"\(plan.wireProtocol)\"", "\"clients\":\(plan.clients)",
-      "\"pipeline\":\(plan.pipeline)", "\"value_bytes\":\(plan.valueBytes)", "\"keys\":\(plan.keys)",
-      "\"distribution\":\"\(plan.distribution)\"", "\"read_share\":\(plan.readShare)",
-      "\"order\":\"\(plan.order)\"", "\"encrypted\":\(plan.security != nil)",
-      "\"rate\":\(plan.rate.map { "\($0)" } ?? "null")", "\"seconds\":\(Self.decimal(seconds, 6))",
-      "\"succeeded\":\(succeeded)", "\"failed\":\(failed)", "\"throughput\":\(Self.decimal(throughput, 1))",
-      "\"latency_us\":\(Self.json(latencies))", "\"reads_us\":\(Self.json(reads))",
-      "\"writes_us\":\(Self.json(writes))", "\"errors\":{\(codes)}", "\"error_examples\":{\(examples)}",
-      "\"longest_gap_ms\":\(Self.milliseconds(longestGap))",
-      "\"longest_wait_ms\":\(Self.milliseconds(max(longestUnanswered, latencies.percentile(100))))",
-      "\"reconnections\":\(reconnections)",
-      "\"generator_cpu_seconds\":\(Self.decimal(generatorSeconds, 3))",
-    ]
-    return "{\(fields.joined(separator: ","))}"
+    let report = JSONValue(inOrder: [
+      "nodes": plan.nodes.map { "\($0.host):\($0.port)" }, "protocol": "\(plan.wireProtocol)",
+      "clients": plan.clients, "pipeline": plan.pipeline, "value_bytes": plan.valueBytes, "keys": plan.keys,
+      "distribution": "\(plan.distribution)", "read_share": JSONValue.number("\(plan.readShare)"),
+      "order": "\(plan.order)", "encrypted": plan.security != nil,
+      "rate": plan.rate.map { JSONValue.number("\($0)") }, "seconds": Self.json(seconds, 6),
+      "succeeded": succeeded, "failed": failed, "throughput": Self.json(throughput, 1),
+      "latency_us": Self.json(latencies), "reads_us": Self.json(reads), "writes_us": Self.json(writes),
+      "errors": JSONValue.object(failures.map { .init($0.code, $0.count.json) }),
+      "error_examples": JSONValue.object(failures.map { .init($0.code, $0.example.json) }),
+      "longest_gap_ms": JSONValue.number(Self.milliseconds(longestGap)),
+      "longest_wait_ms": JSONValue.number(
+        Self.milliseconds(max(longestUnanswered, latencies.percentile(100)))),
+      "reconnections": reconnections, "generator_cpu_seconds": Self.json(generatorSeconds, 3),
+    ])
+    return String(decoding: report.text, as: UTF8.self)
   }
 
-  private static func json(_ latencies: LatencyHistogram) -> String {
-    let parts = percentiles.map {
-      "\"\($0.name)\":\(decimal(Double(latencies.percentile($0.percent)) / 1e3, 1))"
-    }
-    return
-      "{\(parts.joined(separator: ",")),\"mean\":\(decimal(Double(latencies.mean) / 1e3, 1)),\"count\":\(latencies.count)}"
-  }
+  private static func json(_ number: Double, _ digits: Int) -> JSONValue { .number(decimal(number, digits)) }
 
-  /// Returns a text as a JSON string.
-  static func quoted(_ text: String) -> String {
-    var quoted = "\""
-    for scalar in text.unicodeScalars {
-      switch scalar {
-      case "\"", "\\": quoted += "\\\(scalar)"
-      case _ where scalar.value < 32:
-        quoted += (scalar.value < 16 ? "\\u000" : "\\u00") + String(scalar.value, radix: 16)
-      default: quoted.unicodeScalars.append(scalar)
-      }
-    }
-    return quoted + "\""
+  private static func json(_ latencies: LatencyHistogram) -> JSONValue {
+    let times = percentiles.map { ($0.name, latencies.percentile($0.percent)) } + [("mean", latencies.mean)]
+    let members = times.map { JSONValue.Member($0, json(Double($1) / 1e3, 1)) }
+    return .object(members + [.init("count", latencies.count.json)])
   }
 }

@@ -1,3 +1,4 @@
+import RaftJSON
 import RaftSystem
 
 /// Encodes requests. All requests are the same except for the key, so the encoder copies a template and
@@ -86,8 +87,7 @@ struct RequestEncoder {
   static func login(_ wireProtocol: BenchPlan.WireProtocol, _ user: String, _ password: String) -> [UInt8] {
     switch wireProtocol {
     case .json:
-      let (user, password) = (BenchReport.quoted(user), BenchReport.quoted(password))
-      return Array(#"{"type":"login","user":\#(user),"password":\#(password)}"#.utf8) + [10]
+      return JSONValue(inOrder: ["type": "login", "user": user, "password": password]).text + [10]
     case .resp:
       let words = ["AUTH", user, password].map { "$\($0.utf8.count)\r\n\($0)\r\n" }
       return Array("*3\r\n\(words.joined())".utf8)

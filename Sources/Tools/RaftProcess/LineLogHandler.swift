@@ -1,5 +1,6 @@
 import Logging
 import RaftSystem
+import RaftText
 import Synchronization
 
 /// Writes each message as one line to standard error: time in UTC with milliseconds, level, message.
@@ -46,15 +47,7 @@ package struct LineLogHandler: LogHandler {
   /// Escapes control characters. A message may contain text from the network, which must not forge lines or
   /// control the terminal.
   static func printable(_ message: String) -> String {
-    var text = ""
-    for scalar in message.unicodeScalars {
-      if scalar.properties.generalCategory == .control {
-        text += scalar.escaped(asASCII: true)
-      } else {
-        text.unicodeScalars.append(scalar)
-      }
-    }
-    return text
+    message.escapingControls { $0.escaped(asASCII: true) }
   }
 }
 

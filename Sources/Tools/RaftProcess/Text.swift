@@ -1,4 +1,5 @@
 import RaftSystem
+import RaftText
 
 extension String {
   /// Returns the text, padded with spaces to the given width. Longer text stays as it is.
@@ -36,18 +37,6 @@ package struct Timestamp {
 
   /// `2026-01-31T23:59:59Z`, or `2026-01-31T23:59:59.042Z`.
   package var text: String {
-    var (time, date) = (seconds, tm())
-    gmtime_r(&time, &date)
-    func joined(_ numbers: [(Int32, width: Int)], _ separator: String) -> String {
-      numbers.map { Self.digits(Int($0), $1) }.joined(separator: separator)
-    }
-    let day = joined([(date.tm_year + 1900, 4), (date.tm_mon + 1, 2), (date.tm_mday, 2)], "-")
-    let clock = joined([(date.tm_hour, 2), (date.tm_min, 2), (date.tm_sec, 2)], ":")
-    return "\(day)T\(clock)\(milliseconds.map { "." + Self.digits($0, 3) } ?? "")Z"
-  }
-
-  private static func digits(_ number: Int, _ width: Int) -> String {
-    let digits = "\(number)"
-    return String(repeating: "0", count: max(0, width - digits.count)) + digits
+    CalendarTime(seconds: seconds).text(decimals: milliseconds.map { String($0, digits: 3) } ?? "")
   }
 }

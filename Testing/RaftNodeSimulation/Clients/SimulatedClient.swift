@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftKVMachine
 import RaftServer
 import RaftSimulation

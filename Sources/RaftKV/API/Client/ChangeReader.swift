@@ -79,7 +79,7 @@ struct ChangeReader {
     (call.subscription, call.onlyNode) = (reader.subscription, onlyNode)
     let answer: StoreAnswer
     do { answer = try await store.perform(call) } catch { throw error.about(key) }
-    guard let from: UInt64 = answer.integer("from") else { throw .unreadable }
+    guard let from = answer["from"]?.integer() else { throw .unreadable }
     if position == nil { position = WatchPosition(from: from) }
     position?.resume()
     (lines, node, hasBegun) = (reader, call.node, true)
@@ -93,16 +93,16 @@ struct ChangeReader {
         (lines, otherNodes) = (nil, nil)
         continue
       }
-      guard let version: UInt64 = line.integer("index") else {
+      guard let version = line["index"]?.integer() else {
         // The node has forgotten the changes. One that has run for longer may remember them.
         lines = nil
         otherNodes = otherNodes ?? store.client.backend.addresses.indices.filter { [node] in $0 != node }
         continue
       }
       otherNodes = nil
-      if line.string("type") == "progress" {
+      if line["type"]?.string == "progress" {
         position?.skip(through: version)
-      } else if position?.pass(version, hasMore: line.isTrue("more")) == true {
+      } else if position?.pass(version, hasMore: line["more"]?.bool == true) == true {
         return line
       }
     }

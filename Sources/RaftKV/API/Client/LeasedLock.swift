@@ -94,7 +94,7 @@ struct LeasedLock: Sendable {
       group.addTask {
         var changes = ChangeReader(of: store, key: LockKeys.lock(name), isPrefix: false, from: version + 1)
         do {
-          while try await changes.next().text("value") != nil {}
+          while try await changes.next()["value"] != nil {}
         } catch {
           try? await Task.sleep(for: .milliseconds(100))
         }

@@ -18,56 +18,27 @@ struct StoreAnswer: Sendable {
 
   init(_ document: JSONDocument) { self.document = document }
 
-  /// Parses an object, or returns nil if the text is something else.
-  init?(text: Bytes) {
-    var parser = JSONParser(limits: Self.limits)
-    guard text.first == UInt8(ascii: "{"), (try? parser.parse(text)) != nil, parser.isComplete else {
-      return nil
-    }
-    document = parser.takeDocument()
+  /// Indexes the members of an object, or returns nil if the value is something else.
+  init?(object value: JSONSlice?) {
+    guard let value, value.kind == .object,
+      let document = JSONDocument(Bytes(value.text), limits: Self.limits)
+    else { return nil }
+    self.document = document
   }
 
-  private func range(_ name: String) -> Range<Int>? {
-    document.members.last { document.text[$0.name].dropFirst().dropLast().elementsEqual(name.utf8) }?.value
-  }
-
-  /// Returns the JSON text of a member, or nil if it is missing or null.
-  func text(_ name: String) -> Bytes? {
-    guard let range = range(name), document.text[range.lowerBound] != UInt8(ascii: "n") else { return nil }
-    return Bytes(document.text[range])
-  }
-
-  func isTrue(_ name: String) -> Bool { text(name)?.elementsEqual("true".utf8) ?? false }
-
-  func string(_ name: String) -> String? { range(name).flatMap(string(at:)) }
-
-  private func string(at range: Range<Int>) -> String? {
-    guard document.text[range.lowerBound] == UInt8(ascii: "\"") else { return nil }
-    return document.decodedString(at: range).map { String(decoding: $0, as: UTF8.self) }
-  }
-
-  func integer<Number: FixedWidthInteger>(_ name: String) -> Number? {
-    text(name).flatMap { Number(String(decoding: $0, as: UTF8.self)) }
-  }
+  /// Returns a member, or nil if it is missing or null.
+  subscript(name: StaticString) -> JSONSlice? { document[name]?.unlessNull }
 
   /// Reads a number of seconds, which the protocol gives to the millisecond.
-  func duration(_ name: String) -> Duration? {
-    text(name).flatMap { Double(String(decoding: $0, as: UTF8.self)) }
+  func duration(_ name: StaticString) -> Duration? {
+    self[name]?.digits.flatMap { Double($0) }
       .flatMap { Int64(exactly: ($0 * 1_000).rounded()) }.map { .milliseconds($0) }
   }
 
-  func object(_ name: String) -> StoreAnswer? { text(name).flatMap { StoreAnswer(text: $0) } }
+  func object(_ name: StaticString) -> StoreAnswer? { StoreAnswer(object: self[name]) }
 
   /// Returns the objects in an array.
-  func objects(_ name: String) -> [StoreAnswer] {
-    elements(name).compactMap { StoreAnswer(text: Bytes(document.text[$0])) }
-  }
-
-  /// Returns the strings in an array.
-  func strings(_ name: String) -> [String] { elements(name).compactMap(string(at:)) }
-
-  private func elements(_ name: String) -> [Range<Int>] {
-    guard let range = range(name), document.text[range.lowerBound] == UInt8(ascii: "[") else { return [] }
-    return document.elements(at: range)
+  func objects(_ name: StaticString) -> [StoreAnswer] {
+    self[name]?.elements?.compactMap { StoreAnswer(object: $0) } ?? []
   }
 }

@@ -212,7 +212,7 @@ final class StoreClient: @unchecked Sendable {
     call.handler = { [self] result in
       isOpeningSession = false
       do throws(KeyValueError) {
-        guard let id: UInt64 = try result.get().integer("session") else { throw .unreadable }
+        guard let id = try result.get()["session"]?.integer() else { throw .unreadable }
         session = WriteSession(id: id, window: window)
       } catch {
         // Each write has its own deadline. If any is left, it leads to another attempt.

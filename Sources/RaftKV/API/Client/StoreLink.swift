@@ -173,9 +173,9 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   }
 
   private func take(_ line: StoreAnswer) {
-    let type = line.string("type")
+    let type = line["type"]?.string
     if type == "event" || type == "progress" {
-      guard let id: UInt64 = line.integer("id"), let subscription = watches[id] else { return }
+      guard let id = line["id"]?.integer(), let subscription = watches[id] else { return }
       if !subscription.deliver(line) { unwatch(id) }
       return
     }
@@ -189,7 +189,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
       // Without a request, this is the reason why the node closes the connection.
       return asked.popFirst()?(.failure(error)) ?? fail(error)
     }
-    guard let id: UInt64 = refusal.integer("id"), let subscription = watches.removeValue(forKey: id) else {
+    guard let id = refusal["id"]?.integer(), let subscription = watches.removeValue(forKey: id) else {
       return
     }
     _ = subscription.deliver(line)

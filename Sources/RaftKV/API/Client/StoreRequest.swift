@@ -22,13 +22,11 @@ struct StoreRequest: Sendable {
   let mayChangeData: Bool
   /// The Redis command as it is sent; nil for the JSON protocol.
   private var command: Bytes?
-  /// The object without its closing brace.
   private var writer = JSONWriter()
 
   init(_ type: String, on lane: Lane, needsSession: Bool = false) {
     (self.lane, mayChangeData) = (lane, needsSession)
-    writer.write(raw: #"{"type":"#)
-    writer.write(type)
+    writer.object { $0.field("type", type) }
   }
 
   init(_ words: [Bytes], on lane: Lane, mayChangeData: Bool = false) {
@@ -53,10 +51,10 @@ struct StoreRequest: Sendable {
   func with(_ name: String, json: Bytes?) -> StoreRequest {
     guard let json else { return self }
     var request = self
-    request.writer.write(raw: ",".utf8)
-    request.writer.write(name)
-    request.writer.write(raw: ":".utf8)
-    request.writer.write(raw: json)
+    request.writer.extendObject {
+      $0.name(text: name)
+      $0.write(raw: json)
+    }
     return request
   }
 
@@ -65,9 +63,15 @@ struct StoreRequest: Sendable {
   }
 
   /// The request as an object, for use in a batch.
-  var object: Bytes { writer.bytes + "}".utf8 }
+  var object: Bytes { writer.bytes }
 
   /// The request as it is sent. Without `keep`, a node closes the connection if it answers before the newline
   /// arrives.
-  var line: Bytes { command ?? writer.bytes + ",\"keep\":true}\n".utf8 }
+  var line: Bytes {
+    if let command { return command }
+    var writer = writer
+    writer.extendObject { $0.field("keep", true) }
+    writer.write(raw: "\n")
+    return writer.bytes
+  }
 }

@@ -32,11 +32,8 @@ enum CodableJSON {
   static func decode<Value: Decodable>(_ type: Value.Type, from text: Bytes, isConventional: Bool) throws
     -> Value
   {
-    var parser = JSONParser(limits: JSONLimits(bytesMax: .max, membersMax: .max))
-    let blanks = Bytes(" \t\r\n".utf8)
-    guard let end = try? parser.parse(text), text[end...].allSatisfy(blanks.contains),
-      (try? parser.finish()) != nil,
-      let json = JSONValue(parser.takeDocument())
+    guard let document = JSONDocument(text, limits: JSONLimits(bytesMax: .max, membersMax: .max)),
+      let json = JSONValue(document)
     else {
       throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "the value is not JSON"))
     }

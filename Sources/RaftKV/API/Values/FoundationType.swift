@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 import Synchronization
 
 /// The types of Foundation whose own `Codable` form isn't conventional JSON. They go by their names and by that form,
@@ -28,7 +29,7 @@ enum FoundationType: String, Sendable {
   func conventional(_ own: CodedValue) -> JSONValue? {
     switch (self, own) {
     case (.date, .double(let seconds)): DateText.text(seconds).map(JSONValue.string)
-    case (.data, _): (try? own.decode(Bytes.self)).map { .string(String(decoding: $0.base64, as: UTF8.self)) }
+    case (.data, _): (try? own.decode(Bytes.self)).map { .string($0.base64Text) }
     case (.decimal, _): (try? own.decode(DecimalParts.self))?.text.map(JSONValue.number)
     case (.url, _): (try? own.decode([String: String].self))?["relative"].map(JSONValue.string)
     default: nil

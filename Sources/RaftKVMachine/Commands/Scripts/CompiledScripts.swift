@@ -2,6 +2,7 @@ import RaftCore
 import RaftDigest
 import RaftScript
 import RaftServer
+import RaftText
 import Synchronization
 
 /// A cache of the scripts that this node has compiled. It may drop scripts at any time.

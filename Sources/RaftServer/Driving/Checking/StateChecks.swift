@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// A member's part in the checks: it hashes its state when the log asks for that, exchanges ledgers with the
 /// others, and learns whether it is outvoted. ``CheckPlan`` has the leader's part.

@@ -50,11 +50,11 @@ extension BackupState {
   fileprivate var logJSON: JSONValue {
     guard let span = storedSpan, let history, let schedule else { return .null }
     func time(_ value: UInt64) -> JSONValue { value == 0 ? .null : value.json }
-    return .object([
-      .init("lag", UInt64(schedule.logSeconds).json), .init("index", span.stored.json),
-      .init("from", time(span.from)), .init("through", time(span.through)),
-      .init("dropped", time(history.droppedAt)),
-      .init("failure", history.failure.isEmpty ? .null : history.failure.json),
+    return JSONValue(inOrder: [
+      "lag": UInt64(schedule.logSeconds), "index": span.stored, "from": time(span.from),
+      "through": time(span.through),
+      "dropped": time(history.droppedAt),
+      "failure": history.failure.isEmpty ? JSONValue.null : history.failure.json,
     ])
   }
 
@@ -84,76 +84,39 @@ extension BackupState {
 
 extension JSONWriter {
   /// Writes the schedule and the results of backups as an object. Times are in milliseconds since 1970.
-  mutating func write(_ report: BackupReport) {
+  mutating func write(_ report: BackupReport?) {
+    guard let report else { return write(JSONValue.null) }
     let state = report.state
-    write(raw: #"{"to":"#)
-    if let schedule = state.schedule {
-      write(schedule.place)
-      write(raw: #","every":"#)
-      write(schedule.seconds)
-      write(raw: #","copies":"#)
-      write(UInt64(schedule.keep))
-    } else {
-      write(raw: "null")
+    let running = state.run.flatMap { $0.hasFailed ? nil : $0 }.map {
+      JSONValue(inOrder: [
+        "node": report.runner ?? $0.runner.description, "attempt": UInt64($0.attempt), "begin": $0.begin,
+        "bytes": $0.bytes,
+      ])
     }
-    write(raw: #","now":"#)
-    write(report.time)
-    write(raw: #","next":"#)
-    write((state.isPaused ? nil : state.next).json)
-    write(raw: #","paused":"#)
-    write(state.isPaused)
-    write(raw: #","running":"#)
-    write(state.run, on: report.runner)
-    write(raw: #","last":"#)
-    write(state.success)
-    write(raw: #","log":"#)
-    write(state.logJSON)
-    write(raw: #","kept":"#)
-    write(state.keptJSON(at: report.time))
-    write(raw: #","failures":"#)
-    write(state.failures)
-    write(raw: #","failing":"#)
-    write(state.isFailing)
-    write(raw: #","failure":"#)
-    if let failure = state.failure {
-      write(raw: #"{"node":"#)
-      write(failure.node)
-      write(raw: #","time":"#)
-      write(failure.time)
-      write(raw: #","reason":"#)
-      write(failure.reason)
-      write(raw: "}")
-    } else {
-      write(raw: "null")
+    let last = state.success.map {
+      JSONValue(inOrder: [
+        "name": $0.name, "index": $0.index, "time": $0.time, "bytes": $0.bytes, "complaint": $0.complaint,
+      ])
     }
-    write(raw: "}")
-  }
-
-  private mutating func write(_ run: BackupState.Run?, on runner: String?) {
-    guard let run, !run.hasFailed else { return write(raw: "null") }
-    write(raw: #"{"node":"#)
-    write(runner ?? run.runner.description)
-    write(raw: #","attempt":"#)
-    write(UInt64(run.attempt))
-    write(raw: #","begin":"#)
-    write(run.begin)
-    write(raw: #","bytes":"#)
-    write(run.bytes)
-    write(raw: "}")
-  }
-
-  private mutating func write(_ success: BackupState.Success?) {
-    guard let success else { return write(raw: "null") }
-    write(raw: #"{"name":"#)
-    write(success.name)
-    write(raw: #","index":"#)
-    write(success.index)
-    write(raw: #","time":"#)
-    write(success.time)
-    write(raw: #","bytes":"#)
-    write(success.bytes)
-    write(raw: #","complaint":"#)
-    write(success.complaint)
-    write(raw: "}")
+    let failure = state.failure.map {
+      JSONValue(inOrder: ["node": $0.node, "time": $0.time, "reason": $0.reason])
+    }
+    object {
+      $0.field("to", (state.schedule?.place).json)
+      if let schedule = state.schedule {
+        $0.field("every", schedule.seconds)
+        $0.field("copies", UInt64(schedule.keep))
+      }
+      $0.field("now", report.time)
+      $0.field("next", (state.isPaused ? nil : state.next).json)
+      $0.field("paused", state.isPaused)
+      $0.field("running", running.json)
+      $0.field("last", last.json)
+      $0.field("log", state.logJSON)
+      $0.field("kept", state.keptJSON(at: report.time))
+      $0.field("failures", state.failures)
+      $0.field("failing", state.isFailing)
+      $0.field("failure", failure.json)
+    }
   }
 }

@@ -1,6 +1,7 @@
 import RaftBackup
 import RaftCore
 import RaftStore
+import RaftText
 
 /// Brings the state of a backup forward to a moment, with the entries of the stored log.
 package final class LogReplay {

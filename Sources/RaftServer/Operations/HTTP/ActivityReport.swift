@@ -1,3 +1,4 @@
+import RaftJSON
 import RaftTransport
 
 extension OperatedReplica {

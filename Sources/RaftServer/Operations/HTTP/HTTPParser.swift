@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// The parts of an HTTP request that a node uses.
 package struct HTTPRequest: Hashable, Sendable {
@@ -27,19 +28,8 @@ package struct HTTPRequest: Hashable, Sendable {
   package func parameter(_ name: String) -> Bytes? {
     let start = Bytes("\(name)=".utf8)
     let pair = query.split(separator: UInt8(ascii: "&")).first { $0.starts(with: start) }
-    guard var rest = pair?.dropFirst(start.count) else { return nil }
-    var value: Bytes = []
-    while let byte = rest.popFirst() {
-      if byte == UInt8(ascii: "%"), rest.count >= 2,
-        let escaped = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
-      {
-        value.append(escaped)
-        rest.removeFirst(2)
-      } else {
-        value.append(byte == UInt8(ascii: "+") ? 0x20 : byte)
-      }
-    }
-    return value
+    guard let value = pair?.dropFirst(start.count) else { return nil }
+    return Bytes(percentEncoded: value.map { $0 == UInt8(ascii: "+") ? 0x20 : $0 })
   }
 }
 

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 
 /// The status codes that a node returns.
 package enum HTTPStatus: Int, Sendable {

@@ -42,21 +42,14 @@ extension OperatedReplica {
     case "/health":
       let reason = unreadyReason
       var writer = JSONWriter()
-      writer.write(raw: #"{"ready":"#)
-      writer.write(reason == nil)
-      writer.write(raw: #","reason":"#)
-      writer.write(reason.json)
-      writer.write(raw: #","status":"#)
-      writer.write(currentStatus.json)
-      writer.write(raw: #","backup":"#)
-      if let backups = latestBackups {
-        writer.write(report(of: backups))
-      } else {
-        writer.write(raw: "null")
+      writer.object {
+        $0.field("ready", reason == nil)
+        $0.field("reason", reason.json)
+        $0.field("status", currentStatus.json)
+        $0.field("backup") { $0.write(latestBackups.map(report(of:))) }
+        $0.field("verdict", verdict.json)
       }
-      writer.write(raw: #","verdict":"#)
-      writer.write(verdict.json)
-      writer.write(raw: "}\n")
+      writer.write(raw: "\n")
       return HTTPResponse(
         reason == nil ? .ok : .unavailable, type: "application/json", body: writer.bytes)
     case "/metrics":

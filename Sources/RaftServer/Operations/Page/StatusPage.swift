@@ -1,5 +1,6 @@
 import RaftCore
 import RaftDigest
+import RaftText
 
 /// The page that shows the state of the cluster, as known to one node. It loads nothing from other servers.
 ///

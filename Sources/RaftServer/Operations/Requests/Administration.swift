@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 import RaftTransport
 
 /// A change that an operator makes to a cluster. Members are named by address or id.

@@ -25,43 +25,41 @@ package enum BackupReply: Hashable, Sendable {
 
 extension RequestFields {
   package func backupRequest() throws(RequestRefusal) -> BackupRequest {
-    guard let action = value(named: "action") else {
+    guard let action = document["action"] else {
       return .show(isStale: try isStale())
     }
-    switch word(at: action) {
-    case #""schedule""#:
+    switch action.string {
+    case "schedule":
       guard let place = try place() else { throw refusal(.badBackup, "a schedule has a 'to'") }
       let seconds = try number("every", in: BackupState.Schedule.secondsAllowed)
       // The field isn't named `keep`, because in all requests that keeps the connection open.
       let keep = try number("copies", in: BackupState.Schedule.keepAllowed)
       var schedule = BackupState.Schedule(place: place, seconds: seconds, keep: UInt32(keep))
-      if value(named: "lag") != nil {
+      if document["lag"] != nil {
         schedule.logSeconds = UInt32(try number("lag", in: BackupState.Schedule.logSecondsAllowed))
       }
       return .change(.schedule(schedule))
-    case #""dismiss""#: return .change(BackupChange(.dismiss))
-    case #""off""#: return .change(.schedule(nil))
-    case #""now""#: return .change(.now)
-    case #""test""#: return .test(place: try place())
+    case "dismiss": return .change(BackupChange(.dismiss))
+    case "off": return .change(.schedule(nil))
+    case "now": return .change(.now)
+    case "test": return .test(place: try place())
     default: throw refusal(.badBackup, "the 'action' is schedule, off, now, dismiss or test")
     }
   }
 
   private func place() throws(RequestRefusal) -> String? {
-    guard let range = value(named: "to") else { return nil }
-    guard document.kind(of: range) == .string, let text = document.decodedString(at: range) else {
-      throw refusal(.badBackup, "'to' is a string")
-    }
+    guard let value = document["to"] else { return nil }
+    guard let text = value.string else { throw refusal(.badBackup, "'to' is a string") }
     do throws(BackupError) {
-      return try BackupAddress(String(decoding: text, as: UTF8.self)).description
+      return try BackupAddress(text).description
     } catch {
       throw refusal(.badBackup, error.description)
     }
   }
 
-  private func number(_ name: String, in allowed: ClosedRange<UInt64>) throws(RequestRefusal) -> UInt64 {
-    let text = value(named: name).map { String(decoding: document.text[$0], as: UTF8.self) }
-    guard let number = text.flatMap({ UInt64($0) }), allowed.contains(number) else {
+  private func number(_ name: StaticString, in allowed: ClosedRange<UInt64>) throws(RequestRefusal) -> UInt64
+  {
+    guard let number = document[name]?.integer(), allowed.contains(number) else {
       throw refusal(
         .badBackup,
         "\"\(name)\" is a whole number from \(allowed.lowerBound) to \(allowed.upperBound)"
@@ -132,10 +130,7 @@ extension JSONWriter {
     switch reply {
     case .failure(let error): write(error, type: "backup")
     case .success(.done): writeDone(type: "backup")
-    case .success(.state(let report)):
-      write(raw: #"{"type":"backup","data":"#)
-      write(report)
-      write(raw: "}")
+    case .success(.state(let report)): object(type: "backup") { $0.field("data") { $0.write(report) } }
     }
   }
 }

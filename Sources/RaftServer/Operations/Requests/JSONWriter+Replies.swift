@@ -14,26 +14,32 @@ extension JSONWriter {
     type: Bytes, code: String, message: String, mayBeExecuted: Bool, leader: String? = nil,
     more writeMore: (inout JSONWriter) -> Void = { _ in }
   ) {
-    write(raw: #"{"type":"#)
-    write(raw: type)
-    write(raw: #","data":false,"error":{"code":"#)
-    write(code)
-    write(raw: #","message":"#)
-    write(message)
-    write(raw: #","outcome":"#)
-    write(mayBeExecuted ? "unknown" : "not_executed")
-    if let leader {
-      write(raw: #","leader":"#)
-      write(leader)
+    object {
+      $0.field("type", json: type)
+      $0.field("data", false)
+      $0.object("error") {
+        $0.field("code", code)
+        $0.field("message", message)
+        $0.field("outcome", mayBeExecuted ? "unknown" : "not_executed")
+        if let leader { $0.field("leader", leader) }
+        writeMore(&$0)
+      }
     }
-    writeMore(&self)
-    write(raw: "}}")
   }
 
-  package mutating func writeDone(type: String) {
-    write(raw: #"{"type":"#)
-    write(type)
-    write(raw: #","data":true}"#)
+  /// Writes an object whose first field is its type.
+  package mutating func object(type: String, _ fields: (inout JSONWriter) -> Void) {
+    object {
+      $0.field("type", type)
+      fields(&$0)
+    }
+  }
+
+  package mutating func writeDone(type: String, more writeMore: (inout JSONWriter) -> Void = { _ in }) {
+    object(type: type) {
+      $0.field("data", true)
+      writeMore(&$0)
+    }
   }
 
   package mutating func write(_ error: ReplicaError, type: String) {
@@ -45,7 +51,7 @@ extension JSONWriter {
   /// Writes the answer to a request about members, with its `data`.
   package mutating func write(_ result: Result<JSONValue, MembershipError>, type: String) {
     switch result {
-    case .success(let data): write(JSONValue.object([.init("type", type.json), .init("data", data)]))
+    case .success(let data): object(type: type) { $0.field("data", data) }
     case .failure(.failed(let failure)): write(failure, type: type)
     case .failure(let error):
       var leader: String?

@@ -25,7 +25,7 @@ struct OperatorRequest: RequestFields {
       write(&writer)
       send(writer.bytes + [UInt8(ascii: "\n")])
     }
-    let onlyLooks = name == "status" || name == "backup" && value(named: "action") == nil
+    let onlyLooks = name == "status" || name == "backup" && document["action"] == nil
     guard rights >= (onlyLooks ? .watching : .managing) else {
       throw refusal(.forbidden, "this needs the key of the cluster, as --key FILE")
     }

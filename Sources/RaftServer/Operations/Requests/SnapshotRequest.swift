@@ -1,5 +1,6 @@
 import RaftCore
 import RaftJSON
+import RaftText
 
 /// A request about snapshots of all data.
 package enum SnapshotRequest: Hashable, Sendable {
@@ -20,26 +21,19 @@ package enum SnapshotReply: Hashable, Sendable {
 }
 
 extension SnapshotRequest {
-  private static let id = Bytes(#""id""#.utf8)
-  private static let offset = Bytes(#""offset""#.utf8)
-
   /// Reads the fields of a request.
   package init(_ document: JSONDocument, type: Bytes) throws(RequestRefusal) {
-    let (id, offset) = (document.value(of: Self.id), document.value(of: Self.offset))
+    let (id, offset) = (document["id"], document["offset"])
     if id == nil, offset == nil {
       self = .take
       return
     }
-    guard let id, document.kind(of: id) == .string, let text = document.decodedString(at: id),
-      !text.isEmpty, text.count <= 16, let number = UInt64(String(decoding: text, as: UTF8.self), radix: 16)
-    else {
+    guard let text = id?.string, text.utf8.count <= 16, let number = UInt64(text, radix: 16) else {
       throw RequestRefusal(
         .badSnapshot, "an 'id' is what the node has named a snapshot, up to 16 digits in hexadecimal",
         type: type)
     }
-    guard let offset, let start = UInt64(String(decoding: document.text[offset], as: UTF8.self)),
-      start < 1 << 53
-    else {
+    guard let start = offset?.integer(), start < 1 << 53 else {
       throw RequestRefusal(
         .badSnapshot, "an 'offset' is a whole number from 0 to 9007199254740991", type: type)
     }
@@ -68,32 +62,32 @@ extension JSONWriter {
     switch reply {
     case .failure(let error): write(error, type: "snapshot")
     case .success(.taken(let copy)):
-      write(raw: #"{"type":"snapshot","data":{"id":"#)
-      write(String(copy.id, radix: 16))
-      write(raw: #","bytes":"#)
-      write(copy.bytes)
-      write(raw: #","index":"#)
-      write(copy.last.index.rawValue)
-      write(raw: #","term":"#)
-      write(copy.last.term.rawValue)
-      write(raw: #","cluster":"#)
-      write(copy.cluster.description)
-      write(raw: "}}")
+      writeSnapshot(copy.id) {
+        $0.field("bytes", copy.bytes)
+        $0.field("index", copy.last.index.rawValue)
+        $0.field("term", copy.last.term.rawValue)
+        $0.field("cluster", copy.cluster.description)
+      }
     case .success(.piece(let id, let offset, let bytes)):
-      write(raw: #"{"type":"snapshot","data":{"id":"#)
-      write(String(id, radix: 16))
-      write(raw: #","offset":"#)
-      write(offset)
-      write(raw: #","bytes":"#)
-      write(UInt64(bytes.count))
-      write(raw: #","piece":""#)
-      write(raw: bytes.base64)
-      write(raw: "\"}}")
+      writeSnapshot(id) {
+        $0.field("offset", offset)
+        $0.field("bytes", UInt64(bytes.count))
+        $0.field("piece", plain: bytes.base64)
+      }
     case .success(.unknown):
       writeError(
         type: Bytes(#""snapshot""#.utf8), code: "no_snapshot",
         message: "the node holds no snapshot of this id, or not any more; take another one",
         mayBeExecuted: false)
+    }
+  }
+
+  private mutating func writeSnapshot(_ id: UInt64, _ fields: (inout JSONWriter) -> Void) {
+    object(type: "snapshot") {
+      $0.object("data") {
+        $0.field("id", String(id, radix: 16))
+        fields(&$0)
+      }
     }
   }
 }

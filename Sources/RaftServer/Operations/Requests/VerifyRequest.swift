@@ -1,5 +1,6 @@
 import RaftCore
 import RaftJSON
+import RaftText
 
 /// An operator's request about the checks that compare the members' data.
 package enum VerifyRequest: Hashable, Sendable {
@@ -17,8 +18,7 @@ package enum VerifyRequest: Hashable, Sendable {
 extension RequestFields {
   package func verifyRequest() throws(RequestRefusal) -> VerifyRequest {
     guard let action = try verifyText("action") else { return .start }
-    let digits = value(named: "index").map { document.text[$0] }
-    guard let index = digits.flatMap({ UInt64(String(decoding: $0, as: UTF8.self)) }) else {
+    guard let index = document["index"]?.integer() else {
       throw refusal(.badVerify, "'index' is the whole number with which the leader has started the check")
     }
     guard let record = Bytes(hexadecimal: try verifyText("record")?[...] ?? "") else {
@@ -38,12 +38,10 @@ extension RequestFields {
     return .repair(node, from: source)
   }
 
-  private func verifyText(_ name: String) throws(RequestRefusal) -> String? {
-    guard let range = value(named: name) else { return nil }
-    guard document.kind(of: range) == .string, let text = document.decodedString(at: range) else {
-      throw refusal(.badVerify, "'\(name)' is a string")
-    }
-    return String(decoding: text, as: UTF8.self)
+  private func verifyText(_ name: StaticString) throws(RequestRefusal) -> String? {
+    guard let value = document[name] else { return nil }
+    guard let text = value.string else { throw refusal(.badVerify, "'\(name)' is a string") }
+    return text
   }
 }
 

@@ -1,5 +1,5 @@
-import RaftCOpenSSL
 import RaftCore
+import RaftText
 
 /// A proxy, as `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` describe it.
 struct HTTPProxy: Equatable {
@@ -19,7 +19,8 @@ struct HTTPProxy: Equatable {
     let sign = rest.lastIndex(of: "@")
     endpoint = try HTTPEndpoint("\(scheme)://\(sign.map { rest[$0...].dropFirst() } ?? rest)", of: name)
     login = sign.map {
-      "Basic " + Self.decoded(rest[..<$0] + (rest[..<$0].contains(":") ? "" : ":")).base64Text
+      let pair = rest[..<$0] + (rest[..<$0].contains(":") ? "" : ":")
+      return "Basic " + Bytes(percentEncoded: pair.utf8).base64Text
     }
   }
 
@@ -38,30 +39,5 @@ struct HTTPProxy: Equatable {
     return [server.host, "[\(server.host)]", server.hostAndPort].contains { name in
       name.lowercased() == domain || name.lowercased().hasSuffix(".\(domain)")
     }
-  }
-
-  /// Decodes `%XX`.
-  private static func decoded(_ text: Substring) -> Bytes {
-    var (bytes, rest) = (Bytes(), Bytes(text.utf8)[...])
-    while let byte = rest.popFirst() {
-      if byte == UInt8(ascii: "%"), rest.count >= 2,
-        let value = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
-      {
-        bytes.append(value)
-        rest.removeFirst(2)
-      } else {
-        bytes.append(byte)
-      }
-    }
-    return bytes
-  }
-}
-
-extension Bytes {
-  /// The bytes in base64, for a header field.
-  var base64Text: String {
-    var text = Bytes(repeating: 0, count: (count + 2) / 3 * 4 + 1)
-    let length = EVP_EncodeBlock(&text, self, Int32(clamping: count))
-    return String(decoding: text.prefix(Int(length)), as: UTF8.self)
   }
 }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftSystem
+import RaftText
 
 /// An object with consecutive committed entries: `CLUSTER/FIRST-LAST.log`.
 ///
@@ -18,7 +19,7 @@ package struct LogPiece: Hashable, Sendable, CustomStringConvertible {
   let last: UInt64
 
   private var fileName: String {
-    [first, last].map { String(repeating: "0", count: max(0, 12 - "\($0)".count)) + "\($0)" }
+    [first, last].map { String($0, digits: 12) }
       .joined(separator: "-") + Self.suffix
   }
 

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// The name of a backup: `CLUSTER/20260131T080000Z-INDEX.snapshot`.
 ///

@@ -2,6 +2,7 @@ import RaftCOpenSSL
 import RaftCore
 import RaftDigest
 import RaftSystem
+import RaftText
 
 /// Sends signed requests to an S3-compatible object store, and retries those that may succeed later.
 final class BucketClient {

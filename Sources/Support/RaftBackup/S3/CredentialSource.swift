@@ -2,6 +2,7 @@ import RaftCore
 import RaftDigest
 import RaftJSON
 import RaftSystem
+import RaftText
 
 /// Finds the credentials for requests, and renews temporary ones before they expire.
 ///
@@ -152,15 +153,17 @@ final class CredentialSource {
     return try Self.credentials(try ask(endpoint, "GET", path + name, field), of: "\(endpoint)")
   }
 
-  private static func credentials(_ answer: Bytes, of source: String) throws(BackupError) -> Credentials {
-    let fields = FlatJSON(answer)
-    guard let accessKey = fields["AccessKeyId"], let secretKey = fields["SecretAccessKey"] else {
-      let reason = [fields["Code"], fields["Message"]].compactMap { $0 }.joined(separator: ": ")
+  static func credentials(_ answer: Bytes, of source: String) throws(BackupError) -> Credentials {
+    // A program may print more after the object.
+    let document = JSONDocument(answer, followedBy: { _ in true })
+    func text(_ name: StaticString) -> String? { document?[name]?.string.flatMap { $0.isEmpty ? nil : $0 } }
+    guard let accessKey = text("AccessKeyId"), let secretKey = text("SecretAccessKey") else {
+      let reason = [text("Code"), text("Message")].compactMap { $0 }.joined(separator: ": ")
       throw BackupError("\(source) gives no credentials" + (reason.isEmpty ? "" : ": \(reason.prefix(200))"))
     }
     return Credentials(
-      accessKey: accessKey, secretKey: secretKey, sessionToken: fields["Token"] ?? fields["SessionToken"],
-      expiry: fields["Expiration"].flatMap { CalendarTime(spelled: $0)?.seconds })
+      accessKey: accessKey, secretKey: secretKey, sessionToken: text("Token") ?? text("SessionToken"),
+      expiry: text("Expiration").flatMap { CalendarTime(spelled: $0)?.seconds })
   }
 
   private func ask(
@@ -201,36 +204,4 @@ extension Credentials {
 extension BackupError {
   /// Whether the server exists but did not respond.
   fileprivate var isSilence: Bool { description.hasSuffix("it does not answer") }
-}
-
-extension CalendarTime {
-  /// Parses a time such as `2026-01-31T08:00:00Z`, with or without fractional seconds. Instead of the `Z`, it
-  /// may have an offset such as `+01:00`.
-  init?(spelled text: String) {
-    let plain = text.prefix(19).filter { $0 != "-" && $0 != ":" }.map { $0 == " " ? "T" : $0 }
-    guard let local = CalendarTime(compact: String(plain) + "Z") else { return nil }
-    let zone = text.dropFirst(19).drop { $0 != "+" && $0 != "-" }
-    let digits = zone.filter(\.isNumber)
-    let offset = (UInt64(digits.prefix(2)) ?? 0) * 3_600 + (UInt64(digits.dropFirst(2).prefix(2)) ?? 0) * 60
-    self.init(
-      seconds: zone.first == "-" ? local.seconds + offset : local.seconds - min(offset, local.seconds))
-  }
-}
-
-/// The strings of a JSON object.
-struct FlatJSON {
-  private var document: JSONDocument?
-
-  init(_ text: Bytes) {
-    var parser = JSONParser()
-    if (try? parser.parse(text)) != nil, parser.isComplete { document = parser.takeDocument() }
-  }
-
-  /// The string for a name, or nil if there is none or it is empty.
-  subscript(_ name: String) -> String? {
-    guard let document, let range = document.value(of: Bytes("\"\(name)\"".utf8)),
-      document.kind(of: range) == .string, let bytes = document.decodedString(at: range), !bytes.isEmpty
-    else { return nil }
-    return String(decoding: bytes, as: UTF8.self)
-  }
 }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftDigest
+import RaftText
 
 /// Credentials for an object store. Their descriptions contain no secret.
 package struct Credentials: Hashable, Sendable, CustomStringConvertible, CustomDebugStringConvertible {
@@ -74,7 +75,7 @@ package struct RequestSigner: Sendable {
         case 0x30...0x39, 0x41...0x5A, 0x61...0x7A, 0x2D, 0x2E, 0x5F, 0x7E:
           encoded.unicodeScalars.append(Unicode.Scalar(byte))
         case 0x2F where keepingSlashes: encoded += "/"
-        default: encoded += "%" + (byte < 16 ? "0" : "") + String(byte, radix: 16, uppercase: true)
+        default: encoded += "%" + String(byte, digits: 2, radix: 16).uppercased()
         }
       }
       return encoded
@@ -102,7 +103,7 @@ package struct RequestSigner: Sendable {
     }
     let authorization =
       "AWS4-HMAC-SHA256 Credential=\(credentials.accessKey)/\(scope), SignedHeaders=\(names), "
-      + "Signature=\(SHA256Digest.hexadecimal(key))"
+      + "Signature=\(key.hexadecimalText)"
     return fields.filter { $0.0 != "host" }.map { (name: $0.0, value: $0.1) } + [
       (name: "authorization", value: authorization)
     ]

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// A location for backups, which is a bucket or a folder. Every call blocks, so use it on a separate thread.
 package protocol BackupStore: AnyObject {
@@ -50,7 +51,7 @@ extension BackupAddress {
     let clusters = Dictionary(grouping: found.map(\.backup), by: \.cluster).values.compactMap(\.last)
     guard clusters.count == 1 else {
       let lines = clusters.sorted(by: BackupName.isOlder).map {
-        "\n  \(self)/\($0.cluster)  last backup \(CalendarTime(seconds: $0.seconds).text)"
+        "\n  \(self)/\($0.cluster)  last backup \(CalendarTime(seconds: $0.seconds).text())"
       }
       throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
     }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// Backups in a bucket of an S3-compatible object store.
 final class BucketStore: BackupStore {

@@ -71,7 +71,7 @@ enum NodeLink {
       throw .unreachable(address, .closed)
     }
     if let failure = reply.failure { throw .refused(failure) }
-    guard reply.text(of: "type") != nil else { throw .unreadable(address) }
+    guard reply["type"] != nil else { throw .unreadable(address) }
     return reply
   }
 

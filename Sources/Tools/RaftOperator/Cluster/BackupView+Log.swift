@@ -1,5 +1,7 @@
 import RaftBackup
+import RaftJSON
 import RaftServer
+import RaftText
 
 // The stored log and the kept backups, in words.
 

@@ -46,30 +46,27 @@ struct BackupView: Sendable, Hashable {
 
   /// Parses an answer; nil if it isn't that of a node.
   init?(_ reply: NodeReply) {
-    func text(_ path: String...) -> String? { reply.text(at: ["data"] + path).flatMap(NodeReply.string) }
-    func number(_ path: String...) -> UInt64? {
-      reply.text(at: ["data"] + path).flatMap { UInt64(String(decoding: $0, as: UTF8.self)) }
-    }
-    guard let now = number("now") else { return nil }
+    guard let data = reply["data"], let now = data["now"]?.integer() else { return nil }
     self.now = now
-    place = text("to")
+    place = data["to"]?.string
     log = reply.fields["data"]?["log"] ?? .null
     kept = reply.fields["data"]?["kept"]?.elements ?? []
-    interval = (number("every") ?? 0) * 1_000
-    copies = number("copies") ?? 0
-    next = number("next")
-    failures = number("failures") ?? 0
-    isPaused = reply.text(at: ["data", "paused"]) == Bytes("true".utf8)
-    isFailing = reply.text(at: ["data", "failing"]) == Bytes("true".utf8)
-    if let name = text("last", "name"), let time = number("last", "time"), let bytes = number("last", "bytes")
+    interval = (data["every"]?.integer() ?? 0) * 1_000
+    copies = data["copies"]?.integer() ?? 0
+    next = data["next"]?.integer()
+    failures = data["failures"]?.integer() ?? 0
+    isPaused = data["paused"]?.bool == true
+    isFailing = data["failing"]?.bool == true
+    if let name = data["last"]?["name"]?.string, let time = data["last"]?["time"]?.integer(),
+      let bytes = data["last"]?["bytes"]?.integer()
     {
-      last = Last(name: name, time: time, bytes: bytes, complaint: text("last", "complaint") ?? "")
+      last = Last(name: name, time: time, bytes: bytes, complaint: data["last"]?["complaint"]?.string ?? "")
     }
-    if let node = text("failure", "node"), let time = number("failure", "time") {
-      failure = Failure(node: node, time: time, reason: text("failure", "reason") ?? "")
+    if let node = data["failure"]?["node"]?.string, let time = data["failure"]?["time"]?.integer() {
+      failure = Failure(node: node, time: time, reason: data["failure"]?["reason"]?.string ?? "")
     }
-    if let node = text("running", "node"), let begin = number("running", "begin") {
-      running = Running(node: node, begin: begin, bytes: number("running", "bytes") ?? 0)
+    if let node = data["running"]?["node"]?.string, let begin = data["running"]?["begin"]?.integer() {
+      running = Running(node: node, begin: begin, bytes: data["running"]?["bytes"]?.integer() ?? 0)
     }
   }
 

@@ -1,3 +1,4 @@
+import RaftJSON
 import RaftServer
 
 /// The state of a cluster, combined from the answers of its nodes.

@@ -87,7 +87,7 @@ extension KeyComparison.Difference {
   /// The difference in words. Names are JSON text, so that control characters don't reach a terminal.
   var text: String {
     func quoted(_ name: JSONValue) -> String {
-      let text = String(decoding: name.text, as: UTF8.self)
+      let text = name.legibleText
       return text.count > Self.nameMax ? text.prefix(Self.nameMax) + "…" : text
     }
     let subject =

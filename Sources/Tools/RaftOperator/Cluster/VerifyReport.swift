@@ -1,4 +1,5 @@
 import RaftCore
+import RaftJSON
 import RaftProcess
 import RaftServer
 

@@ -83,9 +83,8 @@ struct ConfigurationFile {
       throw UsageError("\(path) begins with '{', but is not one JSON object")
     }
     func words(_ range: Range<Int>) -> String {
-      let bytes = document.kind(of: range) == .string ? document.decodedString(at: range) : nil
-      return document.kind(of: range) == .null
-        ? "" : String(decoding: bytes ?? Bytes(document.text[range]), as: UTF8.self)
+      let value = JSONSlice(document.text, at: range)
+      return value.kind == .null ? "" : value.string ?? String(decoding: value.text, as: UTF8.self)
     }
     return document.members.map { Entry(name: words($0.name), value: words($0.value), place: path) }
   }

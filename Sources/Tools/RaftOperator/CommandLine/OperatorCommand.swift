@@ -222,6 +222,6 @@ struct TransferCommand: OperatorCommand {
   /// Returns the address of the leader; nil if it is unknown, which is no reason for a transfer to fail.
   private func leader() -> String? {
     guard let reply = try? NodeLink.ask(.status, anyOf: node.addresses, seconds: 1) else { return nil }
-    return reply.text(of: "leader").flatMap { NodeReply.string($0) }
+    return reply["leader"]?.string
   }
 }

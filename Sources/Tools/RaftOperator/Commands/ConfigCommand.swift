@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftJSON
 import RaftKVMachine
 import RaftProcess
 import RaftServer

@@ -3,6 +3,7 @@ import RaftCore
 import RaftKV
 import RaftProcess
 import RaftServer
+import RaftText
 
 struct GetCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
@@ -15,9 +16,9 @@ struct GetCommand: OperatorCommand {
 
   func perform() throws {
     let reply = try node.ask(NodeRequest("get", [("key", key), ("namespace", namespace)]))
-    guard let value = reply.text(of: "data", "value") else { throw NodeError.unreadable(node.ip) }
-    node.show(reply, String(decoding: value, as: UTF8.self))
-    if value == Bytes("null".utf8) { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+    guard let value = reply["data"]?["value"] else { throw NodeError.unreadable(node.ip) }
+    node.show(reply, String(decoding: value.text, as: UTF8.self))
+    if value.kind == .null { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 }
 
@@ -40,11 +41,7 @@ struct PutCommand: OperatorCommand {
   var request: NodeRequest {
     get throws {
       var request = NodeRequest("put", [("key", key), ("namespace", namespace)])
-      if let document = NodeReply.document(Bytes(value.utf8)) {
-        request.add("value", json: document.text)
-      } else {
-        request = NodeRequest("put", [("key", key), ("namespace", namespace), ("value", value)])
-      }
+      request.add("value", json: NodeReply.document(Bytes(value.utf8))?.text ?? value.json.text)
       return request
     }
   }
@@ -99,9 +96,13 @@ struct ScanCommand: OperatorCommand {
       cursor = page.cursor
     } while cursor != nil && (limit == 0 || count < limit)
     if node.json {
-      let list = entries.map { String(decoding: $0, as: UTF8.self) }.joined(separator: ",")
-      let next = cursor.map { String(decoding: $0, as: UTF8.self) } ?? "null"
-      print(#"{"type":"scan","data":[\#(list)],"cursor":\#(next)}"#)
+      var writer = JSONWriter()
+      writer.object(type: "scan") {
+        $0.name("data")
+        $0.array(entries) { $0.write(raw: $1) }
+        $0.field("cursor", json: cursor)
+      }
+      print(String(decoding: writer.bytes, as: UTF8.self))
     } else if cursor != nil {
       StandardError.write("raftnode: there are more keys; --limit 0 prints all")
     }
@@ -125,27 +126,19 @@ struct ScanPage {
     /// The value, as JSON text.
     let value: Bytes
 
-    /// Parses an object; nil if the text isn't one. Redis clients may write data that isn't text, which
+    /// Reads an object; nil if the value isn't one. Redis clients may write data that isn't text, which
     /// arrives in base 64.
-    init?(_ text: Bytes) {
-      guard let object = NodeReply(text) else { return nil }
-      self.text = text
-      if let key = object.text(of: "key").flatMap(NodeReply.string) {
-        self.key = ScanPage.shown(key)
-      } else if let key = object.text(of: "key_base64") {
-        self.key = #"{"base64":\#(String(decoding: key, as: UTF8.self))}"#
-      } else {
-        return nil
+    init?(_ object: JSONSlice) {
+      func wrapped(_ field: StaticString, as name: String) -> JSONValue? {
+        object[field]?.string.map { JSONValue([name: $0]) }
       }
-      if let value = object.text(of: "value") {
-        self.value = value
-      } else if let value = object.text(of: "value_base64") {
-        self.value = Bytes(#"{"base64":"#.utf8) + value + Bytes("}".utf8)
-      } else if let kind = object.text(of: "kind") {
-        value = Bytes(#"{"kind":"#.utf8) + kind + Bytes("}".utf8)
-      } else {
-        return nil
-      }
+      guard
+        let key = object["key"]?.string.map(ScanPage.shown)
+          ?? wrapped("key_base64", as: "base64")?.legibleText,
+        let value = object["value"].map({ Bytes($0.text) })
+          ?? (wrapped("value_base64", as: "base64") ?? wrapped("kind", as: "kind"))?.text
+      else { return nil }
+      (text, self.key, self.value) = (Bytes(object.text), key, value)
     }
 
     /// The key, a tab, and the value.
@@ -157,25 +150,17 @@ struct ScanPage {
   let cursor: Bytes?
 
   init(_ reply: NodeReply, of address: String) throws(NodeError) {
-    guard let data = reply.text(of: "data"), let elements = NodeReply.elements(of: data) else {
-      throw .unreadable(address)
-    }
-    var entries: [Entry] = []
-    for element in elements {
-      guard let entry = Entry(element) else { throw .unreadable(address) }
-      entries.append(entry)
-    }
-    self.entries = entries
-    let next = reply.text(of: "cursor")
-    cursor = next == Bytes("null".utf8) ? nil : next
+    guard let elements = reply["data"]?.elements else { throw .unreadable(address) }
+    entries = elements.compactMap(Entry.init)
+    cursor = reply["cursor"]?.unlessNull.map { Bytes($0.text) }
+    guard entries.count == elements.count else { throw .unreadable(address) }
   }
 
   /// Returns a key as it is, or as JSON if it could control a terminal or be mistaken for something else.
   static func shown(_ key: String) -> String {
     let isPlain =
       !key.isEmpty && !key.hasPrefix("\"") && !key.hasPrefix("{")
-      && key.unicodeScalars.allSatisfy { $0.properties.generalCategory != .control }
-    guard !isPlain else { return key }
-    return String(decoding: key.json.text, as: UTF8.self)
+      && !key.unicodeScalars.contains(where: \.controlsDisplay)
+    return isPlain ? key : key.json.legibleText
   }
 }

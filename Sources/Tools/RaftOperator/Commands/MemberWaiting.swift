@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftJSON
 import RaftProcess
 import RaftServer
 import RaftSystem

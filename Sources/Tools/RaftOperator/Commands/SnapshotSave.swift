@@ -5,6 +5,7 @@ import RaftProcess
 import RaftServer
 import RaftStore
 import RaftSystem
+import RaftText
 
 extension SnapshotCommand {
   struct Save: OperatorCommand {

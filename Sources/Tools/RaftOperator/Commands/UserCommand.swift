@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftCore
+import RaftJSON
 import RaftProcess
 import RaftServer
 import RaftSystem
@@ -123,7 +124,7 @@ struct UserCommand: ParsableCommand {
 
   fileprivate static func change(_ name: String, _ rules: [String]) -> NodeRequest {
     var request = NodeRequest("user", [("action", "set"), ("user", name)])
-    request.add("rules", texts: rules)
+    request.add("rules", rules)
     return request
   }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftCore
+import RaftJSON
 import RaftProcess
 import RaftServer
 

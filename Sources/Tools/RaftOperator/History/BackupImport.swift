@@ -4,6 +4,7 @@ import RaftKV
 import RaftProcess
 import RaftServer
 import RaftSystem
+import RaftText
 
 /// The part of `raftnode import` that takes keys from a snapshot file or a backup place.
 struct BackupImport: ParsableArguments {
@@ -56,7 +57,7 @@ struct BackupImport: ParsableArguments {
   private func json(_ tally: KeyRestorer.Tally) -> String {
     let examples = tally.examples.map {
       JSONValue([
-        "namespace": LoggedChange.json($0.namespace), "key": LoggedChange.json($0.key), "action": $0.action,
+        "namespace": JSONValue(name: $0.namespace), "key": JSONValue(name: $0.key), "action": $0.action,
       ])
     }
     return JSONLine.text([
@@ -71,8 +72,8 @@ struct BackupImport: ParsableArguments {
       "\(dryRun ? "would change" : "imported"): \(tally.changed) keys; already equal: \(tally.unchanged); "
       + "expired since then: \(tally.expired); not imported: \(tally.failed)"
     guard dryRun, !tally.examples.isEmpty else { return summary }
-    let rows = tally.examples.map { [$0.action, LoggedChange.word($0.namespace), LoggedChange.word($0.key)] }
-    let counts = tally.namespaces.map { "in \(LoggedChange.word($0.name)): \($0.keys)\n" }.joined()
+    let rows = tally.examples.map { [$0.action, $0.namespace.legibleWord, $0.key.legibleWord] }
+    let counts = tally.namespaces.map { "in \($0.name.legibleWord): \($0.keys)\n" }.joined()
     return TextTable(["FOR EXAMPLE", "NAMESPACE", "KEY"], rows).text + "\n\(counts)\(summary)"
   }
 }

@@ -6,6 +6,7 @@ import RaftProcess
 import RaftServer
 import RaftStore
 import RaftSystem
+import RaftText
 
 struct HistoryCommand: OperatorCommand {
   static let configuration = CommandConfiguration(

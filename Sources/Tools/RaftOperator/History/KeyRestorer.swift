@@ -3,6 +3,7 @@ import RaftKV
 import RaftProcess
 import RaftRDB
 import RaftServer
+import RaftText
 
 /// Writes saved keys to a running cluster where they differ. Each key changes atomically, and one that the cluster
 /// refuses keeps its current value.
@@ -75,7 +76,7 @@ final class KeyRestorer {
       if try write() { tally.changed += 1 } else { tally.unchanged += 1 }
     } catch let refusal as Refusal {
       tally.failed += 1
-      let name = "\(LoggedChange.word(key.name)) in \(LoggedChange.word(key.namespace))"
+      let name = "\(key.name.legibleWord) in \(key.namespace.legibleWord)"
       line.warn("not imported: \(name): \(refusal.reason)")
     }
   }
@@ -175,16 +176,14 @@ final class KeyRestorer {
     guard let value, let name = String(validating: key.name, as: UTF8.self) else {
       throw Refusal(reason: "its namespace needs JSON, but it is not text")
     }
-    let fields: [(name: String, text: String?)] = [
+    let fields: [(name: StaticString, text: String?)] = [
       ("key", name), ("namespace", String(decoding: key.namespace, as: UTF8.self)),
     ]
     var (read, write) = (NodeRequest("get", fields), NodeRequest("put", fields))
-    read.add("ttl", json: Bytes("true".utf8))
-    let (found, null) = (try node.ask(read), Bytes("null".utf8))
-    if found.text(of: "data", "value") == value, key.expiry == nil, found.text(of: "data", "ttl") == null {
-      return false
-    }
-    note(found.text(of: "data", "value") == null ? "create" : "replace", key)
+    read.add("ttl", true)
+    let found = try node.ask(read)["data"]
+    if found?["value"]?.text == value[...], key.expiry == nil, found?["ttl"]?.kind == .null { return false }
+    note(found?["value"]?.kind == .null ? "create" : "replace", key)
     write.add("value", json: value)
     if let expiry = key.expiry {
       let left = expiry - min(expiry - 1, Timestamp.now.sinceEpoch)

@@ -2,6 +2,7 @@ import RaftBackup
 import RaftCore
 import RaftKV
 import RaftServer
+import RaftText
 
 /// A line of `raftnode history`.
 struct LoggedChange {
@@ -68,16 +69,6 @@ struct LoggedChange {
 
   private var time: String { CalendarTime.text(milliseconds: context.time) }
 
-  /// Returns a name as one word that a terminal can't take for anything else.
-  static func word(_ name: Bytes) -> String {
-    guard let text = String(validating: name, as: UTF8.self), !text.isEmpty,
-      text.unicodeScalars.allSatisfy({
-        (0x21..<0x7F).contains($0.value) ? $0 != "\"" : $0.properties.isAlphabetic
-      })
-    else { return name.quoted(upTo: 200) }
-    return text
-  }
-
   static let heading = row(["TIME", "REVISION", "USER", "COMMAND", "NAMESPACE", "KEY"])
 
   private static func row(_ cells: [String]) -> String {
@@ -88,31 +79,25 @@ struct LoggedChange {
   var text: String {
     let place: [String] =
       switch subject {
-      case .key(let key, let namespace): [Self.word(namespace), Self.word(key)]
-      case .keys(let namespace): [namespace.map(Self.word) ?? "(all)", "(all keys)"]
-      case .other(let name): ["-", Self.word(name)]
+      case .key(let key, let namespace): [namespace.legibleWord, key.legibleWord]
+      case .keys(let namespace): [namespace.map(\.legibleWord) ?? "(all)", "(all keys)"]
+      case .other(let name): ["-", name.legibleWord]
       }
     let name = script.map { "\($0):\(command)" } ?? command
-    return Self.row([time, "\(context.revision)", user.map(Self.word) ?? "-", name] + place)
-  }
-
-  /// Returns a name in JSON. One that isn't text is in base64, as in scans.
-  static func json(_ name: Bytes?) -> JSONValue {
-    guard let name else { return .null }
-    return String(validating: name, as: UTF8.self)?.json
-      ?? JSONValue(["base64": String(decoding: name.base64, as: UTF8.self)])
+    return Self.row([time, "\(context.revision)", user.map(\.legibleWord) ?? "-", name] + place)
   }
 
   var json: String {
     var fields: [String: any JSONConvertible] = [
-      "time": time, "revision": context.revision, "user": Self.json(user), "command": command,
+      "time": time, "revision": context.revision, "user": JSONValue(name: user), "command": command,
       "script": script.json,
     ]
     switch subject {
     case .key(let key, let namespace):
-      (fields["namespace"], fields["key"]) = (Self.json(namespace), Self.json(key))
-    case .keys(let namespace): (fields["namespace"], fields["key"]) = (Self.json(namespace), JSONValue.null)
-    case .other(let name): fields["name"] = Self.json(name)
+      (fields["namespace"], fields["key"]) = (JSONValue(name: namespace), JSONValue(name: key))
+    case .keys(let namespace):
+      (fields["namespace"], fields["key"]) = (JSONValue(name: namespace), JSONValue.null)
+    case .other(let name): fields["name"] = JSONValue(name: name)
     }
     return JSONLine.text(fields)
   }

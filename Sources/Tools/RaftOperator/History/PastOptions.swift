@@ -4,6 +4,7 @@ import RaftCore
 import RaftKV
 import RaftProcess
 import RaftServer
+import RaftText
 
 /// The options that choose a moment in the stored log.
 struct MomentOptions: ParsableArguments {

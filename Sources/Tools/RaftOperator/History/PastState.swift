@@ -5,6 +5,7 @@ import RaftProcess
 import RaftServer
 import RaftStore
 import RaftSystem
+import RaftText
 
 /// A snapshot file or a backup, with the part of the stored log that brings it to a moment.
 struct PastState {

@@ -1,5 +1,6 @@
 import RaftProcess
 import RaftSystem
+import RaftText
 
 /// Reads a moment as people type it.
 enum TypedTime {
@@ -28,8 +29,9 @@ enum TypedTime {
     _ = rest.skip("t")
     guard day?.count ?? 3 == 3, let clock = rest.isEmpty && (day != nil || daysBack != nil) ? 0 : clock(&rest)
     else { return nil }
-    let offset = zone(&rest)
-    guard rest.isEmpty else { return nil }
+    let offset = CalendarTime.offset(ofZone: rest)
+    // No zone is 15 hours from UTC.
+    guard offset.map({ abs($0) < 15 * 3_600 }) ?? rest.isEmpty else { return nil }
     if let day { return instant(day, clock, offset) }
     func time(daysBack: Int) -> Int? {
       var (seconds, date) = (now / 1_000 + (offset ?? 0), tm())
@@ -57,19 +59,6 @@ enum TypedTime {
     else { return nil }
     if let half { parts[0] = parts[0] % 12 + half }
     return (parts + [0, 0]).prefix(3).reduce(0) { $0 * 60 + $1 } * 1_000 + fraction
-  }
-
-  /// Reads the seconds east of UTC; nil if there is no zone. An invalid one stays in `rest`.
-  private static func zone(_ rest: inout Substring) -> Int? {
-    let isUTC = rest.skip("z") || rest.skip("utc") || rest.skip("gmt")
-    var after = rest
-    guard let sign = after.skip("+") ? 1 : after.skip("-") ? -1 : nil else { return isUTC ? 0 : nil }
-    let isJoined = after.count == 4
-    var parts = after.numbers(between: ":")
-    if parts.count == 1 { parts = isJoined ? [parts[0] / 100, parts[0] % 100] : [parts[0], 0] }
-    guard parts.count == 2, parts[0] <= 14, parts[1] < 60 else { return nil }
-    rest = after
-    return sign * (parts[0] * 3_600 + parts[1] * 60)
   }
 
   private static func instant(_ day: [Int], _ clock: Int, _ offset: Int?) -> Int? {

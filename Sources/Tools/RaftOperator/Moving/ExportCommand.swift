@@ -5,6 +5,7 @@ import RaftProcess
 import RaftRDB
 import RaftStore
 import RaftSystem
+import RaftText
 
 struct ExportCommand: OperatorCommand {
   static let configuration = CommandConfiguration(

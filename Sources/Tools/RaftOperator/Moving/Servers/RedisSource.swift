@@ -2,6 +2,7 @@ import RaftCore
 import RaftKV
 import RaftProcess
 import RaftSystem
+import RaftText
 import RaftTransport
 
 /// The address of a running Redis, with its login and encryption: `redis://[[USER]:PASSWORD@]HOST[:PORT]`.
@@ -30,8 +31,9 @@ struct RedisSource {
     while secret.last?.isNewline == true { secret.removeLast() }
     password = secret.isEmpty ? nil : Bytes(secret.utf8)
     if let end = rest.lastIndex(of: "@") {
-      let login = rest[..<end].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(
-        Self.decoded)
+      let login = rest[..<end].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map {
+        Bytes(percentEncoded: $0.utf8)
+      }
       // As for `redis-cli`, a single word is the password, unless the environment has one.
       if login.count == 2 || password != nil { user = login[0].isEmpty ? nil : login[0] }
       if login.count == 2 || password == nil { password = login.last }
@@ -46,17 +48,6 @@ struct RedisSource {
       throw UsageError("the source has no valid HOST:PORT; write redis://[[USER]:PASSWORD@]HOST[:PORT]")
     }
     self.endpoint = endpoint
-  }
-
-  /// Decodes `%XX`. A percent sign without two digits stands for itself.
-  private static func decoded(_ text: Substring) -> Bytes {
-    var (bytes, rest) = (Bytes(), Bytes(text.utf8)[...])
-    while let byte = rest.popFirst() {
-      let escaped = byte == UInt8(ascii: "%") ? Bytes(hexadecimal: rest.prefix(2))?.first : nil
-      if escaped != nil { rest = rest.dropFirst(2) }
-      bytes.append(escaped ?? byte)
-    }
-    return bytes
   }
 
   /// Reads the files for TLS. Without an authority, it trusts those of the system.

@@ -1,5 +1,5 @@
 import RaftCore
-import RaftJSON
+import RaftText
 
 extension JSONValue {
   /// Parses a text. Returns nil if one of its strings isn't valid Unicode because it has half of a surrogate
@@ -15,6 +15,11 @@ extension JSONValue {
     var writer = JSONWriter()
     writer.write(self)
     return writer.bytes
+  }
+
+  /// The value as JSON text for a terminal. Characters that control the display are escapes.
+  package var legibleText: String {
+    String(decoding: text, as: UTF8.self).escapingControls { "\\u" + String($0.value, digits: 4, radix: 16) }
   }
 
   /// Builds the tree for a text that ``JSONParser`` has accepted.
@@ -74,10 +79,7 @@ extension JSONValue {
       index += 1
       while let byte, byte != UInt8(ascii: "\"") { index += byte == UInt8(ascii: "\\") ? 2 : 1 }
       index += 1
-      guard index <= document.text.count, let bytes = document.decodedString(at: start..<index) else {
-        return nil
-      }
-      return String(validating: bytes, as: UTF8.self)
+      return index <= document.text.count ? JSONSlice(document.text, at: start..<index).string : nil
     }
 
     private mutating func word() -> JSONValue? {
@@ -103,27 +105,14 @@ extension JSONWriter {
     case .bool(let value): write(value)
     case .number(let digits): write(raw: digits.utf8)
     case .string(let text): write(text)
-    case .array(let elements): writeList(elements) { $0.write($1) }
+    case .array(let elements): array(elements) { $0.write($1) }
     case .object(let members):
-      write(raw: "{")
-      for (position, member) in members.enumerated() {
-        if position > 0 { write(raw: ",") }
-        write(member.name)
-        write(raw: ":")
-        write(member.value)
+      object {
+        for member in members {
+          $0.name(text: member.name)
+          $0.write(member.value)
+        }
       }
-      write(raw: "}")
     }
-  }
-
-  package mutating func writeList<Element>(
-    _ elements: [Element], _ body: (inout JSONWriter, Element) -> Void
-  ) {
-    write(raw: "[")
-    for (position, element) in elements.enumerated() {
-      if position > 0 { write(raw: ",") }
-      body(&self, element)
-    }
-    write(raw: "]")
   }
 }

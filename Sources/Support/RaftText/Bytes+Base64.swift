@@ -22,6 +22,8 @@ extension Bytes {
     return text
   }
 
+  package var base64Text: String { String(decoding: base64, as: UTF8.self) }
+
   /// Decodes base64 text, or returns nil if it's invalid.
   package init?(base64 text: some BidirectionalCollection<UInt8>) {
     self = []

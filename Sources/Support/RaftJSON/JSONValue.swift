@@ -1,4 +1,5 @@
 import RaftCore
+import RaftText
 
 /// A JSON document as a tree whose fields can be looked up by name.
 package enum JSONValue: Hashable, Sendable {
@@ -21,6 +22,18 @@ package enum JSONValue: Hashable, Sendable {
   /// Creates an object from values of several types, sorted by name.
   package init(_ members: [String: any JSONConvertible]) {
     self = .object(members.sorted { $0.key < $1.key }.map { Member($0.key, $0.value.json) })
+  }
+
+  /// Creates an object from values of several types, in the given order.
+  package init(inOrder members: KeyValuePairs<String, any JSONConvertible>) {
+    self = .object(members.map { Member($0.key, $0.value.json) })
+  }
+
+  /// Creates the string for a key or another name. A name that isn't UTF-8 becomes `{"base64":…}`.
+  package init(name: Bytes?) {
+    self =
+      name.map { String(validating: $0, as: UTF8.self)?.json ?? JSONValue(["base64": $0.base64Text]) }
+      ?? .null
   }
 
   /// Returns the value of an object's member, or nil if there is none with this name. If the name occurs more

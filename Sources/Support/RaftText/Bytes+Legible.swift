@@ -37,6 +37,16 @@ extension Bytes {
     return "\"\(parts.joined())\""
   }
 
+  /// The bytes as one word of a table. They are in quotes if a reader could take them for anything else.
+  package var legibleWord: String {
+    guard let text = String(validating: self, as: UTF8.self), !text.isEmpty,
+      text.unicodeScalars.allSatisfy({
+        (0x21..<0x7F).contains($0.value) ? $0 != "\"" : $0.properties.isAlphabetic
+      })
+    else { return quoted(upTo: 200) }
+    return text
+  }
+
   private func visibleCharacter(at position: Int) -> ArraySlice<UInt8>? {
     let bytes = self[position...].prefix((~self[position]).leadingZeroBitCount)
     guard let scalar = String(validating: bytes, as: UTF8.self)?.unicodeScalars.first else { return nil }
@@ -44,5 +54,22 @@ extension Bytes {
     case .control, .format, .lineSeparator, .paragraphSeparator, .spaceSeparator: return nil
     default: return bytes
     }
+  }
+}
+
+extension Unicode.Scalar {
+  /// Whether the character can command a terminal, start a line, or change the direction of the text after it.
+  package var controlsDisplay: Bool {
+    switch properties.generalCategory {
+    case .control, .lineSeparator, .paragraphSeparator: true
+    default: properties.isBidiControl
+    }
+  }
+}
+
+extension String {
+  /// Returns the text with an escape for each character that controls the display.
+  package func escapingControls(_ escape: (Unicode.Scalar) -> String) -> String {
+    unicodeScalars.reduce(into: "") { $0 += $1.controlsDisplay ? escape($1) : String($1) }
   }
 }
