@@ -162,9 +162,9 @@ package struct ClusterVerdict: Hashable, Sendable {
 
   package var json: JSONValue {
     let listed = problems.map { JSONValue(["code": $0.code, "node": $0.node, "what": $0.what]) }
-    return .object([
-      .init("healthy", problems.isEmpty.json), .init("can_lose_any", (obstacle == nil).json),
-      .init("can_stop", stoppable.json), .init("summary", summary.json), .init("problems", listed.json),
+    return JSONValue(inOrder: [
+      "healthy": problems.isEmpty, "can_lose_any": obstacle == nil, "can_stop": stoppable, "summary": summary,
+      "problems": listed,
     ])
   }
 }

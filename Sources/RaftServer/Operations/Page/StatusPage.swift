@@ -35,6 +35,6 @@ enum StatusPage {
 
   /// Returns the hash by which a policy allows a part of the page.
   private static func hash(_ text: Bytes) -> String {
-    "sha256-" + String(decoding: SHA256Digest.of(text).base64, as: UTF8.self)
+    "sha256-" + SHA256Digest.of(text).base64Text
   }
 }

@@ -4,6 +4,7 @@ import RaftJSON
 import RaftProcess
 import RaftServer
 import RaftSystem
+import RaftText
 
 /// Shows and changes the users of the cluster.
 struct UserCommand: ParsableCommand {
@@ -57,6 +58,7 @@ struct UserCommand: ParsableCommand {
       let reply = try node.ask(NodeRequest("user", [("action", "list")]))
       let rows = try UserRow.list(of: reply, from: node.ip).map { user in
         [user.name, user.isOn ? "on" : "off", user.needsPassword ? "yes" : "no", user.rules]
+          .map { $0.escapingControls { $0.escaped(asASCII: true) } }
       }
       node.show(reply, TextTable(["USER", "STATE", "PASSWORD", "RULES"], rows).text)
     }

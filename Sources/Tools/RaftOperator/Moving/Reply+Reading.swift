@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKV
+import RaftText
 
 extension Reply {
   /// The bytes of a status, or of a bulk string.
@@ -23,7 +24,7 @@ extension Reply {
   /// The text of an error, without control characters. It ends up on a terminal, and may quote a key.
   var failure: String? {
     guard case .error(let text) = self else { return nil }
-    return String(text.map { $0.asciiValue ?? 0x20 < 0x20 ? "?" : $0 })
+    return text.escapingControls { _ in "?" }
   }
 
   var string: String? { content.map { String(decoding: $0, as: UTF8.self) } }
