@@ -20,10 +20,8 @@ package enum SystemUsage {
 
   /// The memory in use; 0 if the system doesn't tell.
   package static var residentBytes: Int {
-    let pages = (SystemFile.text(of: "/proc/self/statm") ?? "").split(separator: " ").dropFirst().first
-      .flatMap {
-        Int($0)
-      }
+    let sizes = SystemFile.text(of: "/proc/self/statm")?.split(separator: " ")
+    let pages = sizes?.dropFirst().first.flatMap { Int($0) }
     return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
   }
 

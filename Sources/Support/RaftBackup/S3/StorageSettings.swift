@@ -10,7 +10,7 @@ package struct StorageSettings: Sendable {
   /// The settings from the process's environment and its user's files.
   package static let ofProcess = StorageSettings(
     variable: { name in getenv(name).map { String(cString: $0) } },
-    file: { path in FileText.read(path).map { String(decoding: $0, as: UTF8.self) } })
+    file: { path in SystemFile.text(of: path, upTo: 1 << 20) })
 
   /// Creates settings from another source.
   package init(
@@ -158,10 +158,4 @@ package struct StorageSettings: Sendable {
     try HTTPConnection(
       to: endpoint, through: try HTTPProxy(for: endpoint) { self[$0] }, trusting: authorities)
   }
-}
-
-/// Access to small files.
-enum FileText {
-  /// Returns the first megabyte of a file, or nil if it cannot be read.
-  static func read(_ path: String) -> Bytes? { SystemFile.contents(of: path, upTo: 1 << 20) }
 }

@@ -50,17 +50,13 @@ extension SnapshotCommand {
       let line = ProgressLine()
       defer { line.end() }
       line.tell("\(ip) is taking a snapshot")
-      let taken = try data(in: try NodeLink.takeCopy(at: ip, seconds: patience))
+      let taken = try NodeLink.takeCopy(at: ip, seconds: patience).fields["data"] ?? .null
       let head = try head(taken)
       guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
       let writer = try SnapshotFileWriter(file, head)
       while writer.bytes < head.bytes {
-        var request = NodeRequest("snapshot", [("id", id)])
-        request.add("offset", writer.bytes)
-        let fields = try data(in: try NodeLink.askOnce(request, at: ip, seconds: patience))
-        guard let text = fields["piece"]?.string, let piece = Bytes(base64: text.utf8), !piece.isEmpty,
-          UInt64(piece.count) <= head.bytes - writer.bytes
-        else { throw NodeError.unreadable(ip) }
+        let piece = try NodeLink.piece(ofCopy: id, from: writer.bytes, at: ip, seconds: patience)
+        guard UInt64(piece.count) <= head.bytes - writer.bytes else { throw NodeError.unreadable(ip) }
         try writer.add(piece)
         line.tell("\(writer.bytes) of \(head.bytes) bytes")
       }
@@ -69,11 +65,6 @@ extension SnapshotCommand {
       print(
         json
           ? head.json(file: file) : "\(file): all data up to entry \(head.last), \(head.bytes) bytes")
-    }
-
-    private func data(in reply: NodeReply) throws -> JSONValue {
-      guard let data = reply.fields["data"], data.members != nil else { throw NodeError.unreadable(ip) }
-      return data
     }
 
     private func head(_ fields: JSONValue) throws -> SnapshotFile.Head {
@@ -101,5 +92,17 @@ extension NodeLink {
         "\(address) is busy. A node keeps at most two copies of its data, each for a minute after it was read; "
           + "try again then, or name another node in --ip")
     }
+  }
+
+  /// Returns the bytes of a copy that follow an offset, at least one.
+  static func piece(ofCopy id: String, from offset: UInt64, at address: String, seconds: Int) throws -> Bytes
+  {
+    var request = NodeRequest("snapshot", [("id", id)])
+    request.add("offset", offset)
+    let text = try askOnce(request, at: address, seconds: seconds).fields["data"]?["piece"]?.string
+    guard let text, let piece = Bytes(base64: text.utf8), !piece.isEmpty else {
+      throw NodeError.unreadable(address)
+    }
+    return piece
   }
 }

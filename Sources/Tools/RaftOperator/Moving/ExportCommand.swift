@@ -110,13 +110,7 @@ struct ExportCommand: OperatorCommand {
     return try SnapshotRecords { offset in
       guard offset < size else { return [] }
       line.tell("receiving the data: \(offset >> 20) of \(size >> 20) MiB")
-      var request = NodeRequest("snapshot", [("id", id)])
-      request.add("offset", offset)
-      let reply = try NodeLink.askOnce(request, at: ip, seconds: node.patience)
-      guard let text = reply.fields["data"]?["piece"]?.string, let piece = Bytes(base64: text.utf8),
-        !piece.isEmpty
-      else { throw NodeError.unreadable(ip) }
-      return piece
+      return try NodeLink.piece(ofCopy: id, from: offset, at: ip, seconds: node.patience)
     }
   }
 }
