@@ -123,7 +123,7 @@ let package = Package(
     ),
     program(
       "Sources/raftnode",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
     ),
 
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
@@ -159,7 +159,11 @@ let package = Package(
     ),
     library(
       "Sources/Tools/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftCZlib RaftBench RaftProcess ArgumentParser"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
+    ),
+    library(
+      "Sources/Tools/RaftImport",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
     ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer RaftExplorer"),

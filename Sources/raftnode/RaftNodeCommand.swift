@@ -1,5 +1,6 @@
 import ArgumentParser
 import Dispatch
+import RaftImport
 import RaftOperator
 import RaftProcess
 import RaftSystem
@@ -45,6 +46,8 @@ struct DescribedCommand: DescribedProgram {
   static let configuration = CommandConfiguration(
     commandName: RaftNodeCommand._commandName, abstract: Options.configuration.abstract,
     version: RaftNodeCommand.configuration.version, subcommands: RaftNodeCommand.configuration.subcommands)
+
+  static var importCommand: any ParsableCommand.Type { ImportCommand.self }
 
   @OptionGroup var options: Options
 }

@@ -164,7 +164,7 @@ struct TypedInputTests {
     let exempt = Set("\(plain) \(later)".split(whereSeparator: \.isWhitespace).map(String.init))
     let sources = URL(filePath: #filePath).appending(path: "../../../Sources").standardized
     var count = 0
-    for folder in ["raftnode", "Tools/RaftOperator"].map({ sources.appending(path: $0) }) {
+    for folder in ["raftnode", "Tools"].map({ sources.appending(path: $0) }) {
       for path in try FileManager.default.subpathsOfDirectory(atPath: folder.path)
       where path.hasSuffix(".swift") {
         let file = folder.appending(path: path)

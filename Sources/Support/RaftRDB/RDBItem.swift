@@ -75,6 +75,8 @@ package struct RDBKey: Hashable, Sendable {
 
   /// The name in quotes, cut short if it's long.
   package var quoted: String { name.quoted(upTo: 200) }
+  /// The key with its database, for messages.
+  package var title: String { "\(quoted) in database \(database)" }
 }
 
 /// A part of a file.

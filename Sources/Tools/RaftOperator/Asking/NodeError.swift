@@ -3,7 +3,7 @@ import RaftSystem
 import RaftTransport
 
 /// The failure of a request to a node.
-enum NodeError: Error, Hashable, CustomStringConvertible {
+package enum NodeError: Error, Hashable, CustomStringConvertible {
   /// The node can't be reached, or stopped answering.
   case unreachable(String, Obstacle)
   /// None of several nodes can be reached.
@@ -22,7 +22,7 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
   case placeRefused(String)
 
   /// The reason why a node doesn't answer.
-  enum Obstacle: Error, Hashable, CustomStringConvertible {
+  package enum Obstacle: Error, Hashable, CustomStringConvertible {
     /// The machine responds, but no process listens at the port.
     case refused
     /// The machine doesn't respond.
@@ -57,7 +57,7 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
         }
     }
 
-    var description: String {
+    package var description: String {
       switch self {
       case .refused: "connection refused"
       case .noConnection(let seconds): "no connection within \(seconds) s"
@@ -85,7 +85,7 @@ enum NodeError: Error, Hashable, CustomStringConvertible {
     }
   }
 
-  var description: String {
+  package var description: String {
     switch self {
     case .unreachable(let address, let obstacle):
       "\(address) does not answer: \(obstacle)"

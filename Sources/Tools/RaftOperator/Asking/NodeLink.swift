@@ -5,7 +5,7 @@ import RaftTransport
 
 /// Sends requests to nodes over their client protocol, one per connection. Whatever answers at an address,
 /// each request is limited in time and bytes.
-enum NodeLink {
+package enum NodeLink {
   /// The maximum size of an answer, in bytes.
   static let answerBytesMax = 512 << 20
 
@@ -100,7 +100,7 @@ enum NodeLink {
   }
 
   /// Returns a connection on which all waits together take `seconds` at most.
-  static func open(_ endpoint: Endpoint, _ session: TLSSession?, seconds: Int) throws(NodeError)
+  package static func open(_ endpoint: Endpoint, _ session: TLSSession?, seconds: Int) throws(NodeError)
     -> BlockingStream
   {
     do throws(BlockingStream.Failure) {

@@ -4,21 +4,25 @@ import RaftServer
 
 /// A request to a node, as JSON text. It contains values as they were written, because parsing numbers would
 /// lose digits.
-struct NodeRequest {
+package struct NodeRequest: Sendable {
   private var writer = JSONWriter()
   /// Whether the request carries the login from the environment.
   var logsIn = true
 
-  init(_ type: String, _ fields: [(name: StaticString, text: String?)] = []) {
+  package init(_ type: String, _ fields: [(name: StaticString, text: String?)] = []) {
     writer.object(type: type) {
       for case (let name, let text?) in fields { $0.field(name, text) }
     }
   }
 
   /// Adds a field whose value is JSON text.
-  mutating func add(_ name: StaticString, json: Bytes) { writer.extendObject { $0.field(name, json: json) } }
+  package mutating func add(_ name: StaticString, json: Bytes) {
+    writer.extendObject { $0.field(name, json: json) }
+  }
 
-  mutating func add(_ name: StaticString, _ value: some JSONConvertible) { add(name, json: value.json.text) }
+  package mutating func add(_ name: StaticString, _ value: some JSONConvertible) {
+    add(name, json: value.json.text)
+  }
 
   /// The whole line, with the login from the environment.
   var line: Bytes {
@@ -31,7 +35,7 @@ struct NodeRequest {
 }
 
 /// The error with which a node answers a request.
-struct NodeFailure: Sendable, Hashable {
+package struct NodeFailure: Sendable, Hashable {
   var code: String
   var message: String
   var outcome: String
@@ -39,7 +43,7 @@ struct NodeFailure: Sendable, Hashable {
 }
 
 /// An answer. It is a JSON object, whose text is kept as received.
-struct NodeReply {
+package struct NodeReply {
   private let document: JSONDocument
 
   /// The whole answer as canonical text.
@@ -51,7 +55,7 @@ struct NodeReply {
     self.document = document
   }
 
-  subscript(name: StaticString) -> JSONSlice? { document[name] }
+  package subscript(name: StaticString) -> JSONSlice? { document[name] }
 
   /// The answer as a tree; null if one of its strings isn't valid Unicode.
   var fields: JSONValue { JSONValue(document) ?? .null }

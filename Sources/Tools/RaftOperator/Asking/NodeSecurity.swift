@@ -4,7 +4,7 @@ import RaftTransport
 import Synchronization
 
 /// The encryption of requests to nodes.
-struct NodeSecurity: Sendable {
+package struct NodeSecurity: Sendable {
   let context: TLSContext
 
   /// The environment variable that names the key file, for commands without `--key`.
@@ -17,10 +17,10 @@ struct NodeSecurity: Sendable {
   func use() { Self.current.withLock { $0 = self } }
 
   /// The TLS context of connections to nodes; nil for plain text.
-  static var context: TLSContext? { current.withLock { $0 }?.context }
+  package static var context: TLSContext? { current.withLock { $0 }?.context }
 
   /// Creates the TLS session of a connection to a node; nil for plain text.
-  static func session(to endpoint: Endpoint) -> TLSSession? {
+  package static func session(to endpoint: Endpoint) -> TLSSession? {
     context.map { TLSSession($0, .dialing(host: endpoint.host)) }
   }
 

@@ -3,7 +3,10 @@ import RaftProcess
 
 /// The program as described to shells and the manual page, with a node's options on its root. Completions
 /// ignore the parser's default subcommand, so they would otherwise offer a node's options only after `run`.
-package protocol DescribedProgram: ParsableCommand {}
+package protocol DescribedProgram: ParsableCommand {
+  /// The command of RaftImport, which builds on this module.
+  static var importCommand: any ParsableCommand.Type { get }
+}
 
 extension DescribedProgram {
   /// The commands that don't run a node, in the order in which the help lists them.
@@ -11,7 +14,7 @@ extension DescribedProgram {
     [
       StatusCommand.self, MemberCommand.self, TransferCommand.self, GetCommand.self, PutCommand.self,
       DeleteCommand.self, ScanCommand.self, UserCommand.self, SnapshotCommand.self, BackupCommand.self,
-      HistoryCommand.self, ImportCommand.self, ExportCommand.self,
+      HistoryCommand.self, importCommand, ExportCommand.self,
       ConfigCommand.self, VerifyCommand.self, CheckCommand.self, RecoverCommand.self, ClusterKeyCommand.self,
       BenchCommand.self,
       ManualCommand<Self>.self, CompletionsCommand<Self>.self,

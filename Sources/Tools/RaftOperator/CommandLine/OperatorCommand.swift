@@ -7,31 +7,33 @@ import RaftSystem
 import RaftTransport
 
 /// The options of all commands that query a node.
-struct NodeOptions: ParsableArguments {
+package struct NodeOptions: ParsableArguments {
   @Option(
     name: .customLong("ip"),
     help: ArgumentHelp(
       "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
         + NodeAddresses.defaultHelp, valueName: "host:port,..."))
-  var givenIP: String?
+  package var givenIP: String?
 
-  var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
+  package var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
 
   @Flag(help: "Print the answer as a JSON object.")
-  var json = false
+  package var json = false
 
   @Option("How long to wait for an answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
-  var patience = 15
+  package var patience = 15
 
   @OptionGroup var login: LoginOptions
 
   @OptionGroup var security: SecurityOptions
 
-  func validate() throws { try NodeAddresses.validate(givenIP, patience) }
+  package init() {}
+
+  package func validate() throws { try NodeAddresses.validate(givenIP, patience) }
 
   var addresses: [String] { NodeAddresses.list(ip) }
 
-  func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
+  package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
     try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
   }
 
@@ -120,7 +122,7 @@ package enum NodeAddresses {
   }
 
   /// Returns the nodes that a command queries, from `--ip` or else from the environment.
-  static func endpoints(_ ip: String?) throws(UsageError) -> [Endpoint] {
+  package static func endpoints(_ ip: String?) throws(UsageError) -> [Endpoint] {
     let source = ip != nil ? "--ip" : Environment.text(of: variable) != nil ? variable : "RAFTNODE_IP"
     let endpoints = try endpoints(ip ?? standard, of: source)
     guard !endpoints.isEmpty else {
@@ -139,12 +141,12 @@ package enum NodeAddresses {
 
 /// A command that queries a node, or inspects the data of one. If it fails, it prints one line to standard
 /// error, and its exit status tells which side is at fault.
-protocol OperatorCommand: ParsableCommand {
+package protocol OperatorCommand: ParsableCommand {
   func perform() throws
 }
 
 extension OperatorCommand {
-  func run() throws {
+  package func run() throws {
     // If the reader of the output exits, the command ends like any other.
     signal(SIGPIPE, SIG_DFL)
     do {
@@ -165,17 +167,17 @@ extension OperatorCommand {
 }
 
 /// Formats values as a JSON object on one line.
-enum JSONLine {
-  static func text(_ object: [String: any JSONConvertible]) -> String {
+package enum JSONLine {
+  package static func text(_ object: [String: any JSONConvertible]) -> String {
     String(decoding: JSONValue(object).text, as: UTF8.self)
   }
 }
 
 /// A table with aligned columns.
-struct TextTable {
-  let text: String
+package struct TextTable {
+  package let text: String
 
-  init(_ head: [String], _ rows: [[String]]) {
+  package init(_ head: [String], _ rows: [[String]]) {
     let lines = [head] + rows
     let widths = head.indices.map { column in lines.map { $0[column].count }.max() ?? 0 }
     text = lines.map { line in

@@ -3,27 +3,27 @@ import RaftSystem
 
 /// Shows the progress of a command on a terminal, in a line on standard error that it overwrites. It writes
 /// nothing within the first second, and usually nothing if standard error isn't a terminal.
-final class ProgressLine {
+package final class ProgressLine {
   private let isSeen: Bool
   private let isLogged: Bool
   private var tellsAt: Int
   private var width = 0
 
   /// - Parameter isLogged: Whether to write a line every ten seconds if standard error isn't a terminal.
-  init(isLogged: Bool = false) {
+  package init(isLogged: Bool = false) {
     self.isLogged = isLogged
     isSeen = isatty(STDERR_FILENO) == 1
     tellsAt = SystemClock.milliseconds + 1_000
   }
 
-  func tell(_ text: String) {
+  package func tell(_ text: String) {
     guard isSeen || isLogged, SystemClock.milliseconds >= tellsAt else { return }
     tellsAt = SystemClock.milliseconds + (isSeen ? 200 : 10_000)
     if isSeen { write(text) } else { put("raftnode: \(text)\n") }
   }
 
   /// Clears the line before other output.
-  func end() {
+  package func end() {
     guard width > 0 else { return }
     write("")
     put("\r")
@@ -31,7 +31,7 @@ final class ProgressLine {
   }
 
   /// Writes a message that stays.
-  func warn(_ text: String) {
+  package func warn(_ text: String) {
     end()
     StandardError.write("raftnode: \(text)")
   }

@@ -5,7 +5,7 @@ import RaftStore
 import RaftSystem
 
 /// A snapshot file for a command to read. It is either a local file, or a backup that is downloaded first.
-struct FetchedBackup {
+package struct FetchedBackup {
   /// The path of the file.
   let file: String
   private let isFetched: Bool
@@ -50,7 +50,7 @@ struct FetchedBackup {
   }
 
   /// Removes the downloaded file.
-  func remove() {
+  package func remove() {
     if isFetched { unlink(file) }
   }
 

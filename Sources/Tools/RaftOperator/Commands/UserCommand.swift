@@ -149,14 +149,14 @@ private struct UserRow {
 }
 
 /// The passwords of operators. They aren't arguments, because every user of the machine can see those.
-enum Password {
+package enum Password {
   /// The environment variable with the password of `--user`.
-  static let variable = "RAFTNODE_PASSWORD"
+  package static let variable = "RAFTNODE_PASSWORD"
   /// The environment variable with the name of the user.
   static let userVariable = "RAFTNODE_USER"
 
   /// The user and password from the environment; nil without a password.
-  static var login: (user: String, password: String)? {
+  package static var login: (user: String, password: String)? {
     Environment.value(of: variable).map {
       (Environment.text(of: userVariable) ?? "default", firstLine(of: Bytes($0.utf8)))
     }

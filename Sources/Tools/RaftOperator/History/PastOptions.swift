@@ -7,7 +7,7 @@ import RaftServer
 import RaftText
 
 /// The options that choose a moment in the stored log.
-struct MomentOptions: ParsableArguments {
+package struct MomentOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
       "Take the data of a backup place as it was at this time: \(TypedTime.examples); latest for the end of its log.",
@@ -19,9 +19,11 @@ struct MomentOptions: ParsableArguments {
       "Take it as it was just before this change; see raftnode history.", valueName: "revision"))
   var before: UInt64?
 
-  var isGiven: Bool { at != nil || before != nil }
+  package var isGiven: Bool { at != nil || before != nil }
 
-  func validate() throws {
+  package init() {}
+
+  package func validate() throws {
     guard at == nil || before == nil else { throw UsageError("give either --at or --before, not both") }
   }
 
@@ -39,7 +41,7 @@ struct MomentOptions: ParsableArguments {
 }
 
 /// The options that choose keys of a backup.
-struct KeyChoice: ParsableArguments {
+package struct KeyChoice: ParsableArguments {
   @Option(
     name: .shortAndLong, help: ArgumentHelp("Only this namespace, or numbered database.", valueName: "name"))
   var namespace: String?
@@ -48,7 +50,9 @@ struct KeyChoice: ParsableArguments {
     help: ArgumentHelp("Only the keys that match a pattern, as for KEYS: 'user:*'.", valueName: "pattern"))
   var match: String?
 
-  var isGiven: Bool { namespace != nil || match != nil }
-  var only: Bytes? { namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) } }
-  var pattern: GlobPattern? { match.map { GlobPattern(Bytes($0.utf8)) } }
+  package var isGiven: Bool { namespace != nil || match != nil }
+  package var only: Bytes? { namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) } }
+  package var pattern: GlobPattern? { match.map { GlobPattern(Bytes($0.utf8)) } }
+
+  package init() {}
 }

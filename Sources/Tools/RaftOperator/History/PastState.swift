@@ -8,13 +8,13 @@ import RaftSystem
 import RaftText
 
 /// A snapshot file or a backup, with the part of the stored log that brings it to a moment.
-struct PastState {
-  let copy: FetchedBackup
+package struct PastState {
+  package let copy: FetchedBackup
   let replay: LogReplay?
   private let source: String
 
   /// Downloads the backup that a moment needs. Remove ``copy`` afterwards.
-  init(_ source: String, at moment: MomentOptions, beside volume: String?) throws {
+  package init(_ source: String, at moment: MomentOptions, beside volume: String?) throws {
     guard let point = try moment.point() else {
       try self.init(source, replay: nil, beside: volume)
       return
@@ -62,7 +62,9 @@ struct PastState {
   }
 
   /// Rebuilds the keys in a temporary folder, because they may not fit into memory.
-  func examine(observe: SavedSnapshot.Observer<KeyValueMachine>?, _ body: (KeyValueMachine) throws -> Void)
+  package func examine(
+    observe: SavedSnapshot.Observer<KeyValueMachine>?, _ body: (KeyValueMachine) throws -> Void
+  )
     throws
   {
     let folder = FetchedBackup.path(beside: nil)
@@ -80,7 +82,7 @@ struct PastState {
   }
 
   /// Says which moment was reached.
-  func tellMoment() {
+  package func tellMoment() {
     if let replay { StandardError.write("raftnode: the data is as of \(replay.reachedText)") }
   }
 }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKVMachine
+import RaftOperator
 import RaftRDB
 
 typealias DatabaseCommand = (database: UInt64, words: [Bytes])
@@ -41,9 +42,6 @@ extension KeyServer {
 }
 
 extension RDBKey {
-  /// The key with its database, for messages.
-  var title: String { "\(quoted) in database \(database)" }
-
   /// Returns a command in which the key follows the words of `start`.
   func command(_ start: String, _ rest: [Bytes] = []) -> DatabaseCommand {
     (database, [Bytes](command: start) + [name] + rest)

@@ -1,4 +1,5 @@
 import RaftKV
+import RaftOperator
 import RaftProcess
 import RaftSystem
 import Synchronization

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftOperator
 import RaftProcess
 import RaftRDB
 

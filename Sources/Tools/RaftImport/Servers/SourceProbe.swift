@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftProcess
 import RaftRDB
 import RaftSystem

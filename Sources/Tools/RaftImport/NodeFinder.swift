@@ -1,4 +1,5 @@
 import RaftCore
+import RaftOperator
 import RaftTransport
 
 /// Connects to a node for an import, and to another one if that fails.

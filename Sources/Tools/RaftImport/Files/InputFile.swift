@@ -1,6 +1,7 @@
 import RaftCZlib
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftStore
 import RaftSystem
 

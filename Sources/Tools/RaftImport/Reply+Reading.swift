@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftText
 
 extension Reply {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftOperator
 
 /// Writes the source's libraries of functions to the cluster. All namespaces share the libraries, so the cluster's own
 /// ones stay, unless the source has one of the same name.

@@ -32,7 +32,7 @@ struct SourceChange {
 
   /// The keys that the command reads or changes; nil if nodes don't know the command.
   var keys: [RDBKey]? {
-    let request = RaftKVMachine.Words(words)
+    let request = Words(words)
     guard let info = CommandTable.command(of: request)?.part(for: request) else { return nil }
     var keys = info.keyIndices(of: request).map { RDBKey(words[$0], in: database) }
     let options = words.indices.dropFirst(2).dropLast()

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftSystem
 import RaftTransport
 

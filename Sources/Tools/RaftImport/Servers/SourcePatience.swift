@@ -1,3 +1,4 @@
+import RaftOperator
 import RaftSystem
 
 /// Repeats requests to the source while it has a trouble that may pass.

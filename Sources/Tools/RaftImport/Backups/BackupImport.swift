@@ -1,6 +1,7 @@
 import ArgumentParser
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftSystem

@@ -1,12 +1,13 @@
 import ArgumentParser
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftProcess
 import RaftStore
 import RaftSystem
 
-struct ImportCommand: OperatorCommand {
-  static let configuration = CommandConfiguration(
+package struct ImportCommand: OperatorCommand {
+  package static let configuration = CommandConfiguration(
     commandName: "import", abstract: "Copy keys from a backup, or from a file or server of Redis or Valkey.",
     discussion: """
       Each key replaces one of the same name, so you can repeat an import that was interrupted. \
@@ -49,7 +50,9 @@ struct ImportCommand: OperatorCommand {
   @OptionGroup var backup: BackupImport
   @OptionGroup var node: NodeOptions
 
-  func validate() throws {
+  package init() {}
+
+  package func validate() throws {
     guard try !oneShard || RedisSource(source) != nil else {
       throw UsageError("--one-shard needs a server: redis://HOST:PORT")
     }
@@ -69,7 +72,7 @@ struct ImportCommand: OperatorCommand {
     }
   }
 
-  func perform() throws {
+  package func perform() throws {
     if BackupImport.takes(source) { return try backup.perform(from: source, into: node) }
     let line = ProgressLine()
     defer { line.end() }
