@@ -15,10 +15,10 @@ package struct ReplyParser {
     let lineBytesMax: Int
     let replyBytesMax: Int
 
-    /// Whatever a node may answer to any command. Its own limit for nesting is lower.
+    /// The replies of a node to any command. Its own limit for nesting is lower.
     package static let node = Dialect(
       isRESP3: true, nestingMax: 2_000, lineBytesMax: .max, replyBytesMax: .max)
-    /// What an import reads from any server or file. A reply may be a little longer than the longest string of Redis.
+    /// The replies of any server or file to an import. One may be a little longer than the longest string of Redis.
     package static let importing = Dialect(
       isRESP3: false, nestingMax: 8, lineBytesMax: 64 << 10, replyBytesMax: 513 << 20)
   }
