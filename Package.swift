@@ -36,8 +36,11 @@ func name(_ path: String) -> String {
   return (folder.first?.isLowercase == true ? "raft" : "Raft") + folder
 }
 
-func library(_ path: String, _ imports: String) -> Target {
-  .target(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+/// Embedded files become arrays of bytes, so a program needs neither Foundation nor a bundle beside it.
+func library(_ path: String, _ imports: String, embedding files: [String] = []) -> Target {
+  .target(
+    name: name(path), dependencies: dependencies(imports), path: path,
+    resources: files.map { .embedInCode($0) }, swiftSettings: settings)
 }
 
 func program(_ path: String, _ imports: String) -> Target {
@@ -108,17 +111,20 @@ let package = Package(
     library("Sources/RaftTransport", "RaftCore RaftSystem RaftCOpenSSL"),
     library(
       "Sources/RaftServer",
-      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON DequeModule"),
+      "RaftCore RaftStore RaftTransport RaftSystem RaftBackup RaftDigest RaftJSON RaftText DequeModule",
+      embedding: ["page.html", "page.css", "basics.js", "charts.js", "keys.js", "cluster.js"].map {
+        "Operations/Page/" + $0
+      }),
     library(
       "Sources/RaftKVMachine",
-      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftRDB RaftDigest DequeModule"),
+      "RaftCore RaftStore RaftServer RaftSystem RaftScript RaftJSON RaftText RaftRDB RaftDigest DequeModule"),
     library(
       "Sources/RaftKV",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftRDB RaftCOpenSSL DequeModule"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKVMachine RaftSystem RaftBackup RaftDigest RaftJSON RaftText RaftRDB RaftCOpenSSL DequeModule"
     ),
     program(
       "Sources/raftnode",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftProcess RaftOperator ArgumentParser Logging"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftProcess RaftOperator RaftImport ArgumentParser Logging"
     ),
 
     // For Swift servers. It is apart from the rest, so that the executable links neither Foundation nor these packages.
@@ -137,17 +143,28 @@ let package = Package(
     .systemLibrary(name: "RaftCZlib", path: "Sources/Support/RaftCZlib", providers: [.apt(["zlib1g-dev"])]),
     library("Sources/Support/RaftSystem", "RaftCore RaftCSystem"),
     library("Sources/Support/RaftScript", "RaftCore RaftSystem"),
-    library("Sources/Support/RaftJSON", "RaftCore"),
-    library("Sources/Support/RaftRDB", "RaftCore"),
-    library("Sources/Support/RaftDigest", "RaftCore RaftCOpenSSL"),
-    library("Sources/Support/RaftBackup", "RaftCore RaftStore RaftDigest RaftJSON RaftSystem RaftCOpenSSL"),
+    library("Sources/Support/RaftText", "RaftCore"),
+    library("Sources/Support/RaftJSON", "RaftCore RaftText"),
+    library("Sources/Support/RaftRDB", "RaftCore RaftText"),
+    library("Sources/Support/RaftDigest", "RaftCore RaftText RaftCOpenSSL"),
+    library(
+      "Sources/Support/RaftBackup",
+      "RaftCore RaftStore RaftTransport RaftDigest RaftJSON RaftText RaftSystem RaftCOpenSSL"),
     library("Sources/Support/RaftLogging", "RaftCore RaftServer Logging"),
+
+    // The parts of the executable besides the node.
+    library("Sources/Tools/RaftBench", "RaftCore RaftTransport RaftSystem RaftJSON"),
     library(
-      "Sources/Support/RaftProcess",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftLogging Logging"),
+      "Sources/Tools/RaftProcess",
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftLogging Logging"
+    ),
     library(
-      "Sources/Support/RaftOperator",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftDigest RaftRDB RaftCZlib RaftBench RaftProcess ArgumentParser"
+      "Sources/Tools/RaftOperator",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftDigest RaftRDB RaftBench RaftProcess ArgumentParser"
+    ),
+    library(
+      "Sources/Tools/RaftImport",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBackup RaftRDB RaftCZlib RaftProcess RaftOperator ArgumentParser"
     ),
 
     library("Testing/RaftSimulation", "RaftCore RaftStore RaftTransport RaftServer RaftExplorer"),
@@ -165,7 +182,6 @@ let package = Package(
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftSystem RaftTwin ArgumentParser"
     ),
 
-    library("Benchmarks/RaftBench", "RaftCore RaftTransport RaftSystem"),
     program("Benchmarks/bench-codable", "RaftCore RaftStore RaftServer RaftSystem"),
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
@@ -181,24 +197,25 @@ let package = Package(
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
-    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer"),
+    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin",
       isLarge: true),
     tests(
       "RaftNodeTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON raftnode RaftSystem RaftLogging RaftProcess RaftOperator ArgumentParser Logging"
     ),
+    tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),
     tests("RaftRDBTests", "RaftCore RaftRDB", exclude: ["Files"]),
-    tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest"),
+    tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest RaftText"),
     tests(
       "RaftOperatorTests",
-      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftBench RaftProcess RaftOperator ArgumentParser"
+      "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBench RaftProcess RaftOperator ArgumentParser"
     ),
     tests(
       "RaftSimulationTests",

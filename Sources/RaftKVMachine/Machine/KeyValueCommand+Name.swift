@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftText
 
 extension KeyValueCommand: NamedCommand {
   package var nameForOperators: String {

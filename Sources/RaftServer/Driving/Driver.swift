@@ -55,12 +55,11 @@ package struct Driver<Machine: StateMachine>: Sendable {
         var reader = reader
         return (try? Machine.Command(from: &reader)) != nil && reader.remaining == 0
       })
-    core.appliedTime = self.applier.time
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
     core.machine.dataBytes = ownApplier.machine.dataBytes
     core.machine.mayRunAhead = !Machine.hasOwnFiles
     core.disk.peakBytes = core.machine.dataBytes
-    core.keepUp(with: self.applier.time)
+    core.time.didApply(at: self.applier.time)
     if self.applier.state != nil { core.disk.flushed = self.applier.last.index }
   }
 
@@ -87,8 +86,12 @@ package struct Driver<Machine: StateMachine>: Sendable {
     _modify { yield &core.effects }
   }
   /// Whether any requests are pending.
-  var hasRequests: Bool { mutating get { core.hasRequests } }
+  var hasRequests: Bool { mutating get { core.requestCount > 0 } }
   var status: NodeStatus { core.status }
+  /// The latest known time at which the current state included every acknowledged write; nil if there is none.
+  var currentAsOf: Ticks? { core.reads.currentAsOf }
+  /// The timestamp that a proposal would get now.
+  var proposalTime: UInt64 { core.time.proposalTime }
 
   // The properties that the shell reads on every turn have mutating getters, although they change nothing.
   // Swift then accesses the driver in place. Otherwise it would first copy the driver with all its
@@ -139,42 +142,27 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// Handles the loss of a connection *from* a peer. Responses may be lost, and it may be the first sign that
   /// the peer has crashed.
   package mutating func inboundDown(_ peer: NodeID, _ trafficClass: TrafficClass) {
-    core.inboundDown(peer, trafficClass)
+    core.node.connectionLost(to: peer, into: &core.outputs)
   }
 
   /// Handles frames that weren't sent to a peer because its queue was full.
   package mutating func didLoseFrames() { core.didLoseFrames(isFull: true) }
 
-  /// Accepts a write.
+  /// Accepts a write whose command is already encoded.
   ///
   /// - Parameters:
   ///   - level: The lowest ``FeatureLevel`` that supports the command.
   ///   - version: The first version of the state machine that supports it.
   ///   - pauses: Whether the deadline moves while the write only waits for this node's own work.
-  ///   - encoded: The bytes that `command` writes, if the caller has them.
-  ///   - command: Encodes the command.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
-  mutating func submit(
-    _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    deadline: Ticks, pauses: Bool = false, encoded: Bytes? = nil, command: (inout ByteWriter) -> Void
-  ) -> UInt64 {
-    core.submit(
-      kind, session: session, level: level, version: version,
-      deadline: Deadline(ticks: deadline, pauses: pauses),
-      encoded: encoded, command: command)
-  }
-
-  /// Accepts a write whose command is already encoded.
   package mutating func submit(
     _ kind: OperationKind, session: SessionStamp, operation: Bytes,
     level: UInt8 = FeatureLevel.lowest, version: Int = 1, deadline: Ticks, pauses: Bool = false
   ) -> UInt64 {
-    submit(
-      kind, session: session, level: level, version: version, deadline: deadline, pauses: pauses,
-      encoded: operation
-    ) {
-      $0.writeRaw(operation)
-    }
+    core.submit(
+      kind, session: session, level: level, version: version,
+      deadline: Deadline(ticks: deadline, pauses: pauses),
+      encoded: operation, command: { $0.writeRaw(operation) })
   }
 
   /// Starts a configuration change if this node leads.
@@ -186,18 +174,21 @@ package struct Driver<Machine: StateMachine>: Sendable {
   package mutating func changeConfiguration(
     _ changes: [ConfigurationChange], deadline: Ticks
   ) throws(ConfigurationChangeError) -> UInt64 {
-    try core.changeConfiguration(changes, deadline: deadline)
+    try core.node.changeConfiguration(changes, into: &core.outputs)
+    let ticket = core.takeTicket()
+    core.memberChanges.add(.init(ticket: ticket, entry: core.node.lastEntry, deadline: deadline))
+    return ticket
   }
 
   /// Starts transferring leadership to `target`.
   ///
   /// - Throws: `TransferError` if the transfer can't start. Nothing has changed then.
   package mutating func transferLeadership(to target: NodeID) throws(TransferError) {
-    try core.transferLeadership(to: target)
+    try core.node.transferLeadership(to: target, into: &core.outputs)
   }
 
   /// Transfers leadership to the most suitable voter.
-  package mutating func stepDown() { core.stepDown() }
+  package mutating func stepDown() { core.node.stepDown(into: &core.outputs) }
 
   /// Starts transferring leadership because the node is about to stop.
   ///
@@ -283,9 +274,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   mutating func takeEndings() {
     guard !core.endings.isEmpty else { return }
     core.hasCompletions = true
-    for case .write(let ticket, let error) in core.endings {
-      completions.append(.write(ticket: ticket, .failure(error)))
-    }
+    for (ticket, error) in core.endings { completions.append(.write(ticket: ticket, .failure(error))) }
     core.endings.removeAll(keepingCapacity: true)
   }
 
@@ -328,7 +317,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   private mutating func takeWork() -> DiskTask? {
     core.disk.isWorksTurn = false
-    while !core.isStateNext || isStorable, let work = core.takeWork() {
+    while !core.isStateNext || isStorable, let work = core.disk.takeWork() {
       if case .flush = work, let state = applier.state {
         let bytes = core.machine.dataBytes
         let hasShrunk = core.disk.didSeal(dataBytes: bytes)
@@ -351,7 +340,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
         if core.disk.flushed == nil { core.disk.bytesSinceSnapshot = 0 }
         return .save(frozen, view, configuration)
       }
-      core.didNotSave()
+      core.disk.didNotSave()
     }
     return nil
   }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftSystem
+import RaftText
 
 /// Notes each operation before a node applies it, so that the next start can name the one that ended the node.
 ///

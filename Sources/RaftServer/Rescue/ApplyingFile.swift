@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 import RaftSystem
+import RaftText
 
 /// An operation of the log that a node has begun to apply.
 package struct ApplyingMark: ByteCodable, Hashable {

@@ -10,7 +10,7 @@ package struct StorageSettings: Sendable {
   /// The settings from the process's environment and its user's files.
   package static let ofProcess = StorageSettings(
     variable: { name in getenv(name).map { String(cString: $0) } },
-    file: { path in FileText.read(path).map { String(decoding: $0, as: UTF8.self) } })
+    file: { path in SystemFile.text(of: path, upTo: 1 << 20) })
 
   /// Creates settings from another source.
   package init(
@@ -157,28 +157,5 @@ package struct StorageSettings: Sendable {
   func connect(to endpoint: HTTPEndpoint) throws(BackupError) -> HTTPConnection {
     try HTTPConnection(
       to: endpoint, through: try HTTPProxy(for: endpoint) { self[$0] }, trusting: authorities)
-  }
-}
-
-/// Access to small files.
-enum FileText {
-  private static let bytesMax = 1 << 20
-
-  /// Returns the first megabyte of a file, or nil if it cannot be read.
-  static func read(_ path: String) -> Bytes? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    var content: Bytes = []
-    while content.count < bytesMax {
-      var count = 0
-      content += Bytes(unsafeUninitializedCapacity: 16 << 10) { buffer, filled in
-        count = RaftSystem.read(descriptor, buffer.baseAddress, buffer.count)
-        filled = max(0, count)
-      }
-      if count == 0 { return content }
-      guard count > 0 || errno == EINTR else { return nil }
-    }
-    return content
   }
 }

@@ -1,0 +1,193 @@
+import RaftCore
+import RaftTransport
+
+extension FrameKind {
+  /// A member's clock reading, sent once a second.
+  static let clock = FrameKind(rawValue: 24)
+}
+
+/// The current time according to a member.
+struct ClockReading: Hashable {
+  /// The time of the machine's clock, in milliseconds since 1970.
+  var wallMilliseconds: UInt64
+  /// The time in the log; 0 if the member doesn't know it.
+  var logTime: UInt64
+}
+
+extension ClockReading: ByteCodable {
+  func encode(into writer: inout ByteWriter) {
+    writer.write(wallMilliseconds)
+    writer.write(logTime)
+  }
+
+  init(from reader: inout ByteReader) throws(MalformedBytes) {
+    wallMilliseconds = try reader.readUInt64()
+    logTime = try reader.readUInt64()
+  }
+}
+
+/// The offsets of the other members' clocks from this node's.
+struct ClockTable: Sendable {
+  /// The maximum difference between synchronized clocks, in milliseconds.
+  static let toleranceMilliseconds: Int64 = 1_000
+  /// The number of readings to keep per member. A message may have been delayed, which makes the clock look
+  /// slow, so the highest of a few readings is the most accurate.
+  private static let readingsMax = 4
+
+  private struct Peer: Sendable {
+    let id: NodeID
+    var differences: [Int64] = []
+    /// The latest reading, whether it has counted or not.
+    var latest: (difference: Int64, sent: UInt64)?
+    var isReported = false
+
+    var difference: Int64 { differences.max() ?? 0 }
+  }
+
+  private var peers: [Peer] = []
+  /// The correction of this node's clock, in milliseconds, to get the time that most members agree on. One
+  /// wrong clock out of three therefore has no effect, whichever node leads. If the members are evenly split,
+  /// the earlier time wins, because data that expires too late does less harm than data that expires too
+  /// early.
+  private(set) var correction: Int64 = 0
+
+  /// Returns the offset of the clock of `id`, in milliseconds, positive if it is ahead. Returns nil if there
+  /// is no reading.
+  func difference(of id: NodeID) -> Int64? { peers.first { $0.id == id }?.differences.max() }
+
+  /// Returns whether a reading matches the known offset of the clock of `id`, so that it can't have waited.
+  func isPrompt(_ difference: Int64, of id: NodeID) -> Bool {
+    Self.agree(difference, self.difference(of: id) ?? 0)
+  }
+
+  private static func agree(_ first: Int64, _ second: Int64) -> Bool {
+    let (gap, isTooFar) = first.subtractingReportingOverflow(second)
+    return !isTooFar && gap.magnitude <= LogClock.slackMilliseconds
+  }
+
+  /// Records a reading. A new offset counts only once two readings in a row show it.
+  ///
+  /// Counter-example to counting every reading: this node is suspended for a minute, or a link stalls. The
+  /// readings that waited arrive together, and the first ones show a clock that is a minute behind. They differ
+  /// by a second each, whereas the readings of a wrong clock agree.
+  ///
+  /// - Parameters:
+  ///   - difference: The number of milliseconds by which the reading is ahead of this node's clock.
+  ///   - sent: The time in the reading.
+  ///   - id: The sender.
+  ///   - configuration: The current members.
+  ///   - isUrgent: Whether the reading counts without a second one. It still causes no report.
+  /// - Returns: The offset of the clock of `id`, if it is too large and wasn't returned before.
+  mutating func note(
+    _ difference: Int64, sent: UInt64, of id: NodeID, among configuration: Configuration, isUrgent: Bool
+  ) -> Int64? {
+    peers.removeAll { configuration.member($0.id) == nil }
+    guard configuration.member(id) != nil else { return nil }
+    let position = peers.firstIndex { $0.id == id } ?? peers.count
+    if position == peers.count { peers.append(Peer(id: id)) }
+    var isConfirmed = false
+    // Readings that were sent together also agree after they have waited.
+    if let latest = peers[position].latest, sent > latest.sent {
+      isConfirmed =
+        sent - latest.sent >= 2 * LogClock.slackMilliseconds && Self.agree(difference, latest.difference)
+    }
+    peers[position].latest = (difference: difference, sent: sent)
+    guard isConfirmed || isUrgent || isPrompt(difference, of: id) else { return nil }
+    peers[position].differences.append(difference)
+    if peers[position].differences.count > Self.readingsMax { peers[position].differences.removeFirst() }
+    let sorted = (peers.map(\.difference) + [0]).sorted()
+    let median = sorted[(sorted.count - 1) / 2]
+    correction = median.magnitude > UInt64(Self.toleranceMilliseconds) ? median : 0
+    guard isConfirmed else { return nil }
+    let isWrong = peers[position].difference.magnitude > UInt64(Self.toleranceMilliseconds)
+    defer { peers[position].isReported = isWrong }
+    return isWrong && !peers[position].isReported ? peers[position].difference : nil
+  }
+}
+
+/// A node's knowledge of the time in the log. Nodes exchange their clock readings, and that time follows the clocks
+/// that most of them agree on.
+struct Timekeeper: Sendable {
+  var clock: LogClock
+  private(set) var clocks = ClockTable()
+  private var now: Moment
+  private var nextReading = Ticks.zero
+  /// The timestamps of the last proposal, and of the last applied command.
+  private var lastProposed: UInt64 = 0
+  private var lastApplied: UInt64 = 0
+
+  init(startingAt now: Moment, tickMilliseconds: Int) {
+    (self.now, clock) = (now, LogClock(startingAt: now, tickMilliseconds: tickMilliseconds))
+  }
+
+  mutating func advance(to moment: Moment) {
+    now = moment
+    clock.advance(to: agreedMoment)
+  }
+
+  /// The current time according to the clocks that most members agree on.
+  private var agreedMoment: Moment {
+    let correction = clocks.correction
+    let (wall, isTooFar) =
+      correction < 0
+      ? now.wallMilliseconds.subtractingReportingOverflow(correction.magnitude)
+      : now.wallMilliseconds.addingReportingOverflow(correction.magnitude)
+    return Moment(ticks: now.ticks, wallMilliseconds: isTooFar ? now.wallMilliseconds : wall)
+  }
+
+  /// The timestamp that a proposal would get now, in milliseconds since 1970.
+  var proposalTime: UInt64 { max(lastProposed, lastApplied, clock.time(at: agreedMoment)) }
+
+  mutating func didPropose(at time: UInt64) {
+    lastProposed = time
+    keepUp(with: time)
+  }
+
+  mutating func didApply(at time: UInt64) {
+    lastApplied = time
+    keepUp(with: time)
+  }
+
+  mutating func didBecomeLeader() { if !clock.isSet { clock.set(to: proposalTime, at: agreedMoment) } }
+
+  /// Continues from the last timestamp if the clock has fallen behind it.
+  private mutating func keepUp(with time: UInt64) {
+    if clock.time(at: agreedMoment) < time { clock.set(to: time, at: agreedMoment) }
+  }
+
+  var reading: ClockReading {
+    ClockReading(
+      wallMilliseconds: now.wallMilliseconds, logTime: clock.isSet ? clock.time(at: agreedMoment) : 0)
+  }
+
+  /// Returns true once a second, when the members should get the ``reading``.
+  mutating func isReadingDue(tickMilliseconds: Int) -> Bool {
+    guard now.ticks >= nextReading else { return false }
+    nextReading = now.ticks + max(1, 1_000 / tickMilliseconds)
+    return true
+  }
+
+  /// Handles a member's clock reading. This node follows the leader's log time. While it doesn't know the
+  /// time itself, it accepts any member's.
+  ///
+  /// Counter-example to trusting the node's own clock at startup: a machine whose clock is a day ahead
+  /// restarts and is elected. Everything with less than a day to live expires immediately.
+  ///
+  /// - Returns: The offset of the member's clock, if it should be reported.
+  mutating func receive(_ reading: ClockReading, from peer: NodeID, on node: borrowing RaftNode<Bytes>)
+    -> Int64?
+  {
+    let leader = node.leader
+    let difference = Int64(clamping: reading.wallMilliseconds) - Int64(clamping: now.wallMilliseconds)
+    // A node that doesn't know the time may be elected before a second reading arrives.
+    let isUrgent = !clock.isSet
+    let ahead = clocks.note(
+      difference, sent: reading.wallMilliseconds, of: peer, among: node.configuration, isUrgent: isUrgent)
+    guard reading.logTime > 0, !node.isLeader else { return ahead }
+    guard isUrgent || (peer == leader && clocks.isPrompt(difference, of: peer)) else { return ahead }
+    let known = clock.time(at: agreedMoment)
+    let distance = known > reading.logTime ? known - reading.logTime : reading.logTime - known
+    if isUrgent || distance > LogClock.slackMilliseconds { clock.set(to: reading.logTime, at: agreedMoment) }
+    return ahead
+  }
+}

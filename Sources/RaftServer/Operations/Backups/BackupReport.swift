@@ -1,0 +1,122 @@
+import RaftCore
+import RaftJSON
+
+/// The schedule and the results of backups, as both the JSON protocol and the health page show them.
+package struct BackupReport: Hashable, Sendable {
+  let state: BackupState
+  /// The time of the log.
+  let time: UInt64
+  /// The address of the node that is working on a backup.
+  let runner: String?
+}
+
+extension BackupSource {
+  /// The backup schedule and results as known to this node; nil if it knows nothing yet.
+  var latestBackups: BackupState? { try? appliedBackups.get() }
+
+  /// Returns the report on a state.
+  func report(of state: BackupState) -> BackupReport {
+    let runner = state.run.flatMap { run in currentStatus.members.first { $0.id == run.runner }?.address }
+    return BackupReport(state: state, time: proposalTime, runner: runner)
+  }
+
+  /// The verdict on the cluster and its backups.
+  var verdict: ClusterVerdict {
+    var verdict = ClusterVerdict(currentStatus)
+    if let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
+    verdict.problems += latestBackups?.problemsOfHistory(at: proposalTime) ?? []
+    return verdict
+  }
+
+  /// Reads the schedule and the results, including every change that was committed before the call.
+  func readBackups(then handler: @escaping (Result<BackupState, ReplicaError>) -> Void) {
+    whenCurrent(within: nil) { [self] result in handler(result.flatMap { appliedBackups }) }
+  }
+}
+
+extension BackupState {
+  func problemsOfHistory(at now: UInt64) -> [ClusterVerdict.Problem] {
+    guard let history, schedule != nil else { return [] }
+    var problems = history.kept(at: now).map {
+      ClusterVerdict.Problem(
+        "data_shrunk", at: nil, "The data has shrunk by more than half, so \($0.backup.name) is kept.")
+    }
+    if storedSpan != nil, !history.failure.isEmpty, !isFailing {
+      problems.append(.init("log_not_stored", at: nil, "The log is not being stored: \(history.failure)."))
+    }
+    return problems
+  }
+
+  fileprivate var logJSON: JSONValue {
+    guard let span = storedSpan, let history, let schedule else { return .null }
+    func time(_ value: UInt64) -> JSONValue { value == 0 ? .null : value.json }
+    return JSONValue(inOrder: [
+      "lag": UInt64(schedule.logSeconds), "index": span.stored, "from": time(span.from),
+      "through": time(span.through),
+      "dropped": time(history.droppedAt),
+      "failure": history.failure.isEmpty ? JSONValue.null : history.failure.json,
+    ])
+  }
+
+  fileprivate func keptJSON(at now: UInt64) -> JSONValue {
+    (history?.kept(at: now) ?? []).map {
+      JSONValue([
+        "name": $0.backup.name, "bytes": $0.backup.bytes, "shrunk_to": $0.shrunk.bytes, "until": $0.until,
+        "to": $0.place.isEmpty ? JSONValue.null : $0.place.json,
+      ])
+    }.json
+  }
+
+  /// Returns the problem with the scheduled backups at a time of the log; nil if there is none.
+  func problem(at now: UInt64) -> ClusterVerdict.Problem? {
+    guard let schedule, !isPaused else { return nil }
+    if isFailing, let failure {
+      return .init(
+        "backup_failed", at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")
+    }
+    guard let success, now > success.time + ClusterVerdict.backupIntervalsMax * schedule.seconds * 1_000
+    else {
+      return nil
+    }
+    return .init("backup_late", at: nil, "The last backup is older than two intervals of its schedule.")
+  }
+}
+
+extension JSONWriter {
+  /// Writes the schedule and the results of backups as an object. Times are in milliseconds since 1970.
+  mutating func write(_ report: BackupReport?) {
+    guard let report else { return write(JSONValue.null) }
+    let state = report.state
+    let running = state.run.flatMap { $0.hasFailed ? nil : $0 }.map {
+      JSONValue(inOrder: [
+        "node": report.runner ?? $0.runner.description, "attempt": UInt64($0.attempt), "begin": $0.begin,
+        "bytes": $0.bytes,
+      ])
+    }
+    let last = state.success.map {
+      JSONValue(inOrder: [
+        "name": $0.name, "index": $0.index, "time": $0.time, "bytes": $0.bytes, "complaint": $0.complaint,
+      ])
+    }
+    let failure = state.failure.map {
+      JSONValue(inOrder: ["node": $0.node, "time": $0.time, "reason": $0.reason])
+    }
+    object {
+      $0.field("to", (state.schedule?.place).json)
+      if let schedule = state.schedule {
+        $0.field("every", schedule.seconds)
+        $0.field("copies", UInt64(schedule.keep))
+      }
+      $0.field("now", report.time)
+      $0.field("next", (state.isPaused ? nil : state.next).json)
+      $0.field("paused", state.isPaused)
+      $0.field("running", running.json)
+      $0.field("last", last.json)
+      $0.field("log", state.logJSON)
+      $0.field("kept", state.keptJSON(at: report.time))
+      $0.field("failures", state.failures)
+      $0.field("failing", state.isFailing)
+      $0.field("failure", failure.json)
+    }
+  }
+}

@@ -1,0 +1,96 @@
+import ArgumentParser
+import RaftCore
+import RaftKV
+import RaftOperator
+import RaftProcess
+import RaftStore
+import RaftSystem
+
+package struct ImportCommand: OperatorCommand {
+  package static let configuration = CommandConfiguration(
+    commandName: "import", abstract: "Copy keys from a backup, or from a file or server of Redis or Valkey.",
+    discussion: """
+      Each key replaces one of the same name, so you can repeat an import that was interrupted. \
+      The command names the keys that it can't take, and then ends with status 1.
+      """)
+
+  @Argument(
+    help: ArgumentHelp(
+      "A snapshot file; a backup place; an RDB or append-only file, also in gzip; an appendonlydir; "
+        + "- for standard input; or redis://[[USER]:PASSWORD@]HOST[:PORT], with rediss:// for TLS. "
+        + "The password can also be in \(RedisSource.passwordVariable)."), completion: .file(),
+    transform: TypedText.path)
+  var source: String
+
+  @Flag(
+    help: "After the copy, follow the server's changes until interrupted, and say when it's safe to switch.")
+  var follow = false
+
+  @Flag(help: "Change nothing, but compare the cluster with the source, and name each difference.")
+  var compare = false
+
+  @Flag(help: "First remove all keys of the cluster's numbered databases.")
+  var flush = false
+
+  @Flag(help: "Make a single copy of only the given shard of a Redis Cluster.")
+  var oneShard = false
+
+  @Option(
+    help: ArgumentHelp(
+      "The authorities that signed the source's certificate. (default: those of the system)",
+      valueName: "file"),
+    completion: .file(), transform: TypedText.path)
+  var sourceAuthority: String?
+
+  @Option(
+    help: ArgumentHelp("A certificate to show to the source, with its private key.", valueName: "file"),
+    completion: .file(), transform: TypedText.path)
+  var sourceCertificate: String?
+
+  @OptionGroup var backup: BackupImport
+  @OptionGroup var node: NodeOptions
+
+  package init() {}
+
+  package func validate() throws {
+    guard try !oneShard || RedisSource(source) != nil else {
+      throw UsageError("--one-shard needs a server: redis://HOST:PORT")
+    }
+    guard !oneShard || !follow && !compare else {
+      throw UsageError("--one-shard makes a single copy; --follow and --compare must reach all shards")
+    }
+    let hasRedisOptions = follow || compare || flush || sourceAuthority ?? sourceCertificate != nil
+    if try backup.check(source, hasRedisOptions: hasRedisOptions) { return }
+    let server = try RedisSource(source)
+    guard server != nil || !follow else { throw UsageError("--follow needs a server: redis://HOST:PORT") }
+    guard !compare || !follow && !flush else {
+      throw UsageError(
+        "--compare changes nothing, so it excludes --follow and --flush; --follow compares by itself")
+    }
+    guard server?.isEncrypted == true || sourceAuthority ?? sourceCertificate == nil else {
+      throw UsageError("--source-authority and --source-certificate need a source that starts with rediss://")
+    }
+  }
+
+  package func perform() throws {
+    if BackupImport.takes(source) { return try backup.perform(from: source, into: node) }
+    let line = ProgressLine()
+    defer { line.end() }
+    var server = try RedisSource(source)
+    try server?.secure(authority: sourceAuthority, certificate: sourceCertificate)
+    let isComplete: Bool
+    if let server {
+      isComplete = try ImportRun(self, line).take(server)
+    } else {
+      let data = try SavedData(path: source, line)
+      isComplete = try ImportRun(self, line).take(data)
+    }
+    guard isComplete else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  /// Prints a line at once, also into a pipe.
+  static func say(_ text: String) {
+    print(text)
+    fflush(nil)
+  }
+}

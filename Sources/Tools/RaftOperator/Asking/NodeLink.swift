@@ -1,0 +1,123 @@
+import RaftCore
+import RaftProcess
+import RaftSystem
+import RaftTransport
+
+/// Sends requests to nodes over their client protocol, one per connection. Whatever answers at an address,
+/// each request is limited in time and bytes.
+package enum NodeLink {
+  /// The maximum size of an answer, in bytes.
+  static let answerBytesMax = 512 << 20
+
+  /// Sends a request to one of several nodes. If only the leader can execute it, the leader receives it next.
+  ///
+  /// - Parameter isRepeatable: Whether the next node may receive a request that may have reached another one.
+  static func ask(
+    _ request: NodeRequest, anyOf addresses: [String], seconds: Int, isRepeatable: Bool = true
+  ) throws(NodeError) -> NodeReply {
+    var errors: [NodeError] = []
+    for address in addresses {
+      do throws(NodeError) {
+        return try ask(request, at: address, seconds: seconds)
+      } catch {
+        switch error {
+        case .unreachable(_, let obstacle) where isRepeatable || !obstacle.mayHaveArrived:
+          errors.append(error)
+        case .unreachable(let address, let obstacle):
+          throw .notInTime("\(address) does not answer: \(obstacle); the outcome of the request is unknown")
+        case .unreadable: errors.append(error)
+        case .refused(let failure) where Self.isWorthAnother(failure): errors.append(error)
+        default: throw error
+        }
+      }
+    }
+    guard let first = errors.first else { throw .senseless("--ip names no node") }
+    throw errors.count == 1 ? first : .nobody(errors)
+  }
+
+  /// Whether another node may be able to do what this one currently can't.
+  private static func isWorthAnother(_ failure: NodeFailure) -> Bool {
+    failure.outcome == "not_executed"
+      && ["no_leader", "not_ready", "too_many_connections", "stopping", "busy", "not_leader"].contains(
+        failure.code)
+  }
+
+  private static func ask(_ request: NodeRequest, at address: String, seconds: Int) throws(NodeError)
+    -> NodeReply
+  {
+    var address = address
+    for _ in 0..<4 {
+      do throws(NodeError) {
+        return try askOnce(request, at: address, seconds: seconds)
+      } catch {
+        guard case .refused(let failure) = error, failure.code == "not_leader", let leader = failure.leader,
+          leader != address
+        else { throw error }
+        address = leader
+      }
+    }
+    throw .notInTime("the nodes name each other as leader; try again in a few seconds")
+  }
+
+  /// Sends a request to one node.
+  static func askOnce(_ request: NodeRequest, at address: String, seconds: Int) throws(NodeError) -> NodeReply
+  {
+    let endpoint: Endpoint
+    do { endpoint = try Endpoint(address) } catch { throw .senseless("\(error)") }
+    let answer = try exchange(request.line, with: endpoint, seconds: seconds)
+    guard let reply = NodeReply(answer) else {
+      // The text is the beginning of a node's answer, or the answer of something else.
+      guard answer.starts(with: Bytes(#"{"type":"#.utf8)) else { throw .unreadable(address) }
+      throw .unreachable(address, .closed)
+    }
+    if let failure = reply.failure { throw .refused(failure) }
+    guard reply["type"] != nil else { throw .unreadable(address) }
+    return reply
+  }
+
+  // MARK: - The connection
+
+  /// Sends bytes, and returns everything received until the connection ends.
+  private static func exchange(
+    _ bytes: Bytes, with endpoint: Endpoint, seconds: Int
+  ) throws(NodeError) -> Bytes {
+    let stream = try open(endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
+    var answer = Bytes()
+    do throws(BlockingStream.Failure) {
+      try stream.offer(bytes)
+      stream.endOutput()
+      while answer.count <= answerBytesMax, case let next = try stream.read(), !next.isEmpty {
+        answer += next
+      }
+    } catch {
+      // The node may have answered before the connection broke. A truncated answer is not valid JSON.
+      let obstacle = NodeError.Obstacle(error, seconds: seconds)
+      guard obstacle == .closed else { throw .unreachable("\(endpoint)", obstacle) }
+    }
+    guard answer.count <= answerBytesMax else { throw .unreachable("\(endpoint)", .endless) }
+    guard !answer.isEmpty else { throw .unreachable("\(endpoint)", .closed) }
+    return answer
+  }
+
+  /// Returns a connection on which all waits together take `seconds` at most.
+  package static func open(_ endpoint: Endpoint, _ session: TLSSession?, seconds: Int) throws(NodeError)
+    -> BlockingStream
+  {
+    do throws(BlockingStream.Failure) {
+      let deadline = SystemClock.milliseconds + seconds * 1_000
+      let stream = try BlockingStream(host: endpoint.host, port: endpoint.port, .until(deadline))
+      if let session { try stream.encrypt(with: session) }
+      return stream
+    } catch {
+      throw .unreachable("\(endpoint)", NodeError.Obstacle(error, seconds: seconds))
+    }
+  }
+
+  /// Returns the name of the authority that signed the certificate of a node.
+  static func issuer(at address: String, seconds: Int) throws(NodeError) -> String {
+    let endpoint: Endpoint
+    do { endpoint = try Endpoint(address) } catch { throw .senseless("\(error)") }
+    let stream = try open(endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
+    return stream.sessions.last?.certificate?.issuer ?? ""
+  }
+}

@@ -1,0 +1,50 @@
+import ArgumentParser
+import RaftProcess
+import RaftTransport
+import Synchronization
+
+/// The encryption of requests to nodes.
+package struct NodeSecurity: Sendable {
+  let context: TLSContext
+
+  /// The environment variable that names the key file, for commands without `--key`.
+  static let variable = "RAFTNODE_KEY"
+
+  /// The encryption in use; nil for plain text.
+  private static let current = Mutex<NodeSecurity?>(nil)
+
+  /// Encrypts all requests from now on.
+  func use() { Self.current.withLock { $0 = self } }
+
+  /// The TLS context of connections to nodes; nil for plain text.
+  package static var context: TLSContext? { current.withLock { $0 }?.context }
+
+  /// Creates the TLS session of a connection to a node; nil for plain text.
+  package static func session(to endpoint: Endpoint) -> TLSSession? {
+    context.map { TLSSession($0, .dialing(host: endpoint.host)) }
+  }
+
+  /// Uses the files named on the command line, or else in the environment.
+  static func use(key: String?, certificate: String?, authority: String?) throws {
+    var (key, certificate, authority) = (key, certificate, authority)
+    if key == nil, certificate == nil, authority == nil {
+      key = Environment.text(of: variable)
+      certificate = key == nil ? Environment.text(of: "RAFTNODE_CERTIFICATE") : nil
+      authority = key == nil ? Environment.text(of: "RAFTNODE_AUTHORITY") : nil
+    }
+    if key == nil, certificate == nil, let authority {
+      return NodeSecurity(context: try trusting(authority)).use()
+    }
+    guard let files = try SecurityFiles(key: key, certificate: certificate, authority: authority) else {
+      return
+    }
+    let context = try files.context(of: try files.contents(), hosts: [])
+    NodeSecurity(context: context).use()
+  }
+
+  /// Returns a context that verifies nodes by their authority, without a certificate of its own.
+  private static func trusting(_ path: String) throws(UsageError) -> TLSContext {
+    let text = try FileContent.smallFile(at: try TypedText.path(path))
+    do { return try TLSContext(authority: text) } catch { throw UsageError("\(path): \(error)") }
+  }
+}

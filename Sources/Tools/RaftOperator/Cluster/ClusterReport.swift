@@ -1,0 +1,158 @@
+import RaftJSON
+import RaftServer
+
+/// The state of a cluster, combined from the answers of its nodes.
+struct ClusterReport {
+  /// A problem in the cluster.
+  struct Trouble: Hashable {
+    /// The code of the problem, for programs.
+    var code: String
+    /// The affected node, if there is only one.
+    var node: String?
+    /// The problem, in one sentence.
+    var what: String
+    /// The way to fix it.
+    var advice: String
+    /// The commands at the end of the advice, ready to paste.
+    var commands: [String] = []
+
+    var text: String {
+      (["! \(what)", "  \(advice)"] + commands.map { "    \($0)" }).joined(separator: "\n")
+    }
+  }
+
+  /// The result of querying one address.
+  struct Finding {
+    var address: String
+    var result: Result<NodeStatus, NodeError>
+
+    var view: NodeStatus? { try? result.get() }
+  }
+
+  /// The status of the node that was queried first. If that node is in a cluster, the report is about this
+  /// cluster.
+  let asked: NodeStatus
+  let findings: [Finding]
+  /// The answers from the nodes of that cluster, by address.
+  let views: [NodeStatus]
+  /// The address at which the first node was queried. It may differ from the node's own, for example if it is
+  /// that of a tunnel.
+  let askedAt: String
+  /// The answers of the leader, and of the nodes that lacked entries, half a second later.
+  let later: [NodeStatus]
+  /// The schedule of backups and its results; nil if no node reports them.
+  var backup: BackupView?
+
+  /// The silence after which the report considers a member lost to the leader.
+  static let silenceMillisecondsMax: UInt64 = 2_000
+  /// The duration above which the report mentions a write to the disk.
+  static let writeMillisecondsMax: UInt64 = 1_000
+  /// The number of missing entries above which the report mentions a node.
+  static let behindMax = 10_000
+
+  init(asked: NodeStatus, at askedAt: String? = nil, findings: [Finding], later: [NodeStatus] = []) {
+    self.asked = asked
+    self.askedAt = askedAt ?? asked.address
+    self.later = later
+    self.findings = findings.sorted { $0.address < $1.address }
+    views = self.findings.compactMap(\.view).filter { view in
+      asked.clusterID == nil ? view.id == asked.id : view.clusterID == asked.clusterID
+    }
+  }
+
+  /// The most reliable source on members and leadership: the leader of the newest term, or else the most
+  /// up-to-date node.
+  var newest: NodeStatus {
+    views.max {
+      ($0.term, $0.isLeader ? 1 : 0, $0.commitIndex) < ($1.term, $1.isLeader ? 1 : 0, $1.commitIndex)
+    }
+      ?? asked
+  }
+
+  /// The node that claims to lead in the newest term.
+  var leader: NodeStatus? { newest.isLeader ? newest : nil }
+
+  var voters: [NodeStatus.MemberStatus] { newest.members.filter(\.isVoter) }
+
+  /// Whether the member itself answers, at its address or at another one.
+  func answers(_ member: NodeStatus.MemberStatus) -> Bool { views.contains { $0.id == member.id } }
+
+  var aliveVoters: [NodeStatus.MemberStatus] { voters.filter(answers) }
+
+  var quorum: Int { voters.count / 2 + 1 }
+
+  /// Returns the last message of a member that stopped, from any node that received it.
+  func lastWords(of address: String) -> NodeStatus.LastWords? {
+    views.compactMap { $0.member(at: address)?.lastWords }.min { $0.ageMilliseconds < $1.ageMilliseconds }
+  }
+
+  // MARK: - Text
+
+  private static let heads = [
+    "ADDRESS", "ROLE", "TERM", "COMMITTED", "APPLIED", "BEHIND", "HEARD FROM", "STORE", "VERSION",
+  ]
+
+  var text: String {
+    let rows = findings.map { finding in
+      switch finding.result {
+      case .success(let view) where views.contains(view): row(of: view)
+      case .success(let view) where view.clusterID == nil: [finding.address, "IN NO CLUSTER"] + blanks
+      case .success: [finding.address, "OTHER CLUSTER"] + blanks
+      case .failure: [finding.address, "NO ANSWER"] + blanks
+      }
+    }
+    var lines = [TextTable(Self.heads, rows).text, ""]
+    lines += troubles.map(\.text)
+    lines += notes.map { "- \($0)" }
+    if asked.clusterID != nil { lines.append("- \(verdict.summary)") }
+    lines += unchecked.map { "? Not checked: \($0)." }
+    if troubles.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
+    return lines.joined(separator: "\n")
+  }
+
+  private var blanks: [String] { Array(repeating: "-", count: Self.heads.count - 2) }
+
+  private func row(of view: NodeStatus) -> [String] {
+    let heard = leader?.member(at: view.address)?.silenceMilliseconds
+    return [
+      view.address, part(of: view), "\(view.term)", "\(view.commitIndex)", "\(view.appliedIndex)",
+      "\(behind(view))", heard.map(Words.ago) ?? "-", view.store.word,
+      view.version.isEmpty ? "-" : view.version,
+    ]
+  }
+
+  func part(of view: NodeStatus) -> String { view.clusterID == nil ? "waits" : view.role.rawValue }
+
+  /// Returns the number of committed entries that a node has not applied.
+  func behind(_ view: NodeStatus) -> Int { view.appliedIndex.distance(to: newest.commitIndex) }
+
+  // MARK: - JSON
+
+  func json() -> String {
+    // Each node's own status, with what the others know about it.
+    let nodes = views.map { view in
+      JSONValue.object(
+        (view.json.members ?? []) + [
+          .init("behind", behind(view).json),
+          .init("heard_ms", (leader?.member(at: view.address)?.silenceMilliseconds).json),
+        ])
+    }
+    var object: [String: any JSONConvertible] = [
+      "nodes": nodes, "unreachable": findings.filter { $0.view == nil }.map(\.address), "notes": notes,
+      "unchecked": unchecked,
+      "troubles": troubles.map { trouble in
+        var object: [String: any JSONConvertible] = [
+          "code": trouble.code, "what": trouble.what, "do": trouble.advice, "commands": trouble.commands,
+        ]
+        object["node"] = trouble.node
+        return JSONValue(object)
+      },
+    ]
+    // The troubles include the verdict's problems, in more detail.
+    let judgment = (verdict.json.members ?? []).filter { !["healthy", "problems"].contains($0.name) }
+    object["verdict"] = JSONValue.object([.init("healthy", troubles.isEmpty.json)] + judgment)
+    object["cluster"] = asked.clusterID
+    object["leader"] = leader?.address
+    return JSONLine.text(object)
+  }
+}

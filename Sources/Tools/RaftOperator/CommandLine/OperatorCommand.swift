@@ -1,0 +1,229 @@
+import ArgumentParser
+import RaftKV
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftTransport
+
+/// The options of all commands that query a node.
+package struct NodeOptions: ParsableArguments {
+  @Option(
+    name: .customLong("ip"),
+    help: ArgumentHelp(
+      "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
+        + NodeAddresses.defaultHelp, valueName: "host:port,..."))
+  package var givenIP: String?
+
+  package var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
+
+  @Flag(help: "Print the answer as a JSON object.")
+  package var json = false
+
+  @Option("How long to wait for an answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
+  package var patience = 15
+
+  @OptionGroup var login: LoginOptions
+
+  @OptionGroup var security: SecurityOptions
+
+  package init() {}
+
+  package func validate() throws { try NodeAddresses.validate(givenIP, patience) }
+
+  var addresses: [String] { NodeAddresses.list(ip) }
+
+  package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
+    try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+  }
+
+  /// Prints an answer, as JSON or in words.
+  func show(_ reply: NodeReply, _ words: @autoclosure () -> String) {
+    print(json ? reply.text : words())
+  }
+}
+
+/// The files that authenticate a command to a cluster with a key.
+struct SecurityOptions: ParsableArguments {
+  @Option(
+    help: ArgumentHelp(
+      "The cluster's key file, if it has one. (default: \(NodeSecurity.variable) in the environment)",
+      valueName: "file"), completion: .file())
+  var key: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "Instead of --key: a node's certificate, with its private key.", valueName: "file"),
+    completion: .file())
+  var certificate: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "The authorities that signed the nodes' certificates. Use it alone if you log in as a user.",
+      valueName: "file"),
+    completion: .file())
+  var authority: String?
+
+  func validate() throws {
+    do { try NodeSecurity.use(key: key, certificate: certificate, authority: authority) } catch {
+      throw ValidationError("\(error)")
+    }
+  }
+}
+
+/// The user that a command logs in as.
+struct LoginOptions: ParsableArguments {
+  @Option(
+    help: ArgumentHelp(
+      "The user to log in as. Set the password in \(Password.variable). (default: \(Password.userVariable) in the environment)",
+      valueName: "name"))
+  var user: String?
+
+  func validate() throws {
+    guard let user else { return }
+    guard getenv(Password.variable) != nil else {
+      throw ValidationError("--user needs a password; set the environment variable \(Password.variable)")
+    }
+    // All requests of a command read the login from the environment.
+    setenv(Password.userVariable, user, 1)
+  }
+}
+
+/// Parses the addresses of nodes, as given to `--ip`.
+package enum NodeAddresses {
+  /// The environment variable with the addresses of a cluster, for commands without `--ip`.
+  static let variable = "RAFTNODE_ADDRS"
+
+  static let defaultHelp = "(default: \(variable) in the environment, or 127.0.0.1:5000)"
+
+  /// The addresses that a command queries without `--ip`. In a node's container, that is the node.
+  static var standard: String {
+    Environment.text(of: variable) ?? Environment.text(of: "RAFTNODE_IP") ?? "127.0.0.1:5000"
+  }
+
+  /// Returns the addresses in a list, each as nodes write it.
+  static func list(_ text: String) -> [String] { TypedText.list(text).map(member) }
+
+  /// Returns an address as nodes write it. Any other text, such as the id of a member, stays.
+  static func member(_ text: String) -> String {
+    (try? TypedText.endpoint(text))?.description ?? TextFile.trimmed(text)
+  }
+
+  /// Parses one address.
+  ///
+  /// - Parameter option: The option that an error names.
+  package static func endpoint(_ text: String, of option: String) throws(UsageError) -> Endpoint {
+    do { return try TypedText.endpoint(text) } catch { throw UsageError("\(option): \(error)") }
+  }
+
+  /// Parses a list of addresses, which may be empty.
+  package static func endpoints(_ text: String, of option: String) throws(UsageError) -> [Endpoint] {
+    try TypedText.list(text).map { address throws(UsageError) in try endpoint(address, of: option) }
+  }
+
+  /// Returns the nodes that a command queries, from `--ip` or else from the environment.
+  package static func endpoints(_ ip: String?) throws(UsageError) -> [Endpoint] {
+    let source = ip != nil ? "--ip" : Environment.text(of: variable) != nil ? variable : "RAFTNODE_IP"
+    let endpoints = try endpoints(ip ?? standard, of: source)
+    guard !endpoints.isEmpty else {
+      throw UsageError("\(source) names no node; write HOST:PORT,HOST:PORT,...")
+    }
+    return endpoints
+  }
+
+  static func validate(_ ip: String?, _ patience: Int) throws(UsageError) {
+    _ = try endpoints(ip)
+    guard (1...86_400).contains(patience) else {
+      throw UsageError("--patience is '\(patience)'; it must be 1 to 86400 seconds")
+    }
+  }
+}
+
+/// A command that queries a node, or inspects the data of one. If it fails, it prints one line to standard
+/// error, and its exit status tells which side is at fault.
+package protocol OperatorCommand: ParsableCommand {
+  func perform() throws
+}
+
+extension OperatorCommand {
+  package func run() throws {
+    // If the reader of the output exits, the command ends like any other.
+    signal(SIGPIPE, SIG_DFL)
+    do {
+      try perform()
+    } catch let error as NodeError {
+      StandardError.write("raftnode: \(error)")
+      throw ArgumentParser.ExitCode(error.status.rawValue)
+    } catch let refusal as VolumeRefusal {
+      StandardError.write("raftnode: \(refusal)")
+      throw ArgumentParser.ExitCode(refusal.status.rawValue)
+    } catch let status as ArgumentParser.ExitCode {
+      throw status
+    } catch {
+      StandardError.write("raftnode: \(error)")
+      throw ArgumentParser.ExitCode(ExitStatus.usage.rawValue)
+    }
+  }
+}
+
+/// Formats values as a JSON object on one line.
+package enum JSONLine {
+  package static func text(_ object: [String: any JSONConvertible]) -> String {
+    String(decoding: JSONValue(object).text, as: UTF8.self)
+  }
+}
+
+/// A table with aligned columns.
+package struct TextTable {
+  package let text: String
+
+  package init(_ head: [String], _ rows: [[String]]) {
+    let lines = [head] + rows
+    let widths = head.indices.map { column in lines.map { $0[column].count }.max() ?? 0 }
+    text = lines.map { line in
+      zip(line, widths).map { $0.padded(to: $1) }.joined(separator: "  ")[...].trimmingBlanks
+    }.joined(separator: "\n")
+  }
+}
+
+struct TransferCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "transfer", abstract: "Transfer leadership to another member.",
+    discussion: "Without --json, the command waits up to five seconds, and names the new leader.")
+
+  @OptionGroup var node: NodeOptions
+  @Argument(
+    help: "Address or id of the member. (default: the one with the most complete log)",
+    transform: NodeAddresses.member)
+  var member: String?
+
+  func perform() throws {
+    let request = NodeRequest("transfer", [("addr", member)])
+    let former = node.json ? nil : leader()
+    let reply = try node.ask(request)
+    let status = Words.command("raftnode", "status", "--ip", node.ip)
+    node.show(reply, awaitOutcome(after: former) ?? "leadership is being transferred; see \(status)")
+  }
+
+  /// Returns the words for a finished transfer; nil until another node leads, or the one that was asked for.
+  static func outcome(former: String, leader: String?, wanted: String?) -> String? {
+    guard let leader, leader != former || leader == wanted else { return nil }
+    return "\(leader) is the leader now"
+  }
+
+  private func awaitOutcome(after former: String?) -> String? {
+    guard let former else { return nil }
+    let deadline = SystemClock.milliseconds + min(node.patience, 5) * 1_000
+    while SystemClock.milliseconds < deadline {
+      if let words = Self.outcome(former: former, leader: leader(), wanted: member) { return words }
+      usleep(50_000)
+    }
+    return nil
+  }
+
+  /// Returns the address of the leader; nil if it is unknown, which is no reason for a transfer to fail.
+  private func leader() -> String? {
+    guard let reply = try? NodeLink.ask(.status, anyOf: node.addresses, seconds: 1) else { return nil }
+    return reply["leader"]?.string
+  }
+}

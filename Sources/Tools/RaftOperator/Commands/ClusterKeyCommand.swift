@@ -1,0 +1,145 @@
+import ArgumentParser
+import RaftCore
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftTransport
+
+/// Creates and renews the key with which nodes authenticate each other.
+struct ClusterKeyCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "key", abstract: "Create and renew the key that protects a cluster.",
+    discussion: """
+      Copy the key file to every node, and start all of them with --key FILE. They then encrypt all connections, and accept \
+      only nodes with the same key. Anyone who has the file has all rights in the cluster.
+      """,
+    subcommands: [New.self, Renew.self, Retire.self, Authority.self, Node.self, Client.self])
+
+  struct New: OperatorCommand {
+    static let configuration = CommandConfiguration(abstract: "Create a key in a new file.")
+
+    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
+
+    func perform() throws {
+      try PrivateFile.create(file, with: String(decoding: try ClusterKey().text, as: UTF8.self))
+      print("\(file) is the key of a new cluster. Copy it to every node, and start the nodes with --key")
+    }
+  }
+
+  struct Renew: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Replace a key with a new one that the running nodes accept.",
+      discussion: """
+        Copy the file to all nodes, in any order. They read it within ten seconds. Once all of them have it, retire the old key.
+        """)
+
+    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
+
+    func perform() throws {
+      try ClusterKey(file: file).renewed().replace(file)
+      print(
+        "\(file) is renewed. Copy it to every node, then run: \(Words.command("raftnode", "key", "retire", file))"
+      )
+    }
+  }
+
+  struct Retire: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Stop trusting the old key, once all nodes have the renewed one.",
+      discussion:
+        "Checks the cluster first. If a member still has the old key, or does not answer, nothing changes.")
+
+    @OptionGroup var node: NodeOptions
+    @Flag(help: "Do not check the cluster. Nodes with the old key will be locked out.") var unchecked = false
+    @Argument(help: "The file.", completion: .file(), transform: TypedText.path) var file: String
+
+    func perform() throws {
+      let key = try ClusterKey(file: file)
+      let retired = try key.retired()
+      if !unchecked { try check(key) }
+      try retired.replace(file)
+      print("\(file) no longer trusts the old key. Copy it to every node")
+    }
+
+    /// Checks that all members present certificates of the renewed key.
+    private func check(_ key: ClusterKey) throws {
+      let context = try key.context(hosts: [])
+      NodeSecurity(context: context).use()
+      let view = try NodeStatus(try node.ask(.status), of: node.ip)
+      for address in view.members.map(\.address) {
+        let issuer = try NodeLink.issuer(at: address, seconds: node.patience)
+        guard issuer == key.name else {
+          throw NodeError.notInTime(
+            "\(address) still has the old key; copy \(file) there first. Nothing was changed")
+        }
+      }
+    }
+  }
+
+  struct Authority: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Print the certificates that clients need to verify the nodes. They are not secret.")
+
+    @Argument(help: "The key file.", completion: .file(), transform: TypedText.path) var file: String
+
+    func perform() throws { print(String(decoding: try ClusterKey(file: file).authorities, as: UTF8.self)) }
+  }
+
+  struct Node: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract:
+        "Print a certificate, with its private key, for a node without the key of the cluster.",
+      discussion:
+        "Start the node with --certificate, and with the output of raftnode key authority as --authority.")
+
+    @Option(help: "The key file.", completion: .file(), transform: TypedText.path) var key: String
+    @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
+    @Argument(help: "The host names and addresses of the node.") var hosts: [String]
+
+    func validate() throws {
+      try ClusterKeyCommand.check(days)
+      for host in hosts { _ = try Endpoint(host: host, port: 1) }
+    }
+
+    func perform() throws {
+      print(String(decoding: try ClusterKey(file: key).issue(nodeAt: hosts, days: days), as: UTF8.self))
+    }
+  }
+
+  struct Client: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Print a certificate, with its private key, for a client.")
+
+    @Option(help: "The key file.", completion: .file(), transform: TypedText.path) var key: String
+    @Option("The number of days for which it is valid; 1 to 3650.", read: Quantity.days) var days = 365
+    @Argument(help: "The name of the client.") var name: String
+
+    func validate() throws {
+      try ClusterKeyCommand.check(days)
+      guard (1...64).contains(name.utf8.count) else {
+        throw ValidationError("the name must have 1 to 64 bytes")
+      }
+    }
+
+    func perform() throws {
+      print(String(decoding: try ClusterKey(file: key).issue(client: name, days: days), as: UTF8.self))
+    }
+  }
+
+  fileprivate static func check(_ days: Int) throws {
+    guard (1...3_650).contains(days) else {
+      throw ValidationError("--days is '\(days)'; it must be 1 to 3650")
+    }
+  }
+}
+
+extension ClusterKey {
+  fileprivate init(file: String) throws(UsageError) {
+    let bytes = try FileContent.smallFile(at: file)
+    do { self = try ClusterKey(bytes) } catch { throw UsageError("\(file): \(error)") }
+  }
+
+  fileprivate func replace(_ file: String) throws {
+    try PrivateFile.replace(file, with: String(decoding: try text, as: UTF8.self), keepsAccess: true)
+  }
+}

@@ -1,0 +1,116 @@
+import ArgumentParser
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftRDB
+import RaftStore
+import RaftSystem
+import RaftText
+
+struct ExportCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "export", abstract: "Save the data to a file that Redis 7 and Valkey load.",
+    discussion: """
+      The file has the numbered databases and the functions, as they were at one moment after the command started. \
+      The command names what Redis has no place for, and then ends with status 1.
+      """)
+
+  @Argument(
+    help: "The file, which must not exist yet, or - for standard output.", completion: .file(),
+    transform: TypedText.path)
+  var file: String
+
+  @Option(help: ArgumentHelp("Export only this namespace, as database 0.", valueName: "name"))
+  var namespace: String?
+
+  @Flag(
+    help: "Write streams for Redis 8.8, Valkey 9.1 and later. The command says when this matters.")
+  var newStreams = false
+
+  @OptionGroup var node: NodeOptions
+
+  func perform() throws {
+    let isPiped = file == "-"
+    guard isPiped || access(file, F_OK) != 0 else {
+      throw VolumeRefusal.noVolume("\(file) already exists; choose another name")
+    }
+    guard !isPiped || isatty(STDOUT_FILENO) != 1 else {
+      throw UsageError("standard output is a terminal; redirect it, or name a file")
+    }
+    let line = ProgressLine()
+    let draft = isPiped ? nil : try Self.onDisk { try WrittenFile(draft: "\(file).partial") }
+    defer {
+      line.end()
+      if let draft { unlink(draft.path) }
+    }
+    func omit(_ what: String) { line.warn("not exported: \(what)") }
+    var bytes = 0
+    let only = namespace.map { Databases.namespace(named: Bytes($0.utf8)) ?? Bytes($0.utf8) }
+    let export = try RDBExport(try download(line), only: only, isForLaterServers: newStreams) {
+      key, reason in
+      omit("\(key.title): \(reason)")
+    } output: { piece in
+      try Self.onDisk { try draft?.append(piece[...]) ?? Self.pipe(piece) }
+      bytes += piece.count
+      line.tell("writing \(file): \(bytes >> 20) MiB")
+    }
+    try Self.onDisk { try draft?.finish(as: file, needsFolderSync: false) }
+    for (name, keys) in export.otherNamespaces {
+      omit(
+        "\(keys) keys of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace")
+    }
+    line.end()
+    try conclude(export, bytes: bytes)
+  }
+
+  private func conclude(_ export: RDBExport, bytes: Int) throws {
+    if let key = export.disputedStream {
+      let advice =
+        newStreams
+        ? "only Redis 8.8, Valkey 9.1 and later can read it. For earlier ones, leave out"
+        : "Redis 8.8, Valkey 9.1 and later cannot read it. For them, add"
+      StandardError.write(
+        "raftnode: the stream \(key.quoted) in database \(key.database) has a length that servers encode "
+          + "in two ways: \(advice) --new-streams")
+    }
+    let omitted = export.omissions
+    let name = file == "-" ? "exported" : file
+    let summary =
+      node.json
+      ? JSONLine.text([
+        "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
+        "not_exported": omitted,
+      ])
+      : "\(name): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
+    if file == "-" { StandardError.write(summary) } else { print(summary) }
+    guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+  }
+
+  private static func pipe(_ piece: Bytes) throws(VolumeRefusal) {
+    guard SystemFile.write(piece[...], to: STDOUT_FILENO) else {
+      throw .failed("standard output cannot be written: \(systemReason())")
+    }
+  }
+
+  private static func onDisk<Value>(_ body: () throws -> Value) throws(VolumeRefusal) -> Value {
+    do { return try body() } catch { throw .failed("\(error)") }
+  }
+
+  /// Has the first node that answers make a copy of its state, and fetches it.
+  private func download(_ line: ProgressLine) throws -> SnapshotRecords {
+    let address = node.addresses.dropLast().first {
+      (try? NodeLink.askOnce(NodeRequest("ping"), at: $0, seconds: node.patience)) != nil
+    }
+    let ip = address ?? node.addresses.last ?? ""
+    // Making the copy takes as long as the data is large.
+    let taken = try NodeLink.takeCopy(at: ip, seconds: max(node.patience, 600))
+    guard let id = taken.fields["data"]?["id"]?.string,
+      let size: UInt64 = taken.fields["data"]?["bytes"]?.integer()
+    else { throw NodeError.unreadable(ip) }
+    return try SnapshotRecords { offset in
+      guard offset < size else { return [] }
+      line.tell("receiving the data: \(offset >> 20) of \(size >> 20) MiB")
+      return try NodeLink.piece(ofCopy: id, from: offset, at: ip, seconds: node.patience)
+    }
+  }
+}

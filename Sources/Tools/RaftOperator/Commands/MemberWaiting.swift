@@ -1,0 +1,233 @@
+import ArgumentParser
+import RaftJSON
+import RaftProcess
+import RaftServer
+import RaftSystem
+import RaftTransport
+
+/// The options of commands that wait for a node to become a member.
+struct WaitingOptions: ParsableArguments {
+  @Option(
+    name: .customLong("ip"),
+    help: ArgumentHelp(
+      "Any node of the cluster, or several, separated by commas. The first one that answers is used. "
+        + NodeAddresses.defaultHelp, valueName: "host:port,..."))
+  var givenIP: String?
+
+  var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).joined(separator: ",") }
+
+  @Flag(help: "Print the answer as a JSON object.")
+  var json = false
+
+  @Option("How long to wait for the change; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
+  var patience = 300
+
+  @OptionGroup var login: LoginOptions
+
+  @OptionGroup var security: SecurityOptions
+
+  func validate() throws { try NodeAddresses.validate(givenIP, patience) }
+
+  var addresses: [String] { NodeAddresses.list(ip) }
+
+  /// Repeats a step until it is done, or the time is up. It reports what it is waiting for whenever that
+  /// changes.
+  ///
+  /// - Parameter step: Returns nil if it is done, or else what it is waiting for.
+  func wait(for goal: String, _ step: () throws(NodeError) -> String?) throws(NodeError) {
+    let deadline = SystemClock.milliseconds + patience * 1_000
+    let line = ProgressLine()
+    defer { line.end() }
+    var told: String?
+    while let reason = try Self.reasonToWait(step, hasBegun: told != nil) {
+      // If only the numbers differ, the progress line shows them.
+      if reason.filter({ !$0.isNumber }) != told?.filter({ !$0.isNumber }) {
+        line.end()
+        StandardError.write("waiting: \(reason)")
+      }
+      told = reason
+      line.tell(reason)
+      guard SystemClock.milliseconds < deadline else {
+        line.end()
+        throw .notInTime("\(goal) within \(patience) s: \(reason)")
+      }
+      usleep(200_000)
+    }
+  }
+
+  private static func reasonToWait(
+    _ step: () throws(NodeError) -> String?, hasBegun: Bool
+  ) throws(NodeError) -> String? {
+    do throws(NodeError) {
+      return try step()
+    } catch {
+      switch error {
+      // An election is worth waiting for.
+      case .refused(let failure) where passes(failure): return failure.message
+      // So is a node that has answered before.
+      case .unreachable where hasBegun: return error.description
+      case .nobody where hasBegun: return error.description
+      default: throw error
+      }
+    }
+  }
+
+  private static func passes(_ failure: NodeFailure) -> Bool {
+    [
+      "waiting", "no_leader", "not_leader", "leader_changed", "no_answer", "busy", "deadline",
+      "snapshot",
+    ]
+    .contains(failure.code)
+  }
+
+  func view() throws(NodeError) -> NodeStatus {
+    try NodeStatus(try NodeLink.ask(.status, anyOf: addresses, seconds: min(patience, 5)), of: ip)
+  }
+
+  func show(_ words: String, _ object: [String: any JSONConvertible]) {
+    print(json ? JSONLine.text(object) : words)
+  }
+}
+
+extension MemberCommand {
+  struct Add: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Let a new node join, and wait until it is a voter.",
+      discussion: """
+        Start the node at that address, with an empty directory and any member in --peers, before or after this command. \
+        The command reports its progress. The node may join within an hour, even if the command ends earlier. Clusters \
+        with --admission open do not need this command.
+        """)
+
+    @OptionGroup var node: WaitingOptions
+    @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var address: String
+
+    func perform() throws {
+      let address = try TypedText.endpoint(self.address).description
+      var id = ""
+      try node.wait(for: "\(address) does not vote") { () throws(NodeError) in
+        let view = try node.view()
+        guard view.clusterID != nil else {
+          throw .senseless(
+            "\(view.address) is in no cluster itself: see \(Words.command("raftnode", "status", "--ip", node.ip))"
+          )
+        }
+        let newcomer = Result { () throws(NodeError) in try ClusterProbe.view(of: address, seconds: 2) }
+        if case .success(let newcomer) = newcomer, let cluster = newcomer.clusterID, cluster != view.clusterID
+        {
+          throw .senseless(
+            "\(address) is a node of another cluster, \(cluster): start it with an empty directory, and --peers \(view.address)"
+          )
+        }
+        let members = view.members.filter { $0.address == address }
+        if let voter = members.first(where: \.isVoter), case .success(let newcomer) = newcomer,
+          newcomer.id == voter.id
+        {
+          id = "\(voter.id)"
+          return nil
+        }
+        if members.isEmpty {
+          let permission = NodeRequest("member", [("action", "add"), ("addr", address)])
+          _ = try NodeLink.ask(permission, anyOf: node.addresses, seconds: min(node.patience, 5))
+        }
+        return Self.obstacle(newcomer, at: address, members, view)
+      }
+      node.show("\(address) votes", ["addr": address, "id": id, "role": "voter"])
+    }
+
+    private static func obstacle(
+      _ newcomer: Result<NodeStatus, NodeError>, at address: String, _ members: [NodeStatus.MemberStatus],
+      _ view: NodeStatus
+    ) -> String {
+      switch newcomer {
+      case .failure(let error):
+        guard case .unreachable(_, let obstacle) = error else { return "\(error)" }
+        return obstacle == .refused
+          ? "no node is running there; start it: raftnode --ip \(address) --peers \(view.address)"
+            + (view.store == .durable ? " --database" : "")
+          : "\(address) does not answer: \(obstacle)"
+      case .success(let newcomer):
+        if let learner = members.first(where: { $0.id == newcomer.id }) {
+          if let received = newcomer.receivedSnapshotBytes {
+            return "\(address) is a learner, and has received \(received) bytes of a snapshot"
+          }
+          let behind = newcomer.appliedIndex.distance(to: view.commitIndex)
+          return "\(address) is a \(learner.isVoter ? "voter" : "learner"), \(behind) entries behind"
+            + (learner.isVoter || view.members.count(where: \.isVoter) < 3
+              ? "" : "; it becomes a voter once it has kept up for ten seconds")
+        }
+        if let obstacle = newcomer.joinObstacle { return "\(address) is not admitted: \(obstacle)" }
+        return newcomer.awaited.isEmpty
+          ? "\(address) is trying to join"
+          : "\(address) is waiting for \(Words.list(newcomer.awaited)): do its --peers belong to this cluster?"
+      }
+    }
+  }
+
+  struct Replace: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Replace a member with a new node, in one change.",
+      discussion: """
+        Use this if a member has lost its data. Start the new node with an empty directory and any other member in --peers, \
+        at the address of the lost one or elsewhere, before or after this command. The command waits until the new node has \
+        caught up and votes, and the old one is removed. The cluster never has fewer members than before.
+        """)
+
+    @OptionGroup var node: WaitingOptions
+    @Argument(help: "Address or id of the member to replace.", transform: NodeAddresses.member) var old:
+      String
+    @Argument(help: ArgumentHelp("The address of the new node.", valueName: "host:port")) var new: String
+
+    func perform() throws {
+      let place = try TypedText.endpoint(new).description
+      let before = try node.view()
+      let named = before.members.filter { $0.address == old || "\($0.id)" == old }
+      // The new node may already be a member, at the same address.
+      guard let member = named.first(where: { !$0.isReachable }) ?? named.first else {
+        throw NodeError.senseless(
+          "no member has the address or id \(old); the members are \(Self.names(before))")
+      }
+      if let voter = before.members.first(where: { $0.address == place && $0.isVoter }), voter.id != member.id
+      {
+        throw NodeError.senseless(
+          "\(place) is already a voter, and cannot replace another one. To remove the other member: "
+            + Words.command("raftnode", "member", "remove", "\(member.id)", "--ip", node.ip))
+      }
+      let request = NodeRequest(
+        "member", [("action", "replace"), ("addr", "\(member.id)"), ("with", place)])
+      var newcomer: NodeStatus.MemberStatus?
+      try node.wait(for: "\(member.address) was not replaced") { () throws(NodeError) in
+        do throws(NodeError) {
+          _ = try NodeLink.ask(request, anyOf: addresses(instead: before), seconds: 15)
+        } catch {
+          // This command has admitted the new node, which may have taken the place when it joined.
+          guard case .refused(let failure) = error, failure.code == "not_a_member" else { throw error }
+        }
+        let view = try currentView(instead: before)
+        if view.members.contains(where: { $0.id == member.id }) {
+          return "\(member.address) is being removed"
+        }
+        newcomer = view.members.first { $0.address == place && $0.isVoter }
+        if newcomer == nil, !view.members.contains(where: { $0.address == place }) {
+          throw .notInTime("\(member.address) was removed, but there is no member at \(place)")
+        }
+        return newcomer == nil ? "\(place) is not a voter yet" : nil
+      }
+      node.show(
+        "\(place) is a voter, and replaces \(member.address)",
+        ["addr": place, "id": newcomer?.id, "role": "voter", "replaced": member.id])
+    }
+
+    /// Returns the named nodes, followed by all other former members, because the queried node may be the one
+    /// to replace.
+    private func addresses(instead view: NodeStatus) -> [String] {
+      node.addresses + view.members.map(\.address).filter { !node.addresses.contains($0) }
+    }
+
+    private func currentView(instead view: NodeStatus) throws(NodeError) -> NodeStatus {
+      try NodeStatus(try NodeLink.ask(.status, anyOf: addresses(instead: view), seconds: 5), of: node.ip)
+    }
+
+    private static func names(_ view: NodeStatus) -> String { Words.list(view.members.map(\.address)) }
+  }
+}

@@ -1,0 +1,141 @@
+import ArgumentParser
+import RaftCore
+import RaftJSON
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftTransport
+
+/// Starts a new cluster with the data of one node, after the majority is lost for good or a command ends all nodes.
+struct RecoverCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "recover", abstract: "Make a stopped node the only voter of a new cluster, with its data.",
+    discussion: """
+      Use --force-new-cluster only if a majority of the voters is lost for good. Data that only the lost voters held is \
+      gone, including acknowledged writes. Use --before only if one command ends every node that applies it. If no node \
+      could apply it, no acknowledged write is lost. Run either on one node only. Stop the node first, and keep a copy of its directory.
+      """)
+
+  @Flag(help: "The node leaves its cluster, and forms a new one with itself as the only voter.")
+  var forceNewCluster = false
+
+  @Option(
+    help: ArgumentHelp(
+      "Form the new cluster without the command that the node names when it starts, and without what follows it.",
+      valueName: "revision"), transform: Quantity.count)
+  var before: Int?
+
+  @Option(
+    name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
+    transform: TypedText.path)
+  var volume: String
+
+  @Option(
+    help: ArgumentHelp("The new address of the node. (default: as before)", valueName: "host:port"))
+  var ip: String?
+
+  @Flag(help: "Do not ask for confirmation.")
+  var yes = false
+
+  @Flag(help: "Print the result as a JSON object. Requires --yes.")
+  var json = false
+
+  func validate() throws {
+    guard yes || !json else {
+      throw ValidationError("--json cannot ask for confirmation; to continue, add --yes")
+    }
+  }
+
+  func perform() throws {
+    guard forceNewCluster || before != nil else {
+      throw UsageError(
+        "--force-new-cluster is missing; it makes the node the only voter of a new cluster")
+    }
+    let endpoint = try ip.map { try NodeAddresses.endpoint($0, of: "--ip").description }
+    try FolderOwner.become(of: volume)
+    let report = try VolumeReport.looking(at: volume)
+    guard report.isSound, let known = report.identity, let last = report.last else {
+      StandardError.write(
+        report.isSound
+          ? "raftnode: the node is in no cluster, so there is nothing to recover"
+          : "raftnode: \(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; "))")
+      throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
+    }
+    let new = NodeIdentity(foundingAt: endpoint ?? known.address)
+    let cut = try before.map { try self.cut(before: UInt64(clamping: $0), in: report) }
+    if !json {
+      print(report.text)
+      print(Self.warning(report, known))
+      print(cut.map(consequences) ?? Self.consequences(report, last: last))
+    }
+    guard try yes || isConfirmed(known.address) else {
+      StandardError.write("raftnode: nothing was changed")
+      throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
+    }
+    if let cut { try RemovedCommands.save(cut, as: savedPath(cut.mark.revision)) }
+    let entry = try cut?.form(at: volume, new) ?? ForcedCluster.form(at: volume, new)
+    guard !json else {
+      var fields: [String: any JSONConvertible] = [
+        "volume": volume, "index": entry.index.rawValue, "term": entry.term.rawValue, "addr": new.address,
+        "id": "\(new.node)", "cluster": new.cluster.map { "\($0)" } ?? "", "former_id": "\(known.node)",
+      ]
+      if let cut { (fields["before"], fields["saved"]) = (cut.mark.revision, savedPath(cut.mark.revision)) }
+      return print(JSONLine.text(fields))
+    }
+    print(
+      """
+      done: entry \(entry) makes \(new.node) the only voter of cluster \(new.cluster.map { "\($0)" } ?? "")
+      \(StartAdvice.text(address: new.address, for: report))
+      """)
+  }
+
+  private func cut(before revision: UInt64, in report: VolumeReport) throws -> LogCut {
+    guard report.fatalMark != nil || access(savedPath(revision), F_OK) != 0 else {
+      throw VolumeRefusal.unfit("\(volume) is already recovered; start its node, and recover no other")
+    }
+    return try LogCut(before: revision, in: report)
+  }
+
+  private func savedPath(_ revision: UInt64) -> String { "\(volume)/cut-\(revision).jsonl" }
+
+  private static func warning(_ report: VolumeReport, _ known: NodeIdentity) -> String {
+    let others =
+      report.configuration?.configuration.members.map(\.address).filter { $0 != known.address } ?? []
+    return """
+
+      The node becomes the only voter of a NEW cluster:
+      - It leaves cluster \(known.cluster.map { "\($0)" } ?? ""). \
+      \(others.isEmpty ? "It has no other members." : "From now on, it rejects the other members: \(others.joined(separator: ", ")).")
+      """
+  }
+
+  private func consequences(_ cut: LogCut) -> String {
+    """
+    - It keeps every command before \(cut.mark.title). That command and the rest of the log, from entry \
+    \(cut.mark.entry.index) on, move to \(savedPath(cut.mark.revision)).
+    - If no node could apply that command, no client had a reply to it or to a later one, and nothing acknowledged is lost. \
+    If any node did apply it, acknowledged writes are lost: continue with that node instead.
+    - Do not recover the other members: each would form a cluster of its own. Stop them, and move their directories aside.
+    """
+  }
+
+  private static func consequences(_ report: VolumeReport, last: EntryID) -> String {
+    let committed = max(report.commitIndex ?? .zero, report.applied?.index ?? .zero)
+    let open = committed.distance(to: last.index)
+    return """
+      - It keeps all entries of its log, up to \(last.index). Those up to \(committed) are known to be committed. \
+      The old cluster may have rejected or dropped the \(open) entries after that, but now all of them become committed.
+      - Writes that only the lost members held are gone, including acknowledged ones.
+      """
+  }
+
+  private func isConfirmed(_ address: String) throws(UsageError) -> Bool {
+    guard isatty(STDIN_FILENO) == 1 else {
+      throw UsageError("there is no terminal to ask for confirmation; to continue, add --yes")
+    }
+    print("type the node's address to continue: ", terminator: "")
+    fflush(nil)
+    return readLine().map(NodeAddresses.member) == address
+  }
+}

@@ -1,0 +1,108 @@
+import ArgumentParser
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftText
+
+extension SnapshotCommand {
+  struct Save: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Save all data of a running cluster to a file.",
+      discussion:
+        "The file contains everything written before the command started. The cluster keeps running.")
+
+    @Argument(help: "The file. It must not exist yet.", transform: TypedText.path) var file: String
+
+    @Option(
+      name: .customLong("ip"),
+      help: ArgumentHelp(
+        "Any node of the cluster, preferably not the leader. "
+          + "(default: the first of \(NodeAddresses.variable) in the environment, or 127.0.0.1:5000)",
+        valueName: "host:port"))
+    var givenIP: String?
+
+    var ip: String { NodeAddresses.list(givenIP ?? NodeAddresses.standard).first ?? "" }
+
+    @Option("How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
+    var patience = 600
+
+    @OptionGroup var login: LoginOptions
+
+    @OptionGroup var security: SecurityOptions
+
+    @Flag(help: "Print the result as a JSON object.")
+    var json = false
+
+    func validate() throws {
+      guard NodeAddresses.list(givenIP ?? "").count <= 1 else {
+        throw ValidationError("--ip must name one node, which makes the copy")
+      }
+      try NodeAddresses.validate(givenIP, patience)
+    }
+
+    func perform() throws {
+      guard access(file, F_OK) != 0 else {
+        throw VolumeRefusal.noVolume("\(file) already exists; choose another name")
+      }
+      let line = ProgressLine()
+      defer { line.end() }
+      line.tell("\(ip) is taking a snapshot")
+      let taken = try NodeLink.takeCopy(at: ip, seconds: patience).fields["data"] ?? .null
+      let head = try head(taken)
+      guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
+      let writer = try SnapshotFileWriter(file, head)
+      while writer.bytes < head.bytes {
+        let piece = try NodeLink.piece(ofCopy: id, from: writer.bytes, at: ip, seconds: patience)
+        guard UInt64(piece.count) <= head.bytes - writer.bytes else { throw NodeError.unreadable(ip) }
+        try writer.add(piece)
+        line.tell("\(writer.bytes) of \(head.bytes) bytes")
+      }
+      try writer.finish()
+      line.end()
+      print(
+        json
+          ? head.json(file: file) : "\(file): all data up to entry \(head.last), \(head.bytes) bytes")
+    }
+
+    private func head(_ fields: JSONValue) throws -> SnapshotFile.Head {
+      guard let id = fields["id"]?.string, let fingerprint = UInt64(id, radix: 16),
+        let bytes = fields["bytes"]?.integer(), bytes <= Snapshot.bytesMax,
+        let index = fields["index"]?.integer(),
+        let term = fields["term"]?.integer(), let cluster = fields["cluster"].flatMap(ClusterID.init(json:))
+      else { throw NodeError.unreadable(ip) }
+      return SnapshotFile.Head(
+        last: EntryID(term: Term(term), index: LogIndex(index)), cluster: cluster,
+        bytes: bytes,
+        fingerprint: fingerprint, takenAt: Timestamp.now.sinceEpoch)
+    }
+  }
+}
+
+extension NodeLink {
+  /// Has a node make a copy of its data.
+  static func takeCopy(at address: String, seconds: Int) throws(NodeError) -> NodeReply {
+    do throws(NodeError) {
+      return try askOnce(NodeRequest("snapshot"), at: address, seconds: seconds)
+    } catch {
+      guard case .refused(let failure) = error, failure.code == "busy" else { throw error }
+      throw .notInTime(
+        "\(address) is busy. A node keeps at most two copies of its data, each for a minute after it was read; "
+          + "try again then, or name another node in --ip")
+    }
+  }
+
+  /// Returns the bytes of a copy that follow an offset, at least one.
+  static func piece(ofCopy id: String, from offset: UInt64, at address: String, seconds: Int) throws -> Bytes
+  {
+    var request = NodeRequest("snapshot", [("id", id)])
+    request.add("offset", offset)
+    let text = try askOnce(request, at: address, seconds: seconds).fields["data"]?["piece"]?.string
+    guard let text, let piece = Bytes(base64: text.utf8), !piece.isEmpty else {
+      throw NodeError.unreadable(address)
+    }
+    return piece
+  }
+}

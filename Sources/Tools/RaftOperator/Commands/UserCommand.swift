@@ -1,0 +1,189 @@
+import ArgumentParser
+import RaftCore
+import RaftJSON
+import RaftProcess
+import RaftServer
+import RaftSystem
+import RaftText
+
+/// Shows and changes the users of the cluster.
+struct UserCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "user", abstract: "Show and change the users of the cluster.",
+    discussion: """
+      Until there are users, anyone who can reach a node may do everything, as the user default. Redis clients can change users \
+      in more detail with ACL SETUSER.
+      """,
+    subcommands: [List.self, Add.self, Remove.self], defaultSubcommand: List.self)
+
+  /// A short name for a set of rules.
+  enum Role: String, ExpressibleByArgument, CaseIterable {
+    case read
+    case write
+    case admin
+    case monitor
+
+    init?(argument: String) { self.init(rawValue: TypedText.word(argument)) }
+
+    /// The rules of the role. All roles allow INFO and commands of the category `connection`, which client
+    /// libraries send when they connect.
+    var rules: [String] {
+      let common = ["+@connection", "+@transaction", "-@dangerous", "+info", "+acl|whoami"]
+      // Libraries load a script when a node doesn't know its digest, and locks and rate limits ask for the time.
+      let scripts = ["+script|exists", "+time"]
+      return switch self {
+      case .read: ["~*", "+@read"] + scripts + common
+      case .write: ["~*", "+@read", "+@write", "+script|load"] + scripts + common
+      case .admin: ["~*", "&*", "+@all"]
+      case .monitor: ["+dbsize"] + common
+      }
+    }
+
+    /// The rules for channels. All namespaces share them, so a user of a single namespace gets none.
+    var channelRules: [String] {
+      switch self {
+      case .read: ["&*", "+@pubsub", "-publish"]
+      case .write: ["&*", "+@pubsub"]
+      case .admin, .monitor: []
+      }
+    }
+  }
+
+  struct List: OperatorCommand {
+    static let configuration = CommandConfiguration(abstract: "List all users with their rules.")
+
+    @OptionGroup var node: NodeOptions
+
+    func perform() throws {
+      let reply = try node.ask(NodeRequest("user", [("action", "list")]))
+      let rows = try UserRow.list(of: reply, from: node.ip).map { user in
+        [user.name, user.isOn ? "on" : "off", user.needsPassword ? "yes" : "no", user.rules]
+          .map { $0.escapingControls { $0.escaped(asASCII: true) } }
+      }
+      node.show(reply, TextTable(["USER", "STATE", "PASSWORD", "RULES"], rows).text)
+    }
+  }
+
+  struct Add: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Add a user, or change the role and password of one.",
+      discussion: """
+        Asks for the password, or reads it from standard input. read: read keys. write: read and change keys. monitor: see how \
+        the cluster is doing. admin: do everything, and manage members, users and copies of the data.
+        """)
+
+    @OptionGroup var node: NodeOptions
+    @Option(help: "The role of the user: read, write, admin or monitor.") var role: Role
+    @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
+    var namespace: String?
+    @Argument(help: "The name.") var name: String
+
+    func validate() throws {
+      guard namespace == nil || role != .admin else {
+        throw ValidationError("--role admin is for all namespaces; remove --namespace")
+      }
+      guard namespace.map({ !$0.isEmpty && !$0.contains { " ,\t\n".contains($0) } }) ?? true else {
+        throw ValidationError(
+          "--namespace is '\(namespace ?? "")'; it must not be empty, or contain spaces or commas")
+      }
+    }
+
+    func perform() throws {
+      let password = try Password.read(for: name)
+      let scope: [String] = namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules
+      let rules = ["reset", "on", ">" + password] + role.rules + scope
+      let reply = try node.ask(UserCommand.change(name, rules))
+      let place = namespace.map { " in \($0)" } ?? ""
+      node.show(reply, "\(name) can log in, with the role \(role.rawValue)\(place)")
+      let users = try? node.ask(NodeRequest("user", [("action", "list")]))
+      guard let users, let all = try? UserRow.list(of: users, from: node.ip) else { return }
+      guard let open = all.first(where: { $0.name == "default" }), open.isOn, !open.needsPassword else {
+        return
+      }
+      StandardError.write(
+        "raftnode: anyone can still read and change data without a password, as the user default; to prevent that "
+          + "once there is an admin: raftnode user remove default")
+    }
+  }
+
+  struct Remove: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Remove a user. Open connections of the user lose all access.",
+      discussion: "The user default is switched off instead. From then on, all clients have to log in.")
+
+    @OptionGroup var node: NodeOptions
+    @Argument(help: "The name.") var name: String
+
+    func perform() throws {
+      guard name == "default" else {
+        let reply = try node.ask(
+          NodeRequest("user", [("action", "remove"), ("user", name)]), isRepeatable: false)
+        return node.show(reply, "\(name) was removed")
+      }
+      node.show(try node.ask(UserCommand.change(name, ["off"])), "default is off: all clients have to log in")
+    }
+  }
+
+  fileprivate static func change(_ name: String, _ rules: [String]) -> NodeRequest {
+    var request = NodeRequest("user", [("action", "set"), ("user", name)])
+    request.add("rules", rules)
+    return request
+  }
+}
+
+/// A user, as a node reports it.
+private struct UserRow {
+  let name: String
+  let isOn: Bool
+  let needsPassword: Bool
+  let rules: String
+
+  static func list(of reply: NodeReply, from address: String) throws(NodeError) -> [UserRow] {
+    guard let users = reply.fields["data"]?.objects else { throw .unreadable(address) }
+    return users.map { user in
+      UserRow(
+        name: user["user"]?.string ?? "", isOn: user["on"]?.bool ?? false,
+        needsPassword: user["needs_password"]?.bool ?? true, rules: user["rules"]?.string ?? "")
+    }
+  }
+}
+
+/// The passwords of operators. They aren't arguments, because every user of the machine can see those.
+package enum Password {
+  /// The environment variable with the password of `--user`.
+  package static let variable = "RAFTNODE_PASSWORD"
+  /// The environment variable with the name of the user.
+  static let userVariable = "RAFTNODE_USER"
+
+  /// The user and password from the environment; nil without a password.
+  package static var login: (user: String, password: String)? {
+    Environment.value(of: variable).map {
+      (Environment.text(of: userVariable) ?? "default", firstLine(of: Bytes($0.utf8)))
+    }
+  }
+
+  /// Returns the password in a file or variable, without what an editor has added. Blanks belong to it.
+  static func firstLine(of bytes: Bytes) -> String { String(TextFile.lines(of: bytes).first ?? "") }
+
+  /// Asks twice for a new password on a terminal, or else reads the first line of standard input.
+  static func read(for name: String) throws(NodeError) -> String {
+    guard isatty(STDIN_FILENO) == 1 else {
+      var bytes = Bytes()
+      while bytes.count < 1 << 20, bytes.last != 0x0A, let byte = UInt8(exactly: getchar()) {
+        bytes.append(byte)
+      }
+      let line = firstLine(of: bytes)
+      guard !line.isEmpty else {
+        throw .senseless("standard input has no password for \(name)")
+      }
+      return line
+    }
+    let password = ask("Password for \(name): ")
+    guard !password.isEmpty, password == ask("Repeat the password: ") else {
+      throw .senseless("the password is empty, or the two entries differ")
+    }
+    return password
+  }
+
+  private static func ask(_ prompt: String) -> String { getpass(prompt).map { String(cString: $0) } ?? "" }
+}

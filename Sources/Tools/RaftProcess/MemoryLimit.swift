@@ -1,0 +1,71 @@
+import RaftKV
+import RaftSystem
+
+/// The memory available to this process: that of the machine, or less if control groups or `ulimit -d` limit it.
+package struct MemoryLimit {
+  /// The root of the system's files: `/`, or a folder of a test.
+  private let root: String
+
+  package init(root: String = "/") { self.root = root }
+
+  /// The limit in bytes.
+  package var bytes: Int { ([machineBytes] + groupLimits + processLimits).min() ?? machineBytes }
+
+  /// The part of it that the data of a memory store may use by default. The rest is for the log, clients, and
+  /// a snapshot, which is as long as the data, and needs twice that while it is assembled.
+  package var dataShare: Int { bytes / 4 }
+
+  private var machineBytes: Int {
+    let (pages, pageBytes) = (sysconf(Int32(_SC_PHYS_PAGES)), sysconf(Int32(_SC_PAGESIZE)))
+    return pages > 0 && pageBytes > 0 ? pages * pageBytes : 1 << 30
+  }
+
+  private var processLimits: [Int] {
+    (SystemFile.text(of: "\(root)proc/self/limits") ?? "").split(separator: "\n").filter {
+      $0.hasPrefix("Max data size")
+    }
+    .compactMap { $0.split(separator: " ").dropFirst(3).first.flatMap { Int($0) } }.filter { $0 > 0 }
+  }
+
+  /// The limits of the groups that the process belongs to. The groups above them limit the process as well.
+  private var groupLimits: [Int] {
+    (SystemFile.text(of: "\(root)proc/self/cgroup") ?? "").split(separator: "\n").flatMap { line -> [Int] in
+      let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+      guard fields.count == 3 else { return [] }
+      // Version 2 has a single hierarchy without a name. Version 1 has a separate one for memory.
+      let places: [(folder: String, file: String)] =
+        if fields[1].isEmpty {
+          [("", "memory.max"), ("", "memory.high"), ("/unified", "memory.max")]
+        } else if fields[1].split(separator: ",").contains("memory") {
+          [("/memory", "memory.limit_in_bytes")]
+        } else {
+          []
+        }
+      return places.flatMap { limits(in: "\(root)sys/fs/cgroup\($0.folder)", along: fields[2], $0.file) }
+    }
+  }
+
+  /// Returns the limits from a group up to the top. In a container, only the top may be visible, which is
+  /// then the container's own group.
+  private func limits(in folder: String, along path: Substring, _ file: String) -> [Int] {
+    let names = path.split(separator: "/")
+    return (0...names.count).compactMap { count in
+      let group = names.prefix(count).map { "/\($0)" }.joined()
+      let text = (SystemFile.text(of: "\(folder)\(group)/\(file)") ?? "").split(separator: "\n").first
+      // "max" isn't a number. It means that there is no limit.
+      return text.flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
+    }
+  }
+}
+
+extension NodeUsage.Process {
+  /// The current resource usage of this process.
+  package static var current: Self {
+    let time = SystemUsage.microseconds
+    var process = Self(
+      id: Int(getpid()), residentBytes: SystemUsage.residentBytes, userMicroseconds: time.user,
+      systemMicroseconds: time.system)
+    (process.openFiles, process.openFilesMax) = (SystemUsage.openFiles, OpenFileLimit.current?.now)
+    return process
+  }
+}
