@@ -72,7 +72,7 @@ enum CommandExamples {
     }
 
   /// Parses commands that are separated by semicolons or lines. Names joined by `|` share their arguments.
-  private static func commands(_ text: String) -> [[Bytes]] {
+  static func commands(_ text: String) -> [[Bytes]] {
     text.split { $0 == ";" || $0 == "\n" }.flatMap { line in
       let words = line.split(separator: " ")
       return words[0].split(separator: "|").map { name in ([name] + words.dropFirst()).map { Bytes($0.utf8) }

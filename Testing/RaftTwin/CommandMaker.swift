@@ -7,6 +7,8 @@ package enum CommandMaker {
   package static let data = CommandTable.all.filter { !$0.isConnection }
   /// All commands, including those that a connection handles itself.
   package static let all = CommandTable.all
+  /// The commands that have as much code as several others.
+  static let intricate = data.filter { !$0.subcommands.isEmpty || ["restore", "scan"].contains($0.name) }
   /// The commands of each kind of value.
   static let families = CommandCategory.all.filter { !["read", "write", "fast", "slow"].contains($0) }
     .map { category in data.filter { $0.categories.contains(category) } }.filter { $0.count > 4 }
@@ -20,6 +22,12 @@ package enum CommandMaker {
       }
       for info in family { found[info.name] = found[info.name] ?? words?[1] }
     }
+    for info in data {
+      if info.name.hasPrefix("bf.") { found[info.name] = Bytes("bloom".utf8) }
+      if info.name.hasPrefix("pf") { found[info.name] = Bytes("log".utf8) }
+      if info.categories.contains("bitmap") { found[info.name] = Bytes("text".utf8) }
+      if info.categories.contains("scripting") { found[info.name] = nil }
+    }
     return found
   }()
 
@@ -30,7 +38,7 @@ package enum CommandMaker {
   private static func bytes(_ text: String) -> [Bytes] { text.split(separator: " ").map { Bytes($0.utf8) } }
 
   private static let keys =
-    bytes("a b c d e f g h counter text hash set zset list stream") + [[], [0, 255, 10]]
+    bytes("a b c d e f g h counter text hash set zset list stream bloom log places") + [[], [0, 255, 10]]
 
   /// Boundary values at which a number changes its type, its sign or its cost.
   static let numbers = bytes(
@@ -61,24 +69,24 @@ package enum CommandMaker {
   /// Words that the prepared keys contain, or that most commands accept.
   private static let usual = bytes("0 1 1 2 3 -1 a b f g a7 c300")
 
-  /// Returns one of some commands. Unless it follows an example, it has keys in the right places, and random words
-  /// everywhere else.
+  /// Returns one of some commands. Unless it follows an example or its syntax, it has keys in the right places, and
+  /// random words everywhere else.
   package static func command(_ infos: [CommandInfo], _ random: inout FuzzRandom) -> [Bytes] {
     if random.isOne(in: 10) { return random.element(of: CommandExamples.preparations) ?? [] }
     guard let info = random.element(of: infos) else { return [] }
-    if !random.isOne(in: 3), let words = random.element(of: examples[info.name] ?? []) {
-      return varied(words, &random)
+    let changes = random.one(of: 0, 0, 0, 1, 1, 2)
+    if random.isOne(in: 3), let words = random.element(of: examples[info.name] ?? []) {
+      return varied(words, changes: changes, &random)
+    }
+    if !random.isOne(in: 5) {
+      let words = CommandSyntax.command(info.name, key: preparedKeys[info.name], &random)
+      return varied(words, changes: changes, &random)
     }
     var count = abs(info.arity)
     if info.arity < 0 { count += random.isOne(in: 100) ? random.below(2_000) : random.below(6) }
     if random.isOne(in: 100) { count = 1 + random.below(5) }
     var isKey = [Bool](repeating: false, count: count)
     for index in info.keyIndices(argumentCount: count) where index < count { isKey[index] = true }
-    if info.name.hasPrefix("eval"), !random.isOne(in: 20) {
-      let keyCount = random.below(4)
-      return [Bytes(info.name.utf8), ScriptMaker.script(&random), Bytes("\(keyCount)".utf8)]
-        + (0..<keyCount + random.below(3)).map { _ in key(&random) }
-    }
     let isTame = random.isOne(in: 2)
     return [Bytes(info.name.utf8)]
       + (1..<max(count, 1)).map { place in
@@ -87,12 +95,19 @@ package enum CommandMaker {
       }
   }
 
-  /// Returns a valid command, in which a few words may have been replaced.
-  private static func varied(_ example: [Bytes], _ random: inout FuzzRandom) -> [Bytes] {
-    var words = example
-    for _ in 0..<random.one(of: 0, 0, 1, 2) {
-      words[1 + random.below(words.count - 1)] =
-        random.isOne(in: 2) ? random.element(of: numbers) ?? [] : argument(&random)
+  /// Returns a command in which some arguments are replaced, added, repeated or missing.
+  static func varied(_ command: [Bytes], changes: Int, _ random: inout FuzzRandom) -> [Bytes] {
+    var words = command
+    for _ in 0..<changes where words.count > 1 {
+      let place = 1 + random.below(words.count - 1)
+      switch random.below(10) {
+      case 0: words.remove(at: place)
+      case 1: words.removeSubrange(place...)
+      case 2: words.insert(random.element(of: Self.words) ?? [], at: place + 1)
+      case 3: words.insert(contentsOf: Array(words[place...].prefix(2)), at: place)
+      case 4...6: words[place] = random.element(of: numbers) ?? []
+      default: words[place] = argument(&random)
+      }
     }
     return words
   }
@@ -139,7 +154,12 @@ package enum CommandMaker {
   }
 
   /// Returns a string that is a valid or nearly valid HyperLogLog.
-  private static func sketch(_ random: inout FuzzRandom) -> Bytes {
+  static func sketch(_ random: inout FuzzRandom) -> Bytes {
+    if random.isOne(in: 2) {
+      // In the sparse format, the first two bytes stand for all registers but one.
+      let runs: Bytes = [0x7F, 0xFE, random.one(of: 0, 0x80, 0xFC, 0x40, 0xFF)]
+      return Bytes("HYLL\u{1}".utf8) + Bytes(repeating: 0, count: 11) + runs
+    }
     let register = random.element(of: [0, 0x33, 0xCF, 0xF3, 0xFF] as [UInt8]) ?? 0
     var bytes =
       Bytes("HYLL".utf8) + Bytes(repeating: 0, count: 12) + Bytes(repeating: register, count: 12_288)

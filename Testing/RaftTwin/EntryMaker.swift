@@ -6,13 +6,15 @@ import RaftServer
 /// Generates log entries of every kind that clients or other nodes can propose.
 struct EntryMaker {
   private static let namespaces = ["default", "1", "named"].map { Bytes($0.utf8) }
-  private static let userName = Bytes("app".utf8)
+  private static let scriptLevel = CommandTable.find(Bytes("eval".utf8))?.level ?? 0
 
   var random: FuzzRandom
   /// The feature level of the entries; 0 for those of version 0.2.
   var level: UInt8
   /// The latest answer to DUMP.
   var dump: Bytes?
+  /// The latest SCAN, with the cursor of its next page.
+  var nextScan: [Bytes]?
   /// The commands that half of the calls come from.
   private let focus: [CommandInfo]
 
@@ -20,8 +22,13 @@ struct EntryMaker {
     random = FuzzRandom(seed: seed)
     // Consecutive seeds go through all families.
     focus = CommandMaker.families[Int(seed % UInt64(CommandMaker.families.count))]
+    level = Self.level(&random)
+  }
+
+  /// Returns any level, but mostly one of the latest two.
+  static func level(_ random: inout FuzzRandom) -> UInt8 {
     let highest = Int(FeatureLevel.highest)
-    level = UInt8(random.isOne(in: 3) ? random.below(highest + 1) : highest - random.below(2))
+    return UInt8(random.isOne(in: 3) ? random.below(highest + 1) : highest - random.below(2))
   }
 
   private var hasSettings: Bool { level >= FeatureLevel.ofReservedCalls }
@@ -35,9 +42,13 @@ struct EntryMaker {
       let count = random.one(of: 123, 130, 508, 520, 600, 1_100)
       lists.append(CommandMaker.series(of: words, count: count, &random))
     }
+    if focus.contains(where: { $0.name == "scan" }) {
+      lists.append((0..<200).flatMap { CommandExamples.commands("set counter\($0 * $0) 1") })
+    }
     let filling = lists.map { KeyValueCommand.run($0.map { call($0, in: Self.namespaces[0]) }) }
     let wide = hasSettings ? [KeyValueCommand.set([SettingChange(.workLimit, to: 50)])] : []
-    return wide + filling + [limits()].compactMap { $0 }
+    let users = level >= 2 ? [UserMaker.entry(UserMaker.user(&random))] : []
+    return wide + filling + users + [limits()].compactMap { $0 }
   }
 
   /// Returns the entry that sets small limits, or nil if the level has no settings.
@@ -56,7 +67,7 @@ struct EntryMaker {
   mutating func entry(for machine: KeyValueMachine) -> KeyValueCommand {
     for _ in 0..<20 {
       var command = anyEntry(for: machine)
-      if random.isOne(in: 10) { command = .by(Login(user: Self.userName, generation: 1), command) }
+      if random.isOne(in: 4) { command = .by(UserMaker.login, command) }
       if KeyValueMachine.level(of: command) <= max(level, FeatureLevel.lowest) { return command }
     }
     return .tick
@@ -85,6 +96,11 @@ struct EntryMaker {
   mutating func calls() -> [KeyValueCall] {
     let namespace = Self.namespaces[random.isOne(in: 10) ? random.below(Self.namespaces.count) : 0]
     if let dump, random.isOne(in: 30) { return [call(restoration(of: dump), in: namespace)] }
+    if let scan = nextScan.take() { return [call(scan, in: namespace)] }
+    if level >= Self.scriptLevel, random.isOne(in: 5) {
+      return [call(ScriptMaker.command(&random), in: namespace)]
+    }
+    if random.isOne(in: 15) { return CommandSyntax.sequence(&random).map { call($0, in: namespace) } }
     let first = command()
     var commands = [first]
     if random.isOne(in: 20) {
@@ -97,12 +113,13 @@ struct EntryMaker {
   }
 
   private mutating func command() -> [Bytes] {
-    let known = (random.isOne(in: 2) ? focus : CommandMaker.data).filter { $0.level <= max(level, 1) }
+    let others = random.isOne(in: 5) ? CommandMaker.intricate : CommandMaker.data
+    let known = (random.isOne(in: 2) ? focus : others).filter { $0.level <= max(level, 1) }
     return CommandMaker.command(known.isEmpty ? CommandMaker.data : known, &random)
   }
 
   private func call(_ words: [Bytes], in namespace: Bytes) -> KeyValueCall {
-    KeyValueCall(namespace: namespace, arguments: words)
+    .ofConnection(Words(words), in: namespace)
   }
 
   /// Returns a pipeline or a transaction.
@@ -141,11 +158,8 @@ struct EntryMaker {
 
   /// Returns a RESTORE of a dump that may be damaged, but has the right checksum.
   private mutating func restoration(of dump: Bytes) -> [Bytes] {
-    var bytes = Bytes(dump.dropLast(8))
-    if random.isOne(in: 4) { bytes[bytes[0] < 32 ? 0 : 3] = UInt8(random.below(28)) }
-    for _ in 0..<random.below(3) { bytes[random.below(bytes.count)] = random.one(of: 0, 1, 2, 0x7F, 0xFF) }
-    return [
-      Bytes("restore".utf8), CommandMaker.key(&random), [0x30], DumpCommands.sealed(dump: bytes),
+    [
+      Bytes("restore".utf8), CommandMaker.key(&random), [0x30], DumpMaker.varied(dump, &random),
       Bytes("REPLACE".utf8),
     ]
   }
@@ -163,12 +177,8 @@ struct EntryMaker {
 
   private mutating func userChange(for machine: KeyValueMachine) -> KeyValueCommand {
     guard case .users(let users) = machine.read(.users) else { return .tick }
-    var user = User(name: Self.userName)
-    user.flags.formUnion([.on, .noPassword])
-    user.commands = ["+@all", random.one(of: "-@dangerous", "-@write", "-set")]
-    user.keys = [User.KeyRule(access: .all, pattern: Bytes(random.one(of: "*", "*s*", "[a-l]*").utf8))]
-    let expected = users.expectedGeneration(of: user.name)
-    return .users([UserChange(name: user.name, expected: expected, user: random.isOne(in: 8) ? nil : user)])
+    let user = random.isOne(in: 8) ? nil : UserMaker.user(&random)
+    return UserMaker.entry(user, replacing: users.expectedGeneration(of: UserMaker.login.user))
   }
 
   /// Returns an entry that no client can send, but another node can.

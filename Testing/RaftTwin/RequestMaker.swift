@@ -2,8 +2,12 @@ import RaftCore
 
 /// Generates requests of JSON clients that are well-formed but not necessarily meaningful.
 package enum RequestMaker {
-  private static let types = ["put", "get", "delete", "incr", "batch", "scan", "namespaces", "session"]
-  private static let keys = ["a", "b", "c", "counter", "text", "", "\\u0000", "é"]
+  private static let types = [
+    "put", "get", "get", "delete", "incr", "batch", "scan", "namespaces", "session",
+  ]
+  private static let keys = [
+    "a", "b", "c", "counter", "text", "hash", "set", "zset", "list", "stream", "bloom", "", "\\u0000", "é",
+  ]
   private static let values = [
     "0", "-0", "1", "1.5", "1e400", "5e-324", "9223372036854775807", "-9223372036854775808",
     "9223372036854775808",

@@ -1,73 +1,95 @@
 import RaftCore
+import RaftKV
+import RaftServer
 
-/// Generates scripts from fragments. Each fragment works by itself, and almost any combination works too.
-enum ScriptMaker {
-  private static let values = [
-    "nil", "true", "0", "-1", "1e308", "0/0", "1/0", "2^53", "'a'", "('a'):rep(1000)", "('a'):rep(1e9)",
-    "KEYS", "ARGV", "KEYS[1]",
-    "ARGV[1]", "t", "t[1]", "{}", "{1, 2, nil, 4}", "{a = 1, [2] = t}", "function(a, b) return b end",
-    "cjson.null", "redis", "_G",
-    "#t", "-t", "not t", "...", "math.random(5)", "tostring(t)", "'%w+'", "'[^%s-]*(.-)%1'", "'\\0\\255'",
-  ]
+/// Generates scripts from ``ScriptGrammar``. They call each function that a script can see, also one that is added later.
+package enum ScriptMaker {
+  /// The names of all functions, as a script finds them in its globals.
+  package static let functions: [Substring] = {
+    let script = """
+      local names = {}
+      for name, value in pairs(_G) do
+        if type(value) == 'function' then names[#names + 1] = '_G.' .. name end
+        if type(value) == 'table' and value ~= _G then
+          for inner, member in pairs(value) do
+            if type(member) == 'function' then names[#names + 1] = name .. '.' .. inner end
+          end
+        end
+      end
+      return table.concat(names, ' ')
+      """
+    var machine = PreparedMachine(level: FeatureLevel.highest)
+    let names = machine.strings(from: [["eval", script, "0"].map { Bytes($0.utf8) }])
+    return String(decoding: names.first ?? [], as: UTF8.self).split(separator: " ")
+  }()
 
-  private static let functions = [
-    "redis.call", "redis.pcall", "pcall", "error", "assert", "tonumber", "tostring", "type", "unpack",
-    "select", "next", "pairs",
-    "ipairs", "rawset", "rawget", "setmetatable", "getmetatable", "loadstring", "string.rep", "string.sub",
-    "string.find",
-    "string.match", "string.gmatch", "string.gsub", "string.format", "string.byte", "string.char",
-    "string.reverse",
-    "table.insert", "table.remove", "table.concat", "table.sort", "table.maxn", "math.floor", "math.fmod",
-    "math.ldexp",
-    "math.frexp", "math.pow", "math.log", "math.sin", "bit.lshift", "bit.rol", "bit.tohex", "struct.pack",
-    "struct.unpack",
-    "struct.size", "cmsgpack.pack", "cmsgpack.unpack", "cmsgpack.unpack_limit", "cjson.encode",
-    "cjson.decode",
-    "redis.sha1hex", "redis.error_reply", "redis.setresp",
-  ]
+  /// The alternatives of each rule. Their pieces alternate between text and the name of a rule.
+  private static let rules: [Substring: [[Substring]]] = {
+    var rules: [Substring: [[Substring]]] = [:]
+    for line in ScriptGrammar.text.split(separator: "\n") {
+      let names = line.prefix { $0 != " " }
+      let alternatives = line[names.endIndex...].dropFirst().split(separator: "|").map {
+        $0.split(separator: "`", omittingEmptySubsequences: false)
+      }
+      for name in names.split(separator: ",") { rules[name, default: []] += alternatives }
+    }
+    return rules
+  }()
 
-  private static let commands = [
-    "'get', 'a'", "'set', 'a', t[1]", "'incr', 'counter'", "'del', 'a', 'b'", "'flushall'",
-    "'mget', unpack(KEYS)", "'keys', '*'",
-    "'append', 'b', ('x'):rep(100)", "'rename', 'a', 'b'", "'select', '3'", "'expire', 'a', 1", "'time'",
-    "'nonsense'", "'zadd', 'zset', 2, 'n'", "'zpopmax', 'zset'", "'hset', 'hash', 'f', 2",
-    "'set', 'long', 'x'",
-  ]
+  /// The depth from which each rule takes its first alternative.
+  private static let depthMax = 9
 
-  static func script(_ random: inout FuzzRandom) -> Bytes {
-    var script = "local t = {1, 2, 'x'} "
-    for _ in 0..<1 + random.below(6) { script += statement(&random) + " " }
-    if random.isOne(in: 2) { script += "return " + expression(&random) }
-    var bytes = Bytes(script.utf8)
-    if random.isOne(in: 10) { bytes[random.below(bytes.count)] = UInt8(truncatingIfNeeded: random.next()) }
+  /// Returns a command that runs a script.
+  static func command(_ random: inout FuzzRandom) -> [Bytes] {
+    let name = random.isOne(in: 8) ? "eval_ro" : "eval"
+    let keyCount = random.below(3)
+    return [Bytes(name.utf8), text(of: "script", &random), Bytes("\(keyCount)".utf8)]
+      + (0..<keyCount + random.below(3)).map { _ in CommandMaker.key(&random) }
+  }
+
+  /// Returns a text that follows a rule, except that one byte may be wrong.
+  static func text(of rule: Substring, _ random: inout FuzzRandom) -> Bytes {
+    var bytes = Bytes(expand(rule, depth: 0, &random).utf8)
+    if random.isOne(in: 20) { bytes[random.below(bytes.count)] = UInt8(truncatingIfNeeded: random.next()) }
     return bytes
   }
 
-  private static func expression(_ random: inout FuzzRandom) -> String {
-    let (one, other) = (random.element(of: values) ?? "1", random.element(of: values) ?? "1")
-    switch random.below(5) {
-    case 0:
-      return
-        "(\(one)) \(random.element(of: ["+", "-", "*", "/", "%", "^", "..", "<", "==", "and"]) ?? "+") (\(other))"
-    case 1: return call(&random)
-    default: return one
+  private static func expand(_ rule: Substring, depth: Int, _ random: inout FuzzRandom) -> String {
+    switch rule {
+    case "newline": return "\n"
+    case "byte": return escaped(UInt8(random.below(256)))
+    case "high": return escaped(UInt8(0xC0 + random.below(32)))
+    case "call": return call(depth: depth, &random)
+    case "command": return commandArguments(&random)
+    default:
+      guard let alternatives = rules[rule] else { preconditionFailure("the grammar has no rule '\(rule)'") }
+      var text = ""
+      for (place, piece) in alternatives[depth < depthMax ? random.below(alternatives.count) : 0].enumerated()
+      {
+        text += place % 2 == 0 ? String(piece) : expand(piece, depth: depth + 1, &random)
+      }
+      return text
     }
   }
 
-  private static func call(_ random: inout FuzzRandom) -> String {
-    if random.isOne(in: 3) { return "redis.pcall(\(random.element(of: commands) ?? ""))" }
-    let arguments = (0..<random.below(4)).map { _ in random.element(of: values) ?? "nil" }
-    return "\(random.element(of: functions) ?? "type")(\(arguments.joined(separator: ", ")))"
+  /// Returns a call of any function. Its arguments mostly follow the rule for that function, or for its library.
+  private static func call(depth: Int, _ random: inout FuzzRandom) -> String {
+    let function = random.element(of: functions) ?? ""
+    let fitting = [function, function.prefix { $0 != "." } + ".*"].first { rules[$0] != nil }
+    let rule = (random.isOne(in: 5) ? nil : fitting) ?? "arguments"
+    return "\(function)(\(expand(rule, depth: depth + 1, &random)))"
   }
 
-  private static func statement(_ random: inout FuzzRandom) -> String {
-    switch random.below(8) {
-    case 0: "t[\(expression(&random))] = \(expression(&random))"
-    case 1: "for k, v in pairs(t) do \(statement(&random)) end"
-    case 2: "for i = 1, \(random.isOne(in: 50) ? "1e9" : "9") do \(statement(&random)) end"
-    case 3: "if \(expression(&random)) then \(statement(&random)) end"
-    case 4: "local f = function(...) \(statement(&random)) return \(expression(&random)) end pcall(f, t)"
-    default: "pcall(function(...) return \(call(&random)) end, t)"
-    }
+  /// Returns the words of any command. No connection checks their number for a script, so they may end early.
+  private static func commandArguments(_ random: inout FuzzRandom) -> String {
+    let words = CommandMaker.command(CommandMaker.all, &random)
+    return words.prefix(random.isOne(in: 3) ? 1 + random.below(3) : 20).map { word in
+      let letters = word.prefix(100).map { byte in
+        byte > 0x27 && byte < 0x7F && byte != 0x5C ? String(Unicode.Scalar(byte)) : escaped(byte)
+      }
+      return "'\(letters.joined())'"
+    }.joined(separator: ", ")
   }
+
+  private static func escaped(_ byte: UInt8) -> String { "\\\(byte / 100)\(byte / 10 % 10)\(byte % 10)" }
 }

@@ -29,11 +29,12 @@ package struct TwinRun {
     var text = ""
   }
 
-  package init(seed: UInt64, watch: @escaping Watch = { $1() }) throws(FuzzFailure) {
+  /// Creates a run. With `isAlone`, only one replica applies the entries, which is quicker.
+  package init(seed: UInt64, isAlone: Bool = false, watch: @escaping Watch = { $1() }) throws(FuzzFailure) {
     let current = Description()
     (self.seed, self.current) = (seed, current)
     maker = EntryMaker(seed: seed)
-    twins = try Twins(isWarmOnDisk: maker.random.isOne(in: 2)) { watch(current.text, $0) }
+    twins = try Twins(isWarmOnDisk: maker.random.isOne(in: 2), isAlone: isAlone) { watch(current.text, $0) }
   }
 
   /// Runs all steps.
@@ -77,17 +78,33 @@ package struct TwinRun {
     guard case .run(let calls, _) = command, case .replies(let replies) = outcome else { return outcome }
     let answered = calls.drop { $0.isReserved && !$0.isBundle }
     for (call, reply) in zip(answered, replies) {
+      try Self.checkAsConnection(call, reply)
       if case .error = reply { continue }
       guard let name = CommandTable.command(of: call.arguments)?.name else { continue }
       succeeded.insert(name)
       if name == "dump", case .bulk(let bytes) = reply { maker.dump = bytes }
+      if name == "scan", case .array(let page) = reply, case .bulk(let cursor) = page.first, cursor != [0x30],
+        call.arguments.count > 1, !maker.random.isOne(in: 4)
+      {
+        maker.nextScan = [call.arguments[0], cursor] + Array(call.arguments.dropFirst(2))
+      }
     }
     return outcome
   }
 
-  private func read(_ query: KeyValueQuery) throws(FuzzFailure) -> KeyValueAnswer {
+  /// Runs the parsers that a connection applies to a request, before it proposes the request or lets it wait.
+  private static func checkAsConnection(_ call: KeyValueCall, _ reply: Reply) throws(FuzzFailure) {
+    guard let info = call.info, info.accepts(argumentCount: call.arguments.count) else { return }
+    _ = info.lengthFault?(call.arguments, 1 << 20)
+    guard info.isBlocking, reply == .nullArray || reply.isWaiting else { return }
+    if BlockedCommand(call.arguments, in: call.namespace, reply: reply)?.awaited.keys.isEmpty == true {
+      throw FuzzFailure(reason: "a command waits, but for no key")
+    }
+  }
+
+  private mutating func read(_ query: KeyValueQuery) throws(FuzzFailure) -> KeyValueAnswer {
     if case .run(let calls) = query { describe("reading " + Self.text(of: .run(calls))) }
-    return try twins.read(query)
+    return try twins.read(query, by: maker.random.isOne(in: 4) ? UserMaker.login : nil)
   }
 
   /// Passes a request through the connection of a JSON client.
@@ -122,7 +139,10 @@ package struct TwinRun {
     switch command {
     case .by(let login, let command): return "as \(text(of: login.user)): \(text(of: command))"
     case .run(let calls, _):
-      let lines = calls.prefix(6).map { $0.arguments.prefix(16).map { text(of: $0) }.joined(separator: " ") }
+      let limit = calls.count == 1 ? 2_000 : 80
+      let lines = calls.prefix(6).map {
+        $0.arguments.prefix(16).map { text(of: $0, limit: limit) }.joined(separator: " ")
+      }
       return "\(calls.count) calls: \(lines.joined(separator: "; "))"
     default: return text(of: command.encoded(), limit: 300)
     }

@@ -10,14 +10,18 @@ struct Twins {
   private(set) var warm: TwinReplica
   private var cold: TwinReplica
   /// The context of the latest entry.
-  private(set) var context = ApplyContext(revision: 0, time: 1_700_000_000_000, level: FeatureLevel.lowest)
-  /// The state of both after that entry.
+  private(set) var context = ApplyContext.beforeRun
+  /// The state of both when they were last compared.
   private(set) var snapshot: Bytes
   /// The wrapper around each piece of work of the warm replica.
   private let watch: (() -> Void) -> Void
+  /// Whether the cold replica only restores snapshots. Both are in memory then.
+  private let isAlone: Bool
 
-  init(isWarmOnDisk: Bool, watch: @escaping (() -> Void) -> Void) throws(FuzzFailure) {
-    (warm, cold) = (try TwinReplica(hasDatabase: isWarmOnDisk), try TwinReplica(hasDatabase: !isWarmOnDisk))
+  init(isWarmOnDisk: Bool, isAlone: Bool, watch: @escaping (() -> Void) -> Void) throws(FuzzFailure) {
+    warm = try TwinReplica(hasDatabase: !isAlone && isWarmOnDisk)
+    cold = try TwinReplica(hasDatabase: !isAlone && !isWarmOnDisk)
+    self.isAlone = isAlone
     snapshot = warm.machine.snapshotBytes()
     self.watch = watch
   }
@@ -31,37 +35,40 @@ struct Twins {
     guard let decoded = try? KeyValueCommand(decoding: command.encoded()) else {
       throw FuzzFailure(reason: "the command cannot be read from the log")
     }
-    try cold.restart(after: context)
-    var next = ApplyContext(
-      revision: context.revision + 1, time: context.time + milliseconds,
-      level: max(level, FeatureLevel.lowest))
-    next.isOfFirstFormat = level == 0
+    let (previous, next) = (context, context.next(level: level, after: milliseconds))
     context = next
     var outcome = KeyValueOutcome.done
     watch { outcome = warm.machine.apply(decoded, at: next) }
+    try checkSignals(in: outcome)
+    if case .replies(let replies) = outcome { try ReplyCheck.check(replies) }
+    if isAlone { return outcome }
+    try cold.restart(after: previous)
     try Self.expectEqual("replies", outcome, cold.machine.apply(decoded, at: next))
     try Self.expectEqual("meters", warm.machine.keyspace.meter, cold.machine.keyspace.meter)
     try compareEvents()
     snapshot = warm.machine.snapshotBytes()
     try compareStates()
-    try checkSignals(in: outcome)
     return outcome
   }
 
   /// Sends a query to both replicas. It also fills the caches of the warm one.
-  func read(_ query: KeyValueQuery) throws(FuzzFailure) -> KeyValueAnswer {
+  func read(_ query: KeyValueQuery, by login: Login?) throws(FuzzFailure) -> KeyValueAnswer {
     var answer = KeyValueAnswer.notText
-    watch { answer = warm.machine.read(query) }
+    let sent = login.map { KeyValueQuery.by($0, query) } ?? query
+    watch { answer = warm.machine.read(sent) }
+    if case .replies(let replies) = answer { try ReplyCheck.check(replies) }
+    if isAlone { return answer }
     // The replicas don't remember the same changes.
     if case .changes = query { return answer }
     // Outside the log, each replica makes its own random choices.
     if case .run(let calls) = query, calls.contains(where: Self.isRandom) { return answer }
-    try Self.expectEqual("answers to a read", answer, cold.machine.read(query))
+    try Self.expectEqual("answers to a read", answer, cold.machine.read(sent))
     return answer
   }
 
   /// Replaces the cold replica by one that starts from a snapshot of the warm one.
   mutating func transferSnapshot() throws(FuzzFailure) {
+    if isAlone { snapshot = warm.machine.snapshotBytes() }
     try cold.restore(from: snapshot, after: context)
     try compareStates()
     // A restore counts everything anew.
@@ -71,9 +78,10 @@ struct Twins {
     try Self.expectEqual("counts of the databases", counted.figures.databases, recounted.figures.databases)
   }
 
+  /// Whether a call may run RANDOMKEY, SRANDMEMBER or the like, itself or in a script.
   private static func isRandom(_ call: KeyValueCall) -> Bool {
-    ["randomkey", "srandmember", "hrandfield", "zrandmember"].contains(
-      String(decoding: call.arguments.first ?? [], as: UTF8.self))
+    call.info?.name == "fcall_ro"
+      || call.arguments.prefix(2).contains { $0.prefix(1 << 14).firstRange(of: Bytes("rand".utf8)) != nil }
   }
 
   // MARK: - Comparing

@@ -1,7 +1,7 @@
 /// The syntax and the purpose of each command, below the name of its group.
 ///
 /// Brackets enclose what is optional, `|` separates alternatives, and `+` repeats. Subcommands come from the table.
-enum CommandSynopses {
+package enum CommandSynopses {
   private static let expiry = "EX seconds|PX milliseconds|EXAT unix-seconds|PXAT unix-milliseconds"
   private static let condition = "[NX|XX|GT|LT]"
   private static let fields = "FIELDS numfields field+"
@@ -16,7 +16,7 @@ enum CommandSynopses {
   private static let details = "[WITHCOORD] [WITHDIST] [WITHHASH]"
   private static let inputs = "numkeys [key+] [argument+]"
 
-  static let text = """
+  package static let text = """
     string
     append key value: Adds bytes to the end of a string
     decr key: Subtracts 1

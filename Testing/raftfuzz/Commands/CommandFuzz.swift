@@ -31,6 +31,11 @@ struct CommandFuzz: ParsableCommand {
   var seconds = 60
   @Flag(help: "Lets the honest client wait, as it must under the default limit on work.")
   var patient = false
+  @Flag(
+    help:
+      "Lets one replica in memory apply the entries, which is quicker. The other only restores its snapshots."
+  )
+  var alone = false
 
   func validate() throws {
     guard count > 0, milliseconds > 0, seconds > 0 else {
@@ -64,7 +69,7 @@ struct CommandFuzz: ParsableCommand {
     var missing = CommandMaker.data.map(\.name)
     for number in 0..<((count + TwinRun.steps - 1) / TwinRun.steps) {
       do throws(FuzzFailure) {
-        var run = try TwinRun(seed: seed &+ UInt64(number), watch: watch)
+        var run = try TwinRun(seed: seed &+ UInt64(number), isAlone: alone, watch: watch)
         try run.run()
         missing.removeAll(where: run.succeeded.contains)
         guard slowest.milliseconds <= Double(milliseconds) else {
