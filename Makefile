@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test-fresh test-sqlite test test-history test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test-fresh test-sqlite test test-history test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -153,7 +153,17 @@ fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alo
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/cluster.sh $(or $(SECONDS),600) $(or $(SEED),1)
 
+fuzz-guided: ## Let libFuzzer search commands and scripts for traps and malformed replies, for DURATION seconds (600)
+	@Scripts/prerequisites.sh
+	Scripts/fuzz/instrument.sh
+	@Scripts/fuzz/guided.sh $(or $(DURATION),600)
+
 ##@ Check the checks
+
+fuzz-coverage: ## Check that generated input reaches 95 % of the commands, the types and the script library; COUNT (30,000), SEED
+	@Scripts/prerequisites.sh python3
+	Scripts/fuzz/instrument.sh
+	@Scripts/fuzz/coverage.py $(if $(COUNT),--count $(COUNT)) $(if $(SEED),--seed $(SEED))
 
 mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored, nodes, machine or sanitized; BUGS selects some
 	@python3 Scripts/mutants/$(or $(MUTANTS_$(or $(WHAT),core)),$(error WHAT is core, simulated, explored, nodes, machine or sanitized)) $(BUGS)

@@ -36,13 +36,31 @@ func name(_ path: String) -> String {
   return (folder.first?.isLowercase == true ? "raft" : "Raft") + folder
 }
 
+/// Returns the settings with which Scripts/fuzz/instrument.sh counts lines and guides libFuzzer.
+func instruments(_ path: String) -> [SwiftSetting] {
+  guard Context.environment["RAFTNODE_INSTRUMENTED"] != nil else { return [] }
+  let counted = ["-sanitize=fuzzer", "-profile-generate", "-profile-coverage-mapping"]
+  // Two small modules would take most of the search's time. They are optimized, but keep their assertions.
+  let optimized = ["-O", "-assert-config", "Debug"]
+  switch name(path) {
+  case "RaftKVMachine": return [.unsafeFlags(counted)]
+  case "RaftScript": return [.unsafeFlags(optimized + counted)]
+  case "RaftSystem": return [.unsafeFlags(optimized)]
+  case "raftfuzz": return [.define("LIBFUZZER")]
+  default: return []
+  }
+}
+
 func library(_ path: String, _ imports: String) -> Target {
-  .target(name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+  .target(
+    name: name(path), dependencies: dependencies(imports), path: path,
+    swiftSettings: settings + instruments(path))
 }
 
 func program(_ path: String, _ imports: String) -> Target {
   .executableTarget(
-    name: name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+    name: name(path), dependencies: dependencies(imports), path: path,
+    swiftSettings: settings + instruments(path))
 }
 
 /// Compiles a module as a whole also in a debug build. That takes two fifths less time for tests, whose macros are

@@ -27,7 +27,7 @@ from phases import BINARY, LONG_FOLDERS, PHASES, ROOT, Test, module_of, suites
 
 LOGS = ROOT / ".build/tests"
 # `make test-long` leaves out the jobs that have targets of their own.
-LONG_JOBS = r"^(?!API$|lint$|(build for )?(sanitizers|upgrades|SQLite)$)"
+LONG_JOBS = r"^(?!API$|lint$|coverage$|(build for )?(sanitizers|upgrades|SQLite)$)"
 # The longest suites start first, so that none of them runs alone at the end.
 FIRST = ("build", "simulations", "life", "imports", "history", "NewcomerTests", "RedisComparisonTests", "RaftKVTests",
          "RaftSimulationTests", "Raft", "BrokenClusterTests", "ClientProgramTests", "RedisClientTests",

@@ -8,7 +8,7 @@ import RaftTwin
 struct RaftFuzz: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "raftfuzz", abstract: "Finds inputs that end a node, or hold it up.",
-    subcommands: [ParserFuzz.self, CommandFuzz.self], defaultSubcommand: ParserFuzz.self)
+    subcommands: [ParserFuzz.self, CommandFuzz.self, GuidedFuzz.self], defaultSubcommand: ParserFuzz.self)
 }
 
 /// Tests the parsers of untrusted input with inputs that are almost valid.
