@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// A folder in memory that knows what a power failure could leave of it: any version of each unsynced sector
 /// and length, and any of the unsynced changes to names. The tests of the log and the simulator share it.

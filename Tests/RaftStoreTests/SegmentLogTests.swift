@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftStoreConformance
 import Testing
 
 @testable import enum RaftStore.StoredKey

@@ -73,7 +73,7 @@ struct LogFiles {
       guard case .corrupt(let reason) = error, reason.contains("MANIFEST-"), !reason.contains(".sst"),
         let table = try? VolumeFolder.names(in: folder).first(where: { isCutTable("\(folder)/\($0)") })
       else { throw error }
-      throw .corrupt("\(folder)/\(table) has been cut, or was never finished; \(systemReason())")
+      throw .corrupt("\(folder)/\(table) has been cut, or was never finished; \(reason)")
     }
   }
 

@@ -61,11 +61,11 @@ struct FrameHeader {
 }
 
 /// The checksum of a frame's body, and the number of sectors in which the body has a byte other than zero.
-struct BodyDigest {
+package struct BodyDigest {
   typealias Value = (checksum: UInt32, sectors: UInt32)
 
   /// The smallest unit that a device writes as a whole.
-  static let sectorBytes = 512
+  package static let sectorBytes = 512
 
   private(set) var value: Value = (0, 0)
   /// The offset of the next byte in the segment.

@@ -1,7 +1,7 @@
 import RaftCore
 import RaftSystem
 
-/// The folder of a ``SegmentLog``. Tests and the simulator replace it with a ``PowerlessFolder``.
+/// The folder of a ``SegmentLog``. Tests and the simulator replace it with a `PowerlessFolder`.
 package protocol SegmentFolder: Sendable {
   /// The path, for messages.
   var path: String { get }

@@ -65,7 +65,8 @@ package enum PrivateFile {
     do {
       try file.append(ArraySlice(text.utf8))
       try file.sync()
-      try VolumeFolder.syncFolder(folder(of: path))
+      // Some network drives can't sync a folder.
+      try? VolumeFolder.syncFolder(folder(of: path))
     } catch {
       unlink(path)
       throw error
@@ -74,17 +75,18 @@ package enum PrivateFile {
 
   /// Replaces a small file atomically. After a power failure, it holds either the old content or the new.
   ///
-  /// - Parameter keepsAccess: Whether the owner and the permissions stay, so that a service can still read a file
-  ///   that root has replaced. Counter-example to always keeping them: in a shared folder, another user creates a
+  /// - Parameter isOperators: Whether the file is an operator's, and not a node's. It may then be on a drive that can't sync
+  ///   folders. Its owner and permissions stay, so that a service can still read what root has replaced.
+  ///   Counter-example to always keeping them: in a shared folder, another user creates a
   ///   node's file first, and can then change each later version.
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the file.
-  package static func replace(_ path: String, with text: String, keepsAccess: Bool = false) throws(StoreError)
+  package static func replace(_ path: String, with text: String, isOperators: Bool = false) throws(StoreError)
   {
     let draft = try WrittenFile(draft: "\(path).new")
     do {
       try draft.append(ArraySlice(text.utf8))
-      if keepsAccess { try draft.copyAccess(of: path) }
-      try draft.finish(as: path)
+      if isOperators { try draft.copyAccess(of: path) }
+      try draft.finish(as: path, needsFolderSync: !isOperators)
     } catch {
       unlink(draft.path)
       throw error

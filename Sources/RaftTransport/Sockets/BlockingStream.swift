@@ -146,14 +146,16 @@ package final class BlockingStream {
       }
       throw .silent(isSending: false)
     }
-    while !session.hasInputEnded {
-      let sealed = try read(through: sessions.dropLast())
-      guard !sealed.isEmpty else { throw .cut }
+    // Data can arrive together with the end of the handshake, or with an alert, and then still counts.
+    var sealed = Bytes()
+    while true {
       let plain = sealed.withUnsafeBytes { session.read($0) }
-      guard session.failure == nil else { throw .notSecure(session) }
       if !plain.isEmpty { return plain }
+      guard session.failure == nil else { throw .notSecure(session) }
+      if session.hasInputEnded { return [] }
+      sealed = try read(through: sessions.dropLast())
+      guard !sealed.isEmpty else { throw .cut }
     }
-    return []
   }
 
   /// Returns bytes of the socket, without waiting or decrypting: nil if none have arrived, and none at the end.

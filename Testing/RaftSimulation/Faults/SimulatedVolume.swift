@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftStoreConformance
 
 /// The files of a simulated host's log, below the shipped `VolumeLog`: the mark of the format, the count of synced
 /// writes, and a folder for the segments. An area of the device stands for the database of format 1.

@@ -3,6 +3,7 @@ import RaftKV
 import RaftOperator
 import RaftProcess
 import RaftSystem
+import RaftText
 
 /// The stream that a Redis sends to a replica: a file with its data, and then every change as a command.
 ///
@@ -60,7 +61,7 @@ final class ReplicaFeed {
     let settings = (["capa eof capa psync2", "version 9.0.0"] + options).map { "REPLCONF \($0)" }
     stateAtRequest = try link.ask(all: (["INFO replication"] + settings).map { [Bytes](command: $0) })[0]
     link.queue([Bytes](command: "PSYNC \(position)"))
-    let answer = try nextLine(of: link, meanwhile)
+    let answer = try nextLine(of: link, meanwhile).escapingControls { $0.escaped(asASCII: true) }
     guard answer.hasPrefix("+") else {
       try SourcePatience.Trouble.check(String(answer.dropFirst()), of: source)
       throw NodeError.notInTime(

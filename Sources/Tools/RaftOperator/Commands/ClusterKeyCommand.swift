@@ -140,6 +140,6 @@ extension ClusterKey {
   }
 
   fileprivate func replace(_ file: String) throws {
-    try PrivateFile.replace(file, with: String(decoding: try text, as: UTF8.self), keepsAccess: true)
+    try PrivateFile.replace(file, with: String(decoding: try text, as: UTF8.self), isOperators: true)
   }
 }
