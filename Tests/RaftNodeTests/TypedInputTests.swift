@@ -9,6 +9,7 @@ import RaftSystem
 import RaftTransport
 import Testing
 
+@testable import RaftImport
 @testable import RaftOperator
 @testable import RaftProcess
 @testable import raftnode
