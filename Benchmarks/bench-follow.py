@@ -46,7 +46,7 @@ def main() -> None:
         while batch := list(itertools.islice(data, 1_000)):
             insist_all(redis, batch)
         keys = int(redis.insist("DBSIZE").text)
-        stage.cluster(3, "database")
+        stage.cluster(3, "database", is_steady=False)
         writer = stack.enter_context(ThreadPoolExecutor()).submit(write, redis, keys, options.rate, is_over)
         stack.callback(is_over.set)
         start, follower = time.monotonic(), stage.start(server.url)

@@ -30,7 +30,7 @@ table {{ border-collapse: collapse; display: block; overflow-x: auto }} td, th {
 
 def documents():
     """The paths of all documents, the guides first."""
-    others = sorted(name for name in os.listdir(".") if name.endswith(".md"))
+    others = sorted(name for name in os.listdir(".") if name.endswith(".md")) + ["Tests/scenarios.md"]
     for folder in (f"Docs/{name}" for name in FOLDERS):
         others += sorted(f"{folder}/{name}" for name in os.listdir(folder) if name.endswith(".md"))
     return GUIDES + [path for path in others if path not in GUIDES]

@@ -134,7 +134,7 @@ def compute(tests: list[Test]) -> list[Check]:
         tool("async frames", f"Scripts/check-frames.py {RELEASE}", rest),
         *suites((test for test in own if test.has_processes), "database", after=rest),
         *checks,
-        tool("API", "make api BUILT=1"),
+        tool("API", "make api BUILT=1", rest),
         tool("lint", "make lint"),
     ]
 
@@ -199,7 +199,8 @@ def processes_more(tests: list[Test]) -> list[Check]:
 def soaks(tests: list[Test]) -> list[Check]:
     """They run alone. A restart takes some twenty syncs, and each would wait for the writes of other checks."""
     own = [test for test in tests if test.phase == "soaks"]
-    return suites(own, "database") + suites(own, "memory")
+    first = suites(own, "database")
+    return first + suites(own, "memory", after=first[0].name)
 
 
 PHASES = {

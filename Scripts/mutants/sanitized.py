@@ -16,7 +16,7 @@ planting = importlib.import_module("planting")
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPY = ROOT / ".build" / "sanitized-mutants"
-SWITCH = 'import RaftSystem\n\nlet plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0\n'
+SWITCH = 'import Glibc\n\nlet plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0\n'
 
 
 class Bug(NamedTuple):
@@ -54,7 +54,7 @@ def planted_files() -> dict[str, str]:
     files: dict[str, str] = {}
     for bug in BUGS.values():
         files[bug.path] = planting.plant(files.get(bug.path) or (ROOT / bug.path).read_text(), [bug])
-        files["/".join([*bug.path.split("/")[:2], "PlantedBug.swift"])] = SWITCH
+        files["/".join([*bug.path.split("/")[:-1], "PlantedBug.swift"])] = SWITCH
     return files
 
 

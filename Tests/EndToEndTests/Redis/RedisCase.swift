@@ -79,7 +79,8 @@ struct RedisCase: Hashable, Sendable {
       let drift = step.text.contains(#/^~\d+ P/#) ? pause : (pause + 999) / 1_000
       if case .near(let tolerance) = step.comparison {
         result.steps[index].comparison = .near(max(tolerance, drift))
-      } else if step.text.hasPrefix("TTL ") {
+      } else if step.text.hasPrefix("TTL "), pause >= 500 {
+        // Only from then on can a lifetime of whole seconds be rounded differently.
         result.steps[index].comparison = .near(drift)
       }
     }

@@ -68,8 +68,8 @@ class Stage:
         server = self.stack.enter_context(RedisServer(self.server, *arguments, file=file))
         return server, server.client()
 
-    def cluster(self, count: int, store: str = "memory") -> Cluster:
-        cluster = self.stack.enter_context(Cluster(self.raftnode, count, store=store))
+    def cluster(self, count: int, store: str = "memory", is_steady: bool = True) -> Cluster:
+        cluster = self.stack.enter_context(Cluster(self.raftnode, count, store=store, is_steady=is_steady))
         self.addresses = ",".join(node.address for node in cluster.nodes)
         return cluster
 

@@ -157,11 +157,12 @@ func withCluster<Value>(
 }
 
 /// The product's own election timeout, for tests that are about elections or about the pauses that they cause.
-let quickElections = ["--election-timeout", "0.3"]
+let quickElections = ["default elections"]
 
-/// Adds the steady election timeout to options that have none.
+/// Adds the steady election timeout to options that have none, and don't ask for the default.
 func steadied(_ options: [String]) -> [String] {
-  options.contains("--election-timeout")
+  if options.contains(quickElections[0]) { return options.filter { $0 != quickElections[0] } }
+  return options.contains("--election-timeout")
     ? options : options + ["--election-timeout", "\(steadyElectionMilliseconds)ms"]
 }
 
