@@ -3,7 +3,7 @@ import RaftCore
 /// The encoding of replies, both between nodes and for clients that repeat a request. A byte identifies the
 /// case, and its contents follow.
 extension Reply: ByteCodable {
-  /// The maximum nesting of lists.
+  /// The maximum nesting of lists in a command's reply. A ``CallBundle`` puts one more around it.
   static let depthMax = 32
 
   public func encode(into writer: inout ByteWriter) {
@@ -77,7 +77,7 @@ extension Reply: ByteCodable {
   }
 
   private static func list(from reader: inout ByteReader, _ depth: Int) throws(MalformedBytes) -> [Reply] {
-    guard depth < depthMax else {
+    guard depth <= depthMax else {
       throw MalformedBytes("answers are nested too deeply", offset: reader.offset)
     }
     let count = try reader.readCount(elementBytes: 1)

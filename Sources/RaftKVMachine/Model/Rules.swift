@@ -146,4 +146,6 @@ struct Rules: Hashable, Sendable {
 
   /// Whether OBJECT HELP describes what a node does. Before, it described Redis.
   var hasOwnHelp: Bool { level >= 8 }
+  /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.
+  var countsPassingMemory: Bool { level >= 8 }
 }

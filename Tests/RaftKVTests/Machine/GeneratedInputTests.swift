@@ -64,6 +64,29 @@ struct GeneratedInputTests {
     #expect(log.run("EVAL return#redis.call('object','help') 0") == .integer(Int64(lines)))
   }
 
+  @Test(
+    "from level 8 on, the lists of Lua's library must fit into the memory of a script",
+    arguments: [
+      "string.byte(s,1,-1)", "cmsgpack.unpack(s)", "struct.unpack(s,s)",
+      "local_t={}for_i=1,300_do_t[i]=pcall_end_pcall(unpack(t))",
+    ])
+  func longLists(_ call: String) {
+    let replies = [7, 8].map { (level: UInt8) in
+      var log = MachineLog(level: level)
+      log.set(.workMemoryLimit, 1 << 20)
+      return log.run("EVAL local_s=string.rep('b',25000)_\(call)_return_1 0")
+    }
+    #expect(replies[0] == .integer(1) && replies[1].isOver(.workMemoryLimit))
+  }
+
+  @Test("the deepest reply of a script can be read back inside a bundle")
+  func deepestReply() throws {
+    var log = MachineLog()
+    let bundled = Reply.array([log.run("EVAL local_t={}t[1]=t_return_t 0")])
+    #expect(try Reply(decoding: bundled.encoded()) == bundled)
+    #expect(throws: MalformedBytes.self) { try Reply(decoding: Reply.array([bundled]).encoded()) }
+  }
+
   @Test("the check of replies is strict")
   func strictCheck() {
     for text in ["%1\r\n+a\r\n,-1.5e+3\r\n", "=5\r\ntxt:a\r\n", "_\r\n", "~1\r\n#t\r\n"] {

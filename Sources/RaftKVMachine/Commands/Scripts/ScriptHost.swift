@@ -95,6 +95,7 @@ final class ScriptHost {
       seed: keyspace.revision ^ keyspace.time,
       host: self)
     run.bytesLeft = keyspace.meter.memoryBytesLeft
+    run.limitsLists = keyspace.rules.countsPassingMemory
     let reply: Reply
     do throws(LuaError) {
       reply = try body(run) { version }

@@ -81,6 +81,7 @@ enum LuaStrings {
     let first = max(start, 1)
     guard first <= last else { return [] }
     try run.charge(Work.item * (last - first))
+    try run.expectRoom(forValues: last - first + 1)
     return text[first - 1..<last].map { .number(Double($0)) }
   }
 

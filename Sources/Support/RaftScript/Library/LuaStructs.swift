@@ -23,6 +23,7 @@ enum LuaStructs {
   private static func items(
     _ format: Bytes, _ run: LuaRun
   ) throws(LuaError) -> [(item: Item, isBigEndian: Bool)] {
+    try run.expectRoom(forValues: format.count)
     var (items, place, isBigEndian): ([(item: Item, isBigEndian: Bool)], Int, Bool) = ([], 0, false)
     func number(default standard: Int) -> Int {
       var (value, hasDigits) = (0, false)

@@ -122,7 +122,10 @@ enum MessagePack {
     guard start >= 0, start <= bytes.count, limit > 0 else { throw run.failure("Invalid request to unpack") }
     var reader = Reader(bytes: bytes, run: run, place: start)
     var values: [LuaValue] = []
-    while reader.place < bytes.count, values.count < limit { values.append(try reader.read(depth: 0)) }
+    while reader.place < bytes.count, values.count < limit {
+      try run.expectRoom(forValues: values.count + 1)
+      values.append(try reader.read(depth: 0))
+    }
     return (values, reader.place < bytes.count ? reader.place : -1)
   }
 

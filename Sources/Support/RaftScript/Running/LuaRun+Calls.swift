@@ -84,10 +84,20 @@ extension LuaRun {
     countedPlaces = end
   }
 
+  /// Checks that a library function can hold more values. They are freed after the call, so they only have to fit.
+  /// Counter-example: `string.byte` turns a string of 64 MiB into 3 GiB of numbers, on every replica.
+  @inline(__always) func expectRoom(forValues count: Int) throws(LuaError) {
+    let bytes = 48 * (heldArguments + count)
+    if bytes > bytesLeft, limitsLists { try allocate(bytes) }
+  }
+
   @inline(never) private func callNative(at place: Int, count: Int) throws(LuaError) {
     try charge(Work.call + Work.item * count)
     open = (place, 0)
     guard case .function(let called) = stack.take(place), let native = called as? LuaNative else { return }
+    try expectRoom(forValues: count)
+    heldArguments += count
+    defer { heldArguments -= count }
     var arguments: [LuaValue] = []
     swap(&arguments, &spareArguments)
     for offset in 0..<count { arguments.append(stack.take(place + 1 + offset)) }

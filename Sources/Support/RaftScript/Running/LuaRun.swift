@@ -50,6 +50,10 @@ package final class LuaRun {
   /// The memory that the run may still allocate, in bytes; negative once it has asked for more. Freed memory isn't
   /// returned, because that would depend on reference counts.
   @exclusivity(unchecked) package var bytesLeft = Int.max
+  /// Whether the arguments and results of library functions must fit into that memory.
+  @exclusivity(unchecked) package var limitsLists = false
+  /// The number of arguments that the running library functions hold.
+  @exclusivity(unchecked) var heldArguments = 0
   /// The places of the stack whose memory is accounted for. The first ones are free.
   @exclusivity(unchecked) var countedPlaces = 1_024
   /// The object that the host's own functions need.
