@@ -195,7 +195,9 @@ struct FieldReader: RequestFields {
 
   /// Returns the write as part of a session if the request names one.
   func stamped(_ operation: ClientOperation) throws(RequestRefusal) -> ClientOperation {
-    guard case .write(let command) = operation, let session = try number(of: "session") else { return operation }
+    guard case .write(let command) = operation, let session = try number(of: "session") else {
+      return operation
+    }
     guard let sequence = try number(of: "seq"), sequence > 0, session > 0 else {
       throw refusal(
         .badSession, "a write of a session has a 'seq', which is 1 for the first one and then grows")
