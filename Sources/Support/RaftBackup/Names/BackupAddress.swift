@@ -10,7 +10,7 @@ package enum BackupAddress: Hashable, Sendable, CustomStringConvertible {
   /// The maximum length of an address in bytes.
   package static let bytesMax = 1_024
   private static let allowed =
-    "a backup goes to s3://BUCKET/PREFIX or file:///FOLDER, of letters, digits and - _ . /"
+    "a backup goes to s3://BUCKET/PREFIX or file:///FOLDER, of ASCII letters, digits and - _ . /"
 
   /// Parses an address.
   ///

@@ -38,7 +38,7 @@ struct ClusterKeyCommand: ParsableCommand {
     func perform() throws {
       try ClusterKey(file: file).renewed().replace(file)
       print(
-        "\(file) is renewed. Copy it to every node, then run: \(Words.command("raftnode", "key", "retire", file))"
+        "\(file) is renewed. Copy it to every node, give clients its new authority, then run: \(Words.command("raftnode", "key", "retire", file))"
       )
     }
   }
@@ -70,7 +70,8 @@ struct ClusterKeyCommand: ParsableCommand {
         let issuer = try NodeLink.issuer(at: address, seconds: node.patience)
         guard issuer == key.name else {
           throw NodeError.notInTime(
-            "\(address) still has the old key; copy \(file) there first. Nothing was changed")
+            "\(address) still has the old key; copy \(file) there first, and wait ten seconds. Nothing was changed"
+          )
         }
       }
     }
