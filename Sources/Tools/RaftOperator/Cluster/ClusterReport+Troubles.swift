@@ -195,7 +195,8 @@ extension ClusterReport {
           code: "other_cluster", node: address,
           what: "The node at \(address) belongs to another cluster, \(view.clusterID.map { "\($0)" } ?? "").",
           advice:
-            "It was started with the directory of another node. Start it with the right --volume. If its data is "
+            "If you have recovered or restored that node, keep its directory, and move those of the old members aside. "
+            + "Otherwise, it has the directory of another node. Start it with the right --volume. If its data is "
             + "lost, start it with an empty --volume, and replace it:",
           commands: [replaceCommand(address)])
       }
