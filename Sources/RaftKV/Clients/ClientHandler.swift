@@ -21,13 +21,13 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// The time at which reading was last resumed, in milliseconds.
   private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
-  @exclusivity(unchecked) private(set) var isOver = false
+  private(set) var isOver = false
   /// Whether a request has failed in an ``Outage``, so that the connection closes after its answer.
-  @exclusivity(unchecked) var isDismissed = false
+  var isDismissed = false
   /// The time at which the client connected, in milliseconds.
   let connectedAt: UInt64
   /// The number of commands since the last ``ClientCensus``.
-  @exclusivity(unchecked) final var commandCount: UInt64 = 0
+  final var commandCount: UInt64 = 0
   private let activity: RecentActivity
 
   init(

@@ -12,7 +12,7 @@ package final class ClientStatistics: @unchecked Sendable {
 
   // The following counts start with the node, or with the last reset.
   private(set) var connections: UInt64 = 0
-  @exclusivity(unchecked) private(set) var commands: UInt64 = 0
+  private(set) var commands: UInt64 = 0
   /// The number of values found by Redis clients outside of transactions.
   private(set) var hits: UInt64 = 0
   /// The number of values that they requested but that were absent.

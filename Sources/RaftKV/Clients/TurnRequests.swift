@@ -27,10 +27,10 @@ final class TurnRequests: @unchecked Sendable {
   private static var stepCallsMax: Int { 512 }
 
   private unowned let replica: KeyValueReplica
-  @exclusivity(unchecked) private var claims = KeyClaims()
+  private var claims = KeyClaims()
   /// The steps that take clients in this turn.
-  @exclusivity(unchecked) private var reads = Step()
-  @exclusivity(unchecked) private var writes = Step()
+  private var reads = Step()
+  private var writes = Step()
 
   init(of replica: KeyValueReplica) {
     self.replica = replica

@@ -12,7 +12,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
   private var revision: UInt64 = 0
   private var figures: KeyValueAnswer?
   private var backups: KeyValueAnswer?
-  @exclusivity(unchecked) private var notable: [NotableChange] = []
+  private var notable: [NotableChange] = []
   /// The use of keys, as the current machine knows it.
   package private(set) var use: KeyUse?
 

@@ -4,7 +4,7 @@ import RaftTransport
 final class Alarm {
   var action: () -> Void = {}
   private var timer: LoopTimer?
-  @exclusivity(unchecked) private var due = UInt64.max
+  private var due = UInt64.max
 
   /// Runs the action no later than at a time of the loop.
   func fire(by deadline: UInt64, on loop: EventLoop) {

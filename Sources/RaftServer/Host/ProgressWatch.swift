@@ -6,10 +6,10 @@ final class ProgressWatch {
   var whenApplied: (() -> Void)?
   /// The same for this package's own modules, so that a program's handler doesn't displace them.
   var alsoWhenApplied: [() -> Void] = []
-  @exclusivity(unchecked) private var noticedIndex = LogIndex.zero
-  @exclusivity(unchecked) private var observedIndex: LogIndex?
-  @exclusivity(unchecked) private var observedTerm: Term?
-  @exclusivity(unchecked) private var wasWithdrawn = false
+  private var noticedIndex = LogIndex.zero
+  private var observedIndex: LogIndex?
+  private var observedTerm: Term?
+  private var wasWithdrawn = false
 
   var hasHandlers: Bool { whenApplied != nil || !alsoWhenApplied.isEmpty }
 

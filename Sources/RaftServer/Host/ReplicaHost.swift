@@ -65,7 +65,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var awaitingMachine: [() -> Void] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []
-  @exclusivity(unchecked) private var isFlushScheduled = false
+  private var isFlushScheduled = false
   /// The action that ``scheduleFlush()`` posts. It is made once, because it's needed in every turn.
   private lazy var scheduledFlush: @Sendable () -> Void = { [weak self] in self?.flushAsScheduled() }
   /// The actions that submit the requests which servers have gathered in this turn.

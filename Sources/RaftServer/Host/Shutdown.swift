@@ -5,8 +5,8 @@ final class Shutdown {
   typealias Handler = @Sendable () -> Void
 
   /// Whether the node was told to stop. It finishes pending work and accepts no new requests.
-  @exclusivity(unchecked) private(set) var isDraining = false
-  @exclusivity(unchecked) private(set) var isStopped = false
+  private(set) var isDraining = false
+  private(set) var isStopped = false
   /// The time at which a stopping node no longer waits for pending work.
   private(set) var deadline = UInt64.max
   /// The timer for the next look at that work.

@@ -20,7 +20,7 @@ package final class PacedTask {
   private let work: () -> Void
   private let alarm = Alarm()
   /// The earliest time of the next run, in milliseconds.
-  @exclusivity(unchecked) private var earliest: UInt64 = 0
+  private var earliest: UInt64 = 0
 
   /// Schedules the first run. The work runs for as long as this object exists.
   ///

@@ -6,5 +6,5 @@ package final class RecentActivity {
   /// The gauge of the process; nil in a simulation, whose runs must not depend on the real one.
   var gauge: ProcessGauge? = ProcessGauge()
   /// Whether a change waits for the address of its client. Servers ask after every write.
-  @exclusivity(unchecked) package private(set) var awaitsAuthor = false
+  package private(set) var awaitsAuthor = false
 }

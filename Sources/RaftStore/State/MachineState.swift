@@ -23,13 +23,13 @@ public final class MachineState: @unchecked Sendable {
   private let database: RocksDatabase?
   /// Recent changes that are not being written to the device yet. No caller's code runs during a change, so
   /// accesses need no checks for overlap.
-  @exclusivity(unchecked) private var recent = StateChanges()
+  private var recent = StateChanges()
   /// The changes being written to the device.
-  @exclusivity(unchecked) private var sealed = StateChanges()
+  private var sealed = StateChanges()
   private var isSealed = false
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
-  @exclusivity(unchecked) private var written = StateChanges()
+  private var written = StateChanges()
   /// The successor of ``written``, which the flush prepares.
   private let nextWritten = Mutex<StateChanges?>(nil)
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device

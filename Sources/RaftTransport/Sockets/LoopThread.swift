@@ -31,8 +31,8 @@ final class LoopThread: @unchecked Sendable {
   /// The id of the thread that runs the loop, or 0 while none does.
   private let name = Atomic<UInt>(0)
   /// The posted work of the current turn, and the position of the first that hasn't begun.
-  @exclusivity(unchecked) private var taken: [@Sendable () -> Void] = []
-  @exclusivity(unchecked) private var takenPosition = 0
+  private var taken: [@Sendable () -> Void] = []
+  private var takenPosition = 0
   private var standIn: StandIn?
   private var isStandingIn = false
   /// Whether another thread could continue the current turn. It can't while the events of sockets are handled.

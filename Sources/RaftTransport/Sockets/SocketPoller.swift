@@ -27,8 +27,8 @@ final class SocketPoller {
 
   private let queue: any ReadinessQueue
   /// The number of waits so far. It serves as a free clock that shows which of two events was earlier.
-  @exclusivity(unchecked) private(set) var turns: UInt64 = 0
-  @exclusivity(unchecked) private var slots: [Slot] = []
+  private(set) var turns: UInt64 = 0
+  private var slots: [Slot] = []
   private var free: [UInt32] = []
 
   init(_ queue: any ReadinessQueue) { self.queue = queue }

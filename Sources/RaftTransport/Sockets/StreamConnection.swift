@@ -28,7 +28,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// address or the first half of the IPv6 address, or 0 if this side dialed.
   public let origin: UInt64
   /// The turn of the loop in which data last arrived.
-  @exclusivity(unchecked) private(set) var lastInput: UInt64
+  private(set) var lastInput: UInt64
   /// The maximum time for which the other side may accept none of the waiting data, in milliseconds, or nil
   /// for no limit. After that, the connection is closed.
   var unreadMillisecondsMax: UInt64?
@@ -37,10 +37,10 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Called when the connection is closed, before the handler is notified.
   var onClosed: (() -> Void)?
 
-  @exclusivity(unchecked) private(set) var phase: Phase
+  private(set) var phase: Phase
   private let descriptor: Int32
   private let isDialed: Bool
-  @exclusivity(unchecked) private var output = OutputBuffer()
+  private var output = OutputBuffer()
   private var token: SocketPoller.Token?
   private var interest: SocketInterest = []
   private var isReadingPaused = false
@@ -57,7 +57,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Whether another thread is working on the session. Until it is done, nothing is read.
   private var isShakingHands = false
   /// Output that is waiting for the handshake to finish.
-  @exclusivity(unchecked) private var unsealed: Bytes = []
+  private var unsealed: Bytes = []
   private var lingerBudget = StreamConnection.lingerBytesMax
 
   /// The maximum amount of unread input to discard before closing a connection after the last response, in

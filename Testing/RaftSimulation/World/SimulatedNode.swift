@@ -127,7 +127,7 @@ final class SimulatedNode<Machine: StateMachine> {
   /// The tick at which the node last became leader or changed its configuration.
   var leadsSince: UInt64 = 0
   /// The tick at which this process last received a message from each host.
-  @exclusivity(unchecked) var heardAt: [UInt64] = []
+  var heardAt: [UInt64] = []
   /// The last vote that this incarnation has sent, for itself or another node.
   var vote: HardState?
   /// The node's term when last observed.

@@ -11,35 +11,32 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   let options: ReplicaOptions
   let program: SimulatedProgram<Machine>
 
-  // Only one thread uses a world, through a single reference. Exclusivity checks at run time would take a
-  // tenth of the time, so they are disabled for everything used at every step.
-
   // Each concern has its own source of randomness, so that removing one fault changes the others as little as
   // possible.
   var finaleRandom: RandomSource
-  @exclusivity(unchecked) var networkRandom: RandomSource
-  @exclusivity(unchecked) var diskRandom: RandomSource
-  @exclusivity(unchecked) var clientRandom: RandomSource
+  var networkRandom: RandomSource
+  var diskRandom: RandomSource
+  var clientRandom: RandomSource
   var nodeRandom: RandomSource
-  @exclusivity(unchecked) var clusterRandom: RandomSource
-  @exclusivity(unchecked) var readRandom: RandomSource
+  var clusterRandom: RandomSource
+  var readRandom: RandomSource
   /// Whether some queries keep the state machine busy, or move to a frozen view.
   let hasSlowReads: Bool
 
-  @exclusivity(unchecked) var now: UInt64 = 0
-  @exclusivity(unchecked) var wheel = EventWheel<SimulatedEvent>()
-  @exclusivity(unchecked) var nodes: [SimulatedNode<Machine>] = []
-  @exclusivity(unchecked) var network: SimulatedNetwork
-  @exclusivity(unchecked) var clients: [SimulatedClient<Machine>] = []
-  @exclusivity(unchecked) var operations: [RecordedOperation<Machine>] = []
+  var now: UInt64 = 0
+  var wheel = EventWheel<SimulatedEvent>()
+  var nodes: [SimulatedNode<Machine>] = []
+  var network: SimulatedNetwork
+  var clients: [SimulatedClient<Machine>] = []
+  var operations: [RecordedOperation<Machine>] = []
   let schedule: [ScheduledFault]
   var nextFault = 0
   /// The ambushes waiting for their event.
-  @exclusivity(unchecked) var ambushes: [Ambush] = []
+  var ambushes: [Ambush] = []
   /// The number of partitions that ambushes have made. Only the last one heals by itself.
   var cuts = 0
   /// A ring buffer of recently sent messages, used if the profile includes ambushes.
-  @exclusivity(unchecked) var lately: [(frame: Frame, from: Int, to: Int)] = []
+  var lately: [(frame: Frame, from: Int, to: Int)] = []
   var latelyNext = 0
   let keepsMessages: Bool
   /// The incarnations that are gone for good.
@@ -65,18 +62,18 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
   /// Whether the leader may serve reads under a lease. Leases are only safe if clocks don't jump.
   let allowsLeases: Bool
   /// The last tick at which something was wrong.
-  @exclusivity(unchecked) var disturbedAt: UInt64 = 0
+  var disturbedAt: UInt64 = 0
   /// The hosts to which clients send requests.
   var reachable: [Int] = []
   var isFinale = false
   /// The tick until which clients begin new operations at the end of the run.
   var servesUntil: UInt64 = 0
 
-  @exclusivity(unchecked) var safety = SafetyChecker()
-  @exclusivity(unchecked) var reference: ReferenceChecker<Machine>
-  @exclusivity(unchecked) var coverage = Coverage()
-  @exclusivity(unchecked) var hash = TraceHash()
-  @exclusivity(unchecked) var recorder: Recorder
+  var safety = SafetyChecker()
+  var reference: ReferenceChecker<Machine>
+  var coverage = Coverage()
+  var hash = TraceHash()
+  var recorder: Recorder
   var brokenInvariant: BrokenInvariant?
   var differences: SimulatedDifferences
   /// The number of attempts that were refused because some member ran the old code.

@@ -6,20 +6,20 @@ final class ScriptHost {
   private static let keysName = Bytes("KEYS".utf8)
   private static let argumentsName = Bytes("ARGV".utf8)
   private let store: UnsafeMutablePointer<Keyspace>
-  @exclusivity(unchecked) private var namespace: Bytes
+  private var namespace: Bytes
   private let context: CommandContext
   private let isReadOnly: Bool
   /// The protocol version that determines the types of replies.
-  @exclusivity(unchecked) var version = 2
+  var version = 2
   /// The functions that the library has registered so far.
   var registered: [ScriptFunction] = []
   /// Their names, to find duplicates without a search.
   var registeredNames: Set<Bytes> = []
   /// Whether a library is being loaded. It can't run commands then.
-  @exclusivity(unchecked) private var isLoading = false
+  private var isLoading = false
   /// Whether the script may run commands that add data. On a full node, that holds only after its first write, as in
   /// Redis. Counter-example to rejecting a later command: the script has taken a job, and can't store it elsewhere.
-  @exclusivity(unchecked) var mayAddData: Bool
+  var mayAddData: Bool
 
   private var keyspace: Keyspace {
     unsafeAddress { UnsafePointer(store) }

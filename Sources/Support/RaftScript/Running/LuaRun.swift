@@ -46,22 +46,22 @@ enum Work {
 /// No code of a script runs while a property of a run or a table changes, so accesses need no checks for overlap.
 package final class LuaRun {
   /// The remaining budget.
-  @exclusivity(unchecked) package var unitsLeft: Int
+  package var unitsLeft: Int
   /// The memory that the run may still allocate, in bytes; negative once it has asked for more. Freed memory isn't
   /// returned, because that would depend on reference counts.
-  @exclusivity(unchecked) package var bytesLeft = Int.max
+  package var bytesLeft = Int.max
   /// Whether the arguments and results of library functions must fit into that memory.
-  @exclusivity(unchecked) package var limitsLists = false
+  package var limitsLists = false
   /// The number of arguments that the running library functions hold.
-  @exclusivity(unchecked) var heldArguments = 0
+  var heldArguments = 0
   /// The places of the stack whose memory is accounted for. The first ones are free.
-  @exclusivity(unchecked) var countedPlaces = 1_024
+  var countedPlaces = 1_024
   /// The object that the host's own functions need.
   package let host: AnyObject?
   /// The current line, for messages.
-  @exclusivity(unchecked) package var line = 1
+  package var line = 1
   /// The library function that is running, for messages.
-  @exclusivity(unchecked) var functionName = "?"
+  var functionName = "?"
   /// The script's settings for ``LuaJSON``.
   var json = JSONSettings()
   /// The state of the random numbers in ``LuaMath``.
@@ -73,31 +73,31 @@ package final class LuaRun {
   /// The power of 2 by which the costs of instructions are divided.
   let costShift: Int
   /// Named values that only this run can access.
-  @exclusivity(unchecked) private var globals: [(name: Bytes, value: LuaValue)] = []
+  private var globals: [(name: Bytes, value: LuaValue)] = []
   /// The lines from which the running functions were called.
-  @exclusivity(unchecked) var callers: [Int] = []
-  @exclusivity(unchecked) var stack = ValueStack()
+  var callers: [Int] = []
+  var stack = ValueStack()
   /// The first place in the stack that a library function or a metamethod may use for a call.
-  @exclusivity(unchecked) var top = 0
+  var top = 0
   /// The places of the open values in the stack. See ``Instruction``.
-  @exclusivity(unchecked) var open = (start: 0, count: 0)
+  var open = (start: 0, count: 0)
   /// An empty list, whose memory the next call of a library function reuses.
-  @exclusivity(unchecked) var spareArguments: [LuaValue] = []
+  var spareArguments: [LuaValue] = []
   /// The positions at which names were last found in a table. A right guess saves the search, and changes no charge.
-  @exclusivity(unchecked) var guesses = [Int](repeating: 0, count: guessCount)
+  var guesses = [Int](repeating: 0, count: guessCount)
   static let guessCount = 64
   /// The position of the pair that `next` returned last, as a guess for its next call.
-  @exclusivity(unchecked) var pairGuess = 0
-  @exclusivity(unchecked) private var levels = 0
-  @exclusivity(unchecked) private var objectCount = 0
+  var pairGuess = 0
+  private var levels = 0
+  private var objectCount = 0
   // All objects that may refer to themselves. They are taken apart when the run ends. Counter-example to
   // relying on reference counting: a local function that calls itself is never freed.
-  @exclusivity(unchecked) private var tables: [LuaTable] = []
-  @exclusivity(unchecked) private var cells: [LuaCell] = []
+  private var tables: [LuaTable] = []
+  private var cells: [LuaCell] = []
 
   /// The total nesting depth of the running functions that the current stack has room for. A level takes up to
   /// 1.1 KiB in a debug build.
-  @exclusivity(unchecked) private var levelsOfStack = 2_000
+  private var levelsOfStack = 2_000
   /// The depth that each further stack adds.
   private static let levelsOfFurtherStack = 4_000
   /// The maximum total nesting depth, since the second edition.

@@ -6,23 +6,23 @@ import RaftCore
 /// a hash table: two replicas store the first key that `pairs` gives them, and differ forever.
 package final class LuaTable: @unchecked Sendable {
   /// The values at 1, 2, 3 and so on. The last one is never nil.
-  @exclusivity(unchecked) private(set) var array: [LuaValue] = []
+  private(set) var array: [LuaValue] = []
   /// All other pairs. Because a loop may be at a removed pair, that pair stays with nil as its value until
   /// others are added.
-  @exclusivity(unchecked) private var entries: [(key: LuaValue, value: LuaValue)] = []
+  private var entries: [(key: LuaValue, value: LuaValue)] = []
   /// The position of each entry, once there are too many for a linear search.
-  @exclusivity(unchecked) private var places: [Key: Int] = [:]
-  @exclusivity(unchecked) private var removedCount = 0
+  private var places: [Key: Int] = [:]
+  private var removedCount = 0
   /// The bytes of long keys that were hashed again, and that the run has not been charged for yet.
-  @exclusivity(unchecked) var rehashedBytes = 0
+  var rehashedBytes = 0
   private static let searchedCount = 8
 
   /// The metatable, which defines the table's behavior.
-  @exclusivity(unchecked) package var metatable: LuaTable?
+  package var metatable: LuaTable?
   /// Whether the table is read-only for scripts.
-  @exclusivity(unchecked) package private(set) var isReadOnly = false
+  package private(set) var isReadOnly = false
   /// The table's number within its run, in order of creation.
-  @exclusivity(unchecked) var number = 0
+  var number = 0
 
   private enum Key: Hashable {
     case boolean(Bool)

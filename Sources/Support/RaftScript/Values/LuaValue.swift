@@ -114,7 +114,7 @@ package enum LuaValue: @unchecked Sendable {
 
 /// A variable that several functions share.
 package final class LuaCell {
-  @exclusivity(unchecked) var value: LuaValue
+  var value: LuaValue
   init(_ value: LuaValue) { self.value = value }
 }
 
