@@ -112,6 +112,31 @@ struct ScriptStateTests {
     #expect(log.run(["SCRIPT", "EXISTS", name]) == [.array([.integer(0)])])
   }
 
+  @Test("each of many scripts is found by its text and by its digest")
+  func manyScripts() {
+    var log = Log()
+    var random = RandomSource(seed: 1)
+    for _ in 0..<200 {
+      let numbers = (0..<2).map { _ in Int64.random(in: 0..<120, using: &random) }
+      let texts = numbers.map { "return \($0)" }
+      let names = texts.map { String(decoding: CompiledScripts.digest(of: Bytes($0.utf8)), as: UTF8.self) }
+      let replies = log.run(
+        ["EVAL", texts[0], "0"], ["EVAL", texts[1], "0"], ["EVALSHA", names[0], "0"],
+        ["EVALSHA", names[1].uppercased(), "0"])
+      #expect(replies == (numbers + numbers).map(Reply.integer))
+    }
+  }
+
+  @Test("a library can't register a name twice", arguments: [1, 32, 33, 40])
+  func duplicate(_ number: Int) {
+    var log = Log()
+    let text = "#!lua name=a\nfor i = 1, 40 do redis.register_function('f' .. i, function() return i end) end"
+    let replies = log.run(["FUNCTION", "LOAD", text + " redis.register_function('f\(number)', type)"])
+    #expect("\(replies)".contains("already exists in the library"))
+    #expect(
+      log.run(["FUNCTION", "LOAD", text], ["FCALL", "f\(number)", "0"]).last == .integer(Int64(number)))
+  }
+
   @Test("a script has its user's permissions")
   func rights() throws {
     var user = User(name: Bytes("app".utf8))

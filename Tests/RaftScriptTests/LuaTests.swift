@@ -10,7 +10,9 @@ private func result(of script: String, units: Int = 128 << 20, in library: LuaLi
   do throws(LuaSyntaxError) {
     let script = try LuaScript(Bytes(script.utf8))
     let run = LuaRun(library, units: units, seed: 1)
-    run.define([(Bytes("ARGV".utf8), .table(LuaTable([.text("x"), .text("7")])))])
+    let arguments = LuaTable()
+    (arguments[.number(1)], arguments[.number(2)]) = (.text("x"), .text("7"))
+    run.define(Bytes("ARGV".utf8), as: .table(arguments))
     do throws(LuaError) {
       return show(try run.execute(script))
     } catch {

@@ -7,16 +7,10 @@ import Synchronization
 
 /// A cache of the scripts that this node has compiled. It may drop scripts at any time.
 final class CompiledScripts: Sendable {
-  /// The text of a script, which is hashed as a whole and not byte by byte.
-  private struct Text: Hashable {
-    let bytes: Bytes
-    let edition: LuaLibrary.Edition
-
-    func hash(into hasher: inout Hasher) { bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
-  }
-
   private struct Known {
-    var scripts: [Text: CompiledScript] = [:]
+    /// The scripts by their texts, for each edition. At an old level, reads and entries use different ones.
+    var scripts = LuaLibrary.Edition.allCases.map { _ in KnownScripts() }
+    var count = 0
     var bytes = 0
   }
 
@@ -26,16 +20,20 @@ final class CompiledScripts: Sendable {
   /// The maximum size of one cached text.
   static let textBytesMax = bytesMax / 8
   private let known = Mutex(Known())
+  /// The memory in which the scripts run.
+  let spareRun = SpareRun()
 
   func script(for text: Bytes, by rules: Rules) throws(LuaSyntaxError) -> CompiledScript {
-    let key = Text(bytes: text, edition: ScriptLibrary.shared(by: rules).edition)
-    if let script = known.withLock({ $0.scripts[key] }) { return script }
+    let edition = ScriptLibrary.shared(by: rules).edition
+    if let script = known.withLock({ $0.scripts[edition.rawValue][text] }) { return script }
     let script = CompiledScript(
-      script: try LuaScript(ScriptHeader.body(of: text), key.edition), digest: Self.digest(of: text))
+      script: try LuaScript(ScriptHeader.body(of: text), edition), digest: Self.digest(of: text))
     guard text.count <= Self.textBytesMax else { return script }
     known.withLock { known in
-      if known.scripts.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }
-      if known.scripts.updateValue(script, forKey: key) == nil { known.bytes += text.count }
+      if known.count >= Self.countMax || known.bytes + text.count > Self.bytesMax { known = Known() }
+      guard known.scripts[edition.rawValue].insert(script, for: text) else { return }
+      known.count += 1
+      known.bytes += text.count
     }
     return script
   }

@@ -2,12 +2,15 @@ import RaftCore
 import RaftScript
 import RaftStore
 
+import struct RaftSystem.ByteFiller
+
 /// A function registered by a library.
 struct ScriptFunction {
   let name: Bytes
   let body: LuaValue
   let isReadOnly: Bool
-  let flags: [Bytes]
+  /// Whether it may add data on a full node.
+  let mayExceedLimit: Bool
 }
 
 /// The name and source text of a library.
@@ -15,6 +18,8 @@ struct FunctionLibrary {
   let name: Bytes
   /// The text with an empty first line in place of `#!lua name=…`, so that line numbers stay correct.
   let body: Bytes
+
+  private static let usualStart = Bytes("lua name=".utf8)
 
   static func isName(_ text: Bytes) -> Bool {
     !text.isEmpty && text.count <= 256
@@ -24,11 +29,19 @@ struct FunctionLibrary {
   }
 
   init(_ text: Bytes, by rules: Rules) throws(CommandError) {
-    guard text.starts(with: "#!".utf8) else { throw CommandError("ERR Missing library metadata") }
+    guard ScriptHeader.isPresent(in: text) else { throw CommandError("ERR Missing library metadata") }
     let end = text.prefix(1_025).firstIndex(of: 0x0A) ?? text.count
     // Every call reads this line, and only the body is charged.
     guard end <= 1_024 else { throw CommandError("ERR Library metadata is longer than 1024 bytes") }
-    let (line, isLenient) = (text[2..<end], rules.readsQuotedMetadata)
+    name = try Self.name(in: text[2..<end], isLenient: rules.readsQuotedMetadata)
+    body = text[end...].array
+  }
+
+  /// Returns the name in the first line of a library, after its `#!`.
+  private static func name(in line: ArraySlice<UInt8>, isLenient: Bool) throws(CommandError) -> Bytes {
+    // Splitting the line into words takes longer than running a short function.
+    let rest = line.dropFirst(usualStart.count).array
+    if line.starts(with: usualStart), isName(rest) { return rest }
     guard
       let words = isLenient
         ? InlineWords.split(line) : line.split(whereSeparator: { $0 == 0x20 || $0 == 0x0D }).map(\.array)
@@ -54,8 +67,7 @@ struct FunctionLibrary {
         "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
       )
     }
-    self.name = name
-    body = Bytes(text[end...])
+    return name
   }
 }
 
@@ -88,7 +100,8 @@ enum FunctionCommands {
   private static func callFunction(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     try store.meter.charge(2 * WorkMeter.lookupUnits)
-    guard let record = store.backend.get(StoredTable.functions.prefix + call[1]), let flag = record.first
+    let name = call[1]
+    guard let record = store.backend.copy(of: key(name, in: .functions)), let flag = record.first
     else { throw CommandError("ERR Function not found") }
     let isReadOnly = flag == 1
     guard isReadOnly || call.info.isWrite else {
@@ -97,21 +110,22 @@ enum FunctionCommands {
     guard let count = NumberText.integer(call.arguments.slice(2)) else {
       throw CommandError("ERR Bad number of keys provided")
     }
-    guard count <= Int64(call.count - 3) else {
-      throw CommandError("ERR Number of keys can't be greater than number of args")
-    }
-    guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
-    let text = store.backend.get(StoredTable.libraries.prefix + record.dropFirst()) ?? []
+    let keyCount = try ScriptCommands.checked(keyCount: count, of: call)
+    let text = store.backend.get(key(record[1...], in: .libraries).array) ?? []
     let library = try ScriptCommands.compile(
       try FunctionLibrary(text, by: call.rules).body, isKnown: true, call, &store)
     store.beginUndo()
-    let arguments = call.arguments.dropFirst(3).map { LuaValue.string($0) }
     return try ScriptHost.lend(
       &store, for: call, isReadOnly: isReadOnly || !call.info.isWrite
     ) { host throws(CommandError) in
-      try host.run(
-        call[1], of: library, keys: Array(arguments.prefix(Int(count))),
-        arguments: Array(arguments.dropFirst(Int(count))))
+      try host.run(name, of: library, with: call.arguments, keyCount: keyCount)
+    }
+  }
+
+  private static func key(_ name: some ByteString, in table: StoredTable) -> InlineBytes {
+    InlineBytes(upTo: StoredTable.prefixBytes + name.count) { key in
+      table.writePrefix(to: &key)
+      key.append(string: name)
     }
   }
 

@@ -30,7 +30,8 @@ enum ScriptCommands {
   {
     try store.meter.charge(WorkMeter.lookupUnits)
     // Counter-example to reading the whole text each time: BullMQ calls a script of 23 KB for each job of a transaction.
-    if call.arguments.length(of: 1) == 40, let script = store.meter.knownScripts[call[1]],
+    if store.meter.knownScripts.count > 0, call.arguments.length(of: 1) == 40,
+      let script = store.meter.knownScripts[call[1]],
       let head = StoredScripts.head(named: script.digest, store)
     {
       return try evaluate(head, isStored: true, compiled: script, call, &store)
@@ -47,24 +48,27 @@ enum ScriptCommands {
     _ text: Bytes, isStored: Bool = false, compiled: CompiledScript? = nil, _ call: CommandCall,
     _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    let count = try call.integer(2)
-    guard count <= Int64(call.count - 3) else {
-      throw CommandError("ERR Number of keys can't be greater than number of args")
-    }
-    guard count >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
+    let keyCount = try checked(keyCount: try call.integer(2), of: call)
     let header = try ScriptHeader(text)
     if store.isFull, header.mayExceedLimit == false, !header.isReadOnly { throw .dataFull }
     let compiled = if let compiled { compiled } else { try compile(text, isKnown: isStored, call, &store) }
     store.beginUndo()
     if call.info.isWrite { try StoredScripts.keep(text, named: compiled.digest, isStored: isStored, &store) }
-    func values(_ range: Range<Int>) -> [LuaValue] { range.map { .string(call[$0]) } }
     let isReadOnly = header.isReadOnly || !call.info.isWrite
     return try ScriptHost.lend(&store, for: call, isReadOnly: isReadOnly) {
       host throws(CommandError) in
       if header.mayExceedLimit == true { host.mayAddData = true }
-      return try host.run(
-        compiled, keys: values(3..<3 + Int(count)), arguments: values(3 + Int(count)..<call.count))
+      return try host.run(compiled, with: call.arguments, keyCount: keyCount)
     }
+  }
+
+  /// Returns the number of keys that a call declares, if the call has that many.
+  static func checked(keyCount: Int64, of call: CommandCall) throws(CommandError) -> Int {
+    guard keyCount <= Int64(call.count - 3) else {
+      throw CommandError("ERR Number of keys can't be greater than number of args")
+    }
+    guard keyCount >= 0 else { throw CommandError("ERR Number of keys can't be negative") }
+    return Int(keyCount)
   }
 
   /// Compiles a script. The cost is the same whether or not this node has it in its cache, because other
@@ -104,9 +108,9 @@ enum ScriptCommands {
     guard store.meter.knownScripts[script.digest] == nil else { return script }
     guard store.meter.knownScripts.count < CompiledScripts.countMax / 2,
       store.meter.knownScriptBytes + text.count <= CompiledScripts.bytesMax / 2,
-      isKnown || StoredScripts.text(named: script.digest[...], store) != nil
+      isKnown || StoredScripts.contains(script.digest, store)
     else { return nil }
-    store.meter.knownScripts[script.digest] = script
+    store.meter.knownScripts.insert(script, for: script.digest)
     store.meter.knownScriptBytes += text.count
     return script
   }

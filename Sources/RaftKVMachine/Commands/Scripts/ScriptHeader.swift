@@ -10,8 +10,13 @@ struct ScriptHeader {
   /// The number of bytes at the start of a script that matter for its header.
   static let bytesMax = 1_026
 
+  /// Whether a text starts with `#!`.
+  static func isPresent(in text: some ByteString) -> Bool {
+    text.lend { $0.count >= 2 && $0[0] == UInt8(ascii: "#") && $0[1] == UInt8(ascii: "!") }
+  }
+
   init(_ text: Bytes) throws(CommandError) {
-    guard text.starts(with: "#!".utf8) else { return }
+    guard Self.isPresent(in: text) else { return }
     let words = text.prefix(Self.bytesMax).dropFirst(2).prefix { $0 != 0x0A }.split {
       $0 == 0x20 || $0 == 0x0D
     }
@@ -36,6 +41,6 @@ struct ScriptHeader {
   /// Returns the script with an empty line in place of its header, if it has one, so that line numbers stay
   /// correct.
   static func body(of text: Bytes) -> Bytes {
-    text.starts(with: "#!".utf8) ? Bytes(text.drop { $0 != 0x0A }) : text
+    isPresent(in: text) ? Bytes(text.drop { $0 != 0x0A }) : text
   }
 }

@@ -12,9 +12,10 @@ final class ScriptHost {
   /// The protocol version that determines the types of replies.
   var version = 2
   /// The functions that the library has registered so far.
-  var registered: [ScriptFunction] = []
-  /// Their names, to find duplicates without a search.
-  var registeredNames: Set<Bytes> = []
+  private(set) var registered: [ScriptFunction] = []
+  /// The names of those after the first ``searchedCount``, to find duplicates without a long search.
+  private var laterNames: Set<Bytes> = []
+  private static let searchedCount = 32
   /// Whether a library is being loaded. It can't run commands then.
   private var isLoading = false
   /// Whether the script may run commands that add data. On a full node, that holds only after its first write, as in
@@ -46,35 +47,56 @@ final class ScriptHost {
   ///
   /// - Throws: An error if the script takes too much work. Its changes are undone in that case.
   func run(
-    _ compiled: CompiledScript, keys: [LuaValue], arguments: [LuaValue]
+    _ compiled: CompiledScript, with request: Words, keyCount: Int
   ) throws(CommandError) -> Reply {
     try run(named: "\(String(decoding: compiled.digest, as: UTF8.self)), on @user_script") {
-      (run, version) throws(LuaError) in
-      run.define([
-        (Self.keysName, .table(try run.makeTable(keys))),
-        (Self.argumentsName, .table(try run.makeTable(arguments))),
-      ])
-      return try run.reply(try run.execute(compiled.script), version: version())
+      run throws(LuaError) in
+      let (keys, arguments) = try Self.inputs(request, keyCount: keyCount, run)
+      run.define(Self.keysName, as: keys)
+      run.define(Self.argumentsName, as: arguments)
+      return try run.reply(try run.execute(compiled.script), version: version)
     }
   }
 
   /// Runs a function of a library.
   func run(
-    _ function: Bytes, of library: CompiledScript, keys: [LuaValue], arguments: [LuaValue]
+    _ function: Bytes, of library: CompiledScript, with request: Words, keyCount: Int
   ) throws(CommandError) -> Reply {
     try run(named: "\(String(decoding: function, as: UTF8.self)), on @user_function") {
-      (run, version) throws(LuaError) in
+      run throws(LuaError) in
       try load(library, run)
       guard let found = registered.first(where: { $0.name == function }) else { return .null }
-      if found.flags.contains(Bytes("allow-oom".utf8)) { mayAddData = true }
-      let inputs = [LuaValue.table(try run.makeTable(keys)), .table(try run.makeTable(arguments))]
-      return try run.reply(try run.call(found.body, inputs).first ?? .nil, version: version())
+      if found.mayExceedLimit { mayAddData = true }
+      let (keys, arguments) = try Self.inputs(request, keyCount: keyCount, run)
+      return try run.reply(try run.call(found.body, [keys, arguments]).first ?? .nil, version: version)
     }
+  }
+
+  /// Returns the tables with the keys of a request, and with the arguments that follow them.
+  private static func inputs(_ request: Words, keyCount: Int, _ run: LuaRun) throws(LuaError)
+    -> (keys: LuaValue, arguments: LuaValue)
+  {
+    let rest = 3 + keyCount
+    let keys = try run.makeTable(count: keyCount) { .string(request[3 + $0]) }
+    let arguments = try run.makeTable(count: request.count - rest) { .string(request[rest + $0]) }
+    return (.table(keys), .table(arguments))
+  }
+
+  /// Adds a function of the library. Returns false if its name is taken.
+  func register(_ function: ScriptFunction) -> Bool {
+    for place in 0..<min(registered.count, Self.searchedCount) where registered[place].name == function.name {
+      return false
+    }
+    guard registered.count < Self.searchedCount || laterNames.insert(function.name).inserted else {
+      return false
+    }
+    registered.append(function)
+    return true
   }
 
   /// Loads a library to collect the functions that it registers.
   func load(_ library: CompiledScript) throws(CommandError) -> Reply {
-    try run(named: "library, on @user_function") { (run, _) throws(LuaError) in
+    try run(named: "library, on @user_function") { run throws(LuaError) in
       try load(library, run)
       return .ok
     }
@@ -88,17 +110,19 @@ final class ScriptHost {
 
   private func run(
     named place: @autoclosure () -> String,
-    _ body: (LuaRun, () -> Int) throws(LuaError) -> Reply
+    _ body: (LuaRun) throws(LuaError) -> Reply
   ) throws(CommandError) -> Reply {
-    let run = LuaRun(
+    let spare = context.scripts.spareRun
+    let run = spare.take(
       ScriptLibrary.shared(by: keyspace.rules), units: keyspace.meter.unitsLeft,
       seed: keyspace.revision ^ keyspace.time,
       host: self)
+    defer { spare.keep(run) }
     run.bytesLeft = keyspace.meter.memoryBytesLeft
     run.limitsLists = keyspace.rules.countsPassingMemory
     let reply: Reply
     do throws(LuaError) {
-      reply = try body(run) { version }
+      reply = try body(run)
     } catch {
       guard case .thrown(let value) = error else {
         if run.bytesLeft < 0 { try keyspace.meter.hold(.max) }
@@ -213,8 +237,10 @@ final class ScriptHost {
     guard let rights = context.rights else { return }
     // Older replicas check the right to the command itself if they don't know the subcommand.
     let isKnown = keyspace.rules.letsScriptsCall(commandOf: info.part(for: words).level)
-    let words = isKnown ? words : Words(words.prefix(1))
     do throws(Denial) {
+      guard isKnown else {
+        return try rights.check(Words(words.prefix(1)), info, in: namespace, &keyspace.meter)
+      }
       try rights.check(words, info, in: namespace, &keyspace.meter)
     } catch {
       throw CommandError(error.text)

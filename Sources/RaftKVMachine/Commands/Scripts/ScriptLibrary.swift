@@ -115,17 +115,21 @@ enum ScriptLibrary {
     // The words are freed after the call, so they only have to fit. A call can name one long string thousands of times.
     if knownBytes > run.bytesLeft { try run.allocate(knownBytes) }
     let bytes = Bytes(upTo: knownBytes + numberBytesMax * numberCount) { filler in
-      for argument in arguments {
-        let word =
-          if case .number(let number) = argument { LuaNumber.text(number, digits: 17) } else {
-            argument.bytes ?? []
-          }
-        filler.append(littleEndian: UInt32(word.count))
-        filler.append(word)
+      for place in arguments.indices {
+        switch arguments[place] {
+        case .string(let word): append(word, to: &filler)
+        case .number(let number): append(LuaNumber.text(number, digits: 17), to: &filler)
+        default: break
+        }
       }
     }
     try run.charge(bytes.count - knownBytes)
     return Words(bytes[...], count: arguments.count)
+  }
+
+  @inline(__always) private static func append(_ word: Bytes, to filler: inout ByteFiller) {
+    filler.append(littleEndian: UInt32(word.count))
+    filler.append(word)
   }
 
   private static func setVersion(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
@@ -142,9 +146,14 @@ enum ScriptLibrary {
 
   // MARK: - Functions
 
-  private static let functionFlags = [
-    "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys",
-  ]
+  private static let readOnlyFlag = Bytes("no-writes".utf8)
+  private static let exceedingFlag = Bytes("allow-oom".utf8)
+  private static let functionFlags: [Bytes] =
+    [readOnlyFlag, exceedingFlag]
+    + ["allow-stale", "no-cluster", "allow-cross-slot-keys"].map { (name: String) in Bytes(name.utf8) }
+  private static let fields = (
+    name: LuaValue.text("function_name"), body: LuaValue.text("callback"), flags: LuaValue.text("flags")
+  )
 
   /// Registers a function. The arguments are its name and the function itself, or a table with both and the
   /// flags.
@@ -153,8 +162,8 @@ enum ScriptLibrary {
     if arguments.count == 2 {
       (name, body) = (arguments[0], arguments[1])
     } else if arguments.count == 1, case .table(let table) = arguments[0] {
-      (name, body) = (table["function_name"], table["callback"])
-      if case .table(let list) = table["flags"] {
+      (name, body) = (table[fields.name], table[fields.body])
+      if case .table(let list) = table[fields.flags] {
         try run.charge(max(list.count - functionFlags.count, 0) * WorkMeter.visitUnits)
         for place in 0..<list.count { flags.append(list[.number(Double(place + 1))].bytes ?? []) }
       }
@@ -169,16 +178,14 @@ enum ScriptLibrary {
     guard case .function = body else {
       throw run.failure("callback argument given to redis.register_function must be a function")
     }
-    guard flags.allSatisfy({ flag in functionFlags.contains { Bytes($0.utf8) == flag } }) else {
+    guard flags.allSatisfy({ functionFlags.contains($0) }) else {
       throw run.failure("unknown flag given")
     }
     guard let host = run.host as? ScriptHost else { return [] }
-    guard host.registeredNames.insert(text).inserted else {
-      throw run.failure("Function already exists in the library")
-    }
-    host.registered.append(
-      ScriptFunction(
-        name: text, body: body, isReadOnly: flags.contains(Bytes("no-writes".utf8)), flags: flags))
+    let function = ScriptFunction(
+      name: text, body: body, isReadOnly: flags.contains(readOnlyFlag),
+      mayExceedLimit: flags.contains(exceedingFlag))
+    guard host.register(function) else { throw run.failure("Function already exists in the library") }
     return []
   }
 
@@ -302,8 +309,10 @@ extension LuaRun {
     case .table(let table):
       if let special = try special(table, version, depth) { return special }
       var replies: [Reply] = []
+      // The reply ends at the first nil, so it may be far shorter than the table.
+      if table.count > 1 { replies.reserveCapacity(min(table.count, 4)) }
       for place in 0..<table.count {
-        let item = table[.number(Double(place + 1))]
+        let item = table.item(at: Double(place + 1))
         if item.isNil { break }
         replies.append(try reply(item, version: version, depth: depth + 1))
       }

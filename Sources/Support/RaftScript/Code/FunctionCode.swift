@@ -67,7 +67,8 @@ final class FunctionCode {
 
 /// A compiled script. It never changes, so any number of runs can use it.
 package final class LuaScript: @unchecked Sendable {
-  let code: FunctionCode
+  /// The function that consists of the whole text.
+  let main: LuaClosure
 
   /// Returns the cost of compiling a text, whether or not it was compiled before.
   package static func units(of text: Bytes) -> Int { 4_096 + 400 * text.count }
@@ -78,6 +79,6 @@ package final class LuaScript: @unchecked Sendable {
   /// Compiles a text.
   package init(_ text: Bytes, _ edition: LuaLibrary.Edition = .second) throws(LuaSyntaxError) {
     var parser = try Parser(text, declaresArg: edition == .third)
-    code = try parser.parseChunk()
+    main = LuaClosure(try parser.parseChunk(), [], number: 0)
   }
 }

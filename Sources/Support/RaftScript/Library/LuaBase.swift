@@ -227,7 +227,7 @@ enum LuaBase {
     try run.charge(LuaScript.units(of: text))
     try run.allocate(LuaScript.bytes(of: text))
     do throws(LuaSyntaxError) {
-      return [.function(run.makeClosure(try LuaScript(text, run.library.edition).code, []))]
+      return [.function(run.makeClosure(try LuaScript(text, run.library.edition).main.code, []))]
     } catch {
       return [.nil, .text(error.text)]
     }

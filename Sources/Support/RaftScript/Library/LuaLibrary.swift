@@ -6,7 +6,7 @@ package final class LuaLibrary: @unchecked Sendable {
 
   /// The behavior of scripts. Logs hold scripts that ran in earlier editions, so their results and charges must never
   /// change.
-  package enum Edition: Sendable {
+  package enum Edition: Int, CaseIterable, Sendable {
     case first
     /// It is closer to Redis: it rounds correctly, recurses deeper, and has more names and formats. It also
     /// charges less for instructions, calls, shared variables and joining strings.

@@ -7,7 +7,7 @@ extension LuaRun {
 
   /// Runs a script, and returns the first of its results.
   package func execute(_ script: LuaScript) throws(LuaError) -> LuaValue {
-    let (place, closure) = (top, LuaClosure(script.code, [], number: 0))
+    let (place, closure) = (top, script.main)
     defer { top = place }
     stack.reserve(upTo: place + 1)
     stack.put(.function(closure), at: place)

@@ -63,7 +63,7 @@ extension LuaRun {
     // The deposit of ``TableExpression``.
     unitsLeft += (Work.item &>> costShift) * (step.right + step.detail)
     let (pairs, items) = (frame.base + step.left, frame.base + step.left + 2 * step.right)
-    let table = try makeTable(stack.take(items..<items + (step.flag ? open.count : step.detail)))
+    let table = try makeTable(count: step.flag ? open.count : step.detail) { stack.take(items + $0) }
     for pair in stride(from: pairs, to: items, by: 2) {
       let (key, value) = (stack.take(pair), stack.take(pair + 1))
       try set(table, key, value)

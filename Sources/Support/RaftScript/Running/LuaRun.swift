@@ -43,6 +43,8 @@ enum Work {
 /// uses up its budget, it therefore ends at the same point on all machines. It also ends soon. Its memory
 /// is counted in the same way.
 ///
+/// After ``clear()``, the object can ``restart(units:seed:host:)`` for another script, which reuses its memory.
+///
 /// No code of a script runs while a property of a run or a table changes, so accesses need no checks for overlap.
 package final class LuaRun {
   /// The remaining budget.
@@ -55,9 +57,10 @@ package final class LuaRun {
   /// The number of arguments that the running library functions hold.
   var heldArguments = 0
   /// The places of the stack whose memory is accounted for. The first ones are free.
-  var countedPlaces = 1_024
+  var countedPlaces = freePlaces
+  private static let freePlaces = 1_024
   /// The object that the host's own functions need.
-  package let host: AnyObject?
+  package private(set) var host: AnyObject?
   /// The current line, for messages.
   package var line = 1
   /// The library function that is running, for messages.
@@ -67,7 +70,7 @@ package final class LuaRun {
   /// The state of the random numbers in ``LuaMath``.
   var random: UInt64
 
-  let library: LuaLibrary
+  package let library: LuaLibrary
   /// Whether the run has the results and charges of ``LuaLibrary/Edition/first``.
   package let isFirstEdition: Bool
   /// The power of 2 by which the costs of instructions are divided.
@@ -94,6 +97,9 @@ package final class LuaRun {
   // relying on reference counting: a local function that calls itself is never freed.
   private var tables: [LuaTable] = []
   private var cells: [LuaCell] = []
+  /// Empty tables from earlier runs.
+  private var spareTables: [LuaTable] = []
+  private static let spareTablesMax = 32
 
   /// The total nesting depth of the running functions that the current stack has room for. A level takes up to
   /// 1.1 KiB in a debug build.
@@ -119,22 +125,48 @@ package final class LuaRun {
     unitsLeft = units
     random = seed
     self.host = host
-    tables.reserveCapacity(8)
   }
 
-  deinit {
+  deinit { takeObjectsApart() }
+
+  private func takeObjectsApart() {
     // All objects are still held here. Releasing one therefore never frees a long chain of others
     // recursively.
     for cell in cells { cell.value = .nil }
     for table in tables { table.removeAll() }
   }
 
-  /// Makes these values available to the script by name.
-  package func define(_ values: [(name: Bytes, value: LuaValue)]) { globals = values }
+  /// Ends the run, and releases its host and its values. Nobody may use its tables afterwards.
+  package func clear() {
+    assert(levels == 0 && heldArguments == 0 && top == 0 && callers.isEmpty, "no function is running")
+    takeObjectsApart()
+    while spareTables.count < Self.spareTablesMax, let table = tables.popLast() { spareTables.append(table) }
+    tables.recycle()
+    cells.recycle()
+    globals.recycle()
+    callers.recycle()
+    stack.clear()
+    host = nil
+  }
+
+  /// Begins another run after ``clear()``. It has the same results and charges as a new one.
+  ///
+  /// Every property that a script can change must be reset here. Counter-example: a script sets the precision of
+  /// `cjson`, and the next one stores other digits than on a replica that has just started.
+  package func restart(units: Int, seed: UInt64, host: AnyObject? = nil) {
+    (unitsLeft, random, self.host) = (units, seed, host)
+    (bytesLeft, limitsLists, countedPlaces) = (.max, false, Self.freePlaces)
+    (line, functionName, json) = (1, "?", JSONSettings())
+    (open, pairGuess, objectCount) = ((0, 0), 0, 0)
+  }
+
+  /// Makes a value available to the script by name.
+  package func define(_ name: Bytes, as value: consuming LuaValue) { globals.append((name, value)) }
 
   /// Returns one of the values that only this run can access, or nil if there is none of this name.
   @inline(__always) func global(_ name: LuaValue) -> LuaValue {
-    for place in globals.indices where name.isString(globals[place].name) { return globals[place].value }
+    guard case .string(let name) = name else { return .nil }
+    for place in globals.indices where globals[place].name == name { return globals[place].value }
     return .nil
   }
 
@@ -177,9 +209,26 @@ package final class LuaRun {
 
   /// Creates a table that holds values at 1, 2, 3 and so on.
   package func makeTable(_ values: [LuaValue] = []) throws(LuaError) -> LuaTable {
-    try charge(Work.object + Work.item * values.count)
-    try allocate(256 + 32 * values.count)
-    let table = LuaTable(values)
+    let table = try makeEmptyTable(chargingFor: values.count)
+    if !values.isEmpty { table.fill { $0 = values } }
+    return table
+  }
+
+  /// Creates such a table from `count` values, which `item` returns by their offsets.
+  @inline(__always)
+  package func makeTable(count: Int, _ item: (Int) -> LuaValue) throws(LuaError) -> LuaTable {
+    let table = try makeEmptyTable(chargingFor: count)
+    table.fill { array in
+      if count > array.capacity { array.reserveCapacity(count) }
+      for offset in 0..<count { array.append(item(offset)) }
+    }
+    return table
+  }
+
+  private func makeEmptyTable(chargingFor count: Int) throws(LuaError) -> LuaTable {
+    try charge(Work.object + Work.item * count)
+    try allocate(256 + 32 * count)
+    let table = spareTables.popLast() ?? LuaTable()
     objectCount += 1
     table.number = objectCount
     tables.append(table)

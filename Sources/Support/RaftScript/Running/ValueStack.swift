@@ -14,6 +14,12 @@ struct ValueStack: ~Copyable {
 
   deinit { values.deinitialize(count: capacity).deallocate() }
 
+  /// Releases all values, and the memory of a deep stack.
+  mutating func clear() {
+    if capacity > 128 { self = ValueStack() }
+    for place in 0..<capacity where !self[place].isNil { put(.nil, at: place) }
+  }
+
   /// Makes all places below `end` usable.
   @inline(__always) mutating func reserve(upTo end: Int) { if end > capacity { grow(to: end) } }
 

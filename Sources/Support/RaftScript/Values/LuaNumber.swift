@@ -68,6 +68,9 @@ package enum LuaNumber {
         guard let value = hexadecimal(digit) else { return nil }
         number = number * 16 + Double(value)
       }
+    } else if digits.count <= 15, digits.allSatisfy({ $0 &- 0x30 < 10 }) {
+      // Such an integer needs no rounding.
+      number = Double(digits.reduce(0) { (sum: Int, digit: UInt8) in 10 * sum + Int(digit - 0x30) })
     } else {
       // Decoding invalid UTF-8 is slow.
       guard digits.allSatisfy({ $0 < 0x80 }), let parsed = Double(String(decoding: digits, as: UTF8.self))

@@ -45,9 +45,9 @@ package final class LuaTable: @unchecked Sendable {
   /// Creates an empty table.
   package init() {}
 
-  /// Creates a table that holds values at 1, 2, 3 and so on.
-  package init(_ values: [LuaValue]) {
-    array = values
+  /// Sets the values of an empty table at 1, 2, 3 and so on.
+  @inline(__always) func fill(_ write: (inout [LuaValue]) -> Void) {
+    write(&array)
     dropTrailingNils()
   }
 
@@ -120,7 +120,9 @@ package final class LuaTable: @unchecked Sendable {
   /// Replaces the array with the same values in a different order.
   func replaceArray(_ values: [LuaValue]) { array = values }
 
-  private func dropTrailingNils() { while let last = array.last, last.isNil { array.removeLast() } }
+  private func dropTrailingNils() {
+    while !array.isEmpty, array[array.count - 1].isNil { array.removeLast() }
+  }
 
   // MARK: - Other pairs
 
@@ -175,7 +177,7 @@ package final class LuaTable: @unchecked Sendable {
   // MARK: - Shortcuts
 
   /// Returns the value at a key in the array, or nil for any other key.
-  @inline(__always) func item(at key: Double) -> LuaValue {
+  @inline(__always) package func item(at key: Double) -> LuaValue {
     guard let place = arrayPlace(key) else { return .nil }
     return array[place]
   }
@@ -261,9 +263,12 @@ package final class LuaTable: @unchecked Sendable {
   /// The maximum number of pairs.
   package var placeCount: Int { array.count + entries.count }
 
-  /// Releases everything in the table.
+  /// Releases everything in the table, which then behaves like a new one.
   func removeAll() {
-    (array, entries, places, removedCount, metatable) = ([], [], [:], 0, nil)
+    array.recycle()
+    entries.recycle()
+    if !places.isEmpty { places = [:] }
+    (removedCount, rehashedBytes, metatable) = (0, 0, nil)
   }
 
   /// Makes the table and all tables in it read-only for scripts.
