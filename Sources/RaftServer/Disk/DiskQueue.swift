@@ -16,8 +16,9 @@ final class DiskQueue: @unchecked Sendable {
   /// Whether the log is on the device as soon as the store reports it as written.
   let isLogSynced: Bool
   private let loop: EventLoop
-  /// The store; nil once it is closed.
-  private var store: Store?
+  /// The store, or an empty one once it is closed. An optional would have to be moved out and back for each task.
+  private var store: Store
+  private var isClosed = false
   private let queue: DispatchQueue
   /// The queue for long-running tasks.
   private let bulkQueue = DispatchQueue(label: "raftnode.bulk", qos: .utility)
@@ -96,13 +97,11 @@ final class DiskQueue: @unchecked Sendable {
   }
 
   private func carryOut(_ task: consuming DiskTask) throws(StoreError) -> DiskResult {
-    // Keep only one reference, so that changes don't copy the store.
-    guard var open = store.take() else {
+    guard !isClosed else {
       task.abandon()
       throw .failed("the store is closed")
     }
-    defer { store = open }
-    return try task.perform(on: &open)
+    return try task.perform(on: &store)
   }
 
   /// Performs a long-running task, concurrently with other tasks. Calls the handler on the loop.
@@ -213,10 +212,9 @@ final class DiskQueue: @unchecked Sendable {
 
   private func result<Value>(of body: (inout Store) throws(StoreError) -> Value) -> Result<Value, StoreError>
   {
-    guard var open = store.take() else { return .failure(.failed("the store is closed")) }
-    defer { store = open }
+    guard !isClosed else { return .failure(.failed("the store is closed")) }
     do throws(StoreError) {
-      return .success(try body(&open))
+      return .success(try body(&store))
     } catch {
       return .failure(error)
     }
@@ -252,17 +250,20 @@ final class DiskQueue: @unchecked Sendable {
     }
   }
 
+  private func releaseStore() { (store, isClosed) = (MemoryLogStore(), true) }
+
   private func closeStore(then handler: @escaping @Sendable () -> Void) {
     loop.offload(to: bulkQueue) { [self] in
       guard isDetached else {
         return loop.async { [self] in
-          store = nil
+          releaseStore()
           handler()
         }
       }
       loop.offload(to: queue) { [self] in
         // If this fails, the next start detects what is missing.
-        if var open = store.take() { try? open.finish() }
+        try? store.finish()
+        releaseStore()
         loop.async(handler)
       }
     }

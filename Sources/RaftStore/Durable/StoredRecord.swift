@@ -20,18 +20,18 @@ package enum StoredKey {
     case piece = 32
   }
 
-  static let state = key(.state, [])
-  static let base = key(.base, [])
-  static let identity = key(.identity, [])
+  static let state = key(.state)
+  static let base = key(.base)
+  static let identity = key(.identity)
 
-  static func entry(_ index: LogIndex) -> Bytes { key(.entry, [index.rawValue]) }
+  static func entry(_ index: LogIndex) -> Bytes { key(.entry, index.rawValue) }
 
   /// The first key after all entries.
-  static let entriesEnd: Bytes = end(of: key(.entry, []))
+  static let entriesEnd: Bytes = end(of: key(.entry))
 
-  static func piece(generation: UInt64, offset: UInt64) -> Bytes { key(.piece, [generation, offset]) }
+  static func piece(generation: UInt64, offset: UInt64) -> Bytes { key(.piece, generation, offset) }
 
-  static let piecesEnd: Bytes = end(of: key(.piece, []))
+  static let piecesEnd: Bytes = end(of: key(.piece))
 
   /// Returns the index in the key of an entry.
   static func index(of key: Bytes) -> LogIndex? {
@@ -49,19 +49,15 @@ package enum StoredKey {
     key.count == 13 && key[4] == Table.entry.rawValue && key[0] | key[1] | key[2] | key[3] == 0
   }
 
-  static func isPiece(_ key: Bytes) -> Bool { key.starts(with: self.key(.piece, [])) }
+  static func isPiece(_ key: Bytes) -> Bool { key.starts(with: self.key(.piece)) }
 
-  private static func key(_ table: Table, _ numbers: [UInt64]) -> Bytes {
-    var key: Bytes = []
-    key.reserveCapacity(5 + 8 * numbers.count)
-    for shift in [24, 16, 8, 0] as [UInt32] { key.append(UInt8(truncatingIfNeeded: group >> shift)) }
-    key.append(table.rawValue)
-    for number in numbers {
-      for shift in stride(from: 56 as UInt64, through: 0, by: -8) {
-        key.append(UInt8(truncatingIfNeeded: number >> shift))
-      }
+  private static func key(_ table: Table, _ first: UInt64? = nil, _ second: UInt64? = nil) -> Bytes {
+    Bytes(upTo: 21) {
+      $0.append(bigEndian: group)
+      $0.append(table.rawValue)
+      if let first { $0.append(bigEndian: first) }
+      if let second { $0.append(bigEndian: second) }
     }
-    return key
   }
 
   private static func end(of prefix: Bytes) -> Bytes {
@@ -71,7 +67,7 @@ package enum StoredKey {
   }
 
   private static func number(in key: Bytes, at offset: Int) -> UInt64 {
-    key[offset..<(offset + 8)].reduce(0) { $0 << 8 | UInt64($1) }
+    (offset..<(offset + 8)).reduce(0) { $0 << 8 | UInt64(key[$1]) }
   }
 }
 

@@ -68,7 +68,7 @@ public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
     hardState = write.hardState
     commitIndex = max(commitIndex, min(write.commitIndex, write.through))
     log.removeLast(write.after.distance(to: lastIndex))
-    log += entries
+    for entry in entries { log.append(entry) }
     return write.assumeDurable()
   }
 

@@ -83,7 +83,7 @@ package struct SystemFolder: SegmentFolder {
 private final class OpenSegment: SegmentFile, @unchecked Sendable {
   private let descriptor: Int32
   private let path: String
-  private var lastSync = ContinuousClock.now
+  private var lastSync = SystemClock.milliseconds
   private var unsyncedBytes = 0
   /// The number of short and rare syncs since the last long one.
   private var quietSyncs = 0
@@ -107,12 +107,14 @@ private final class OpenSegment: SegmentFile, @unchecked Sendable {
   /// Drops the large pages once the writes are short and rare. Counter-example to keeping them: the zeros are in pages of
   /// 64 KiB, so the system counts that much for each entry with the time, and an idle node writes 7.5 MiB in a minute.
   private func preferSmallPages() {
-    let (before, bytes) = (exchange(&lastSync, with: .now), exchange(&unsyncedBytes, with: 0))
+    let (before, bytes) = (
+      exchange(&lastSync, with: SystemClock.milliseconds), exchange(&unsyncedBytes, with: 0)
+    )
     guard bytes <= 4 << 10 else {
       quietSyncs = 0
       return
     }
-    guard lastSync - before > .milliseconds(100) else { return }
+    guard lastSync - before > 100 else { return }
     // A read for a peer can bring large pages back, so this is repeated.
     if quietSyncs % 64 == 0 { SystemDisk.dropCache(of: descriptor) }
     quietSyncs += 1

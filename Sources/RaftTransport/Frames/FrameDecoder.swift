@@ -95,6 +95,7 @@ public struct FrameDecoder: Sendable {
   /// - Throws: ``FrameError``. Every further call throws the same error.
   public mutating func next() throws(FrameError) -> Frame? {
     if let failure { throw failure }
+    guard bufferedBytes > 0 else { return nil }
     do {
       guard let frame = try decode() else { return nil }
       start = frame.bodyRange.upperBound
@@ -167,9 +168,11 @@ public struct FrameDecoder: Sendable {
     return header
   }
 
+  /// Returns a field of the header. Eight bytes from its offset on must have arrived.
+  @inline(__always)
   private func integer(at offset: Int, bytes: Int) -> UInt64 {
-    var value: UInt64 = 0
-    for byte in 0..<bytes { value |= UInt64(buffer[start + offset + byte]) << UInt64(8 * byte) }
-    return value
+    precondition(offset + 8 <= bufferedBytes, "the header is complete")
+    let word = buffer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: start + offset, as: UInt64.self) }
+    return UInt64(littleEndian: word) & (UInt64.max >> (64 - 8 * bytes))
   }
 }

@@ -103,18 +103,19 @@ extension ByteWriter {
   /// - Precondition: The body is smaller than 4 GiB.
   public mutating func writeFrame(_ header: FrameHeader, body: (inout ByteWriter) -> Void) {
     let start = count
-    writeRaw(FrameHeader.magic)
-    write(header.version)
-    write(header.kind.rawValue)
-    write(header.trafficClass.rawValue)
-    write(header.flags)
-    write(UInt32(0))
-    write(UInt32(0))
-    write(header.group)
-    write(UInt32(0))
-    write(header.target?.rawValue ?? 0)
-    write(header.sender.rawValue)
-    write(header.boot)
+    bytes.append(upTo: FrameHeader.byteCount) {
+      $0.append(FrameHeader.magic)
+      $0.append(header.version)
+      $0.append(header.kind.rawValue)
+      $0.append(header.trafficClass.rawValue)
+      $0.append(header.flags)
+      $0.append(littleEndian: UInt64(0))
+      $0.append(littleEndian: header.group)
+      $0.append(littleEndian: UInt32(0))
+      $0.append(littleEndian: header.target?.rawValue ?? 0)
+      $0.append(littleEndian: header.sender.rawValue)
+      $0.append(littleEndian: header.boot)
+    }
     let bodyStart = count
     body(&self)
     guard let bodyBytes = UInt32(exactly: count - bodyStart) else {

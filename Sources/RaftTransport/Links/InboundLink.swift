@@ -36,6 +36,8 @@ public struct InboundLink: Sendable {
   public private(set) var peer: RemotePeer?
   /// The traffic class of the link, once it is known.
   public private(set) var trafficClass: TrafficClass?
+  /// The part of ``peer`` that each frame must name.
+  private var sender: (node: NodeID, boot: UInt64)?
   private let identity: LocalIdentity
   private let isStopping: Bool
   private let proof: Proof
@@ -93,9 +95,15 @@ public struct InboundLink: Sendable {
     violated("no complete hello before the deadline", into: &effects)
   }
 
-  /// Processes bytes from the dialer.
-  package mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) {
+  /// Processes bytes from the dialer. Returns ``nextDeadline``.
+  @discardableResult
+  package mutating func received(_ bytes: Bytes, at now: UInt64, into effects: inout [Effect]) -> UInt64? {
     decoder.append(bytes)
+    takeFrames(at: now, into: &effects)
+    return nextDeadline
+  }
+
+  private mutating func takeFrames(at now: UInt64, into effects: inout [Effect]) {
     while true {
       do {
         guard let frame = try decoder.next() else { return limitFrame(at: now) }
@@ -163,7 +171,7 @@ public struct InboundLink: Sendable {
       let peer = RemotePeer(
         address: hello.identity.address, identity: hello.identity, version: welcome.chosenVersion,
         features: welcome.chosenFeatures)
-      self.peer = peer
+      (self.peer, sender) = (peer, (peer.node, peer.boot))
       trafficClass = hello.trafficClass
       decoder.frameBytesMax = frameBytesMax
       phase = .established(deadline: nil)
@@ -173,7 +181,7 @@ public struct InboundLink: Sendable {
 
   private mutating func deliver(_ frame: Frame, into effects: inout [Effect]) {
     let header = frame.header
-    guard let peer, header.sender == peer.node, header.boot == peer.boot else {
+    guard let sender, header.sender == sender.node, header.boot == sender.boot else {
       return violated("a frame names another sender than the handshake", into: &effects)
     }
     guard header.trafficClass == trafficClass else {

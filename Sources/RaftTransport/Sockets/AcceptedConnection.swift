@@ -19,6 +19,10 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   private weak var owner: DispatchTransport?
   private let loop: EventLoop
   private var link: InboundLink?
+  /// Whether there is a link. Comparing the link with nil would copy it.
+  private var isLinked = false
+  /// An empty list, kept for its memory.
+  private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
   private var isOver = false
   /// Whether a TLS handshake is in progress.
@@ -66,11 +70,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
 
   func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
-    if link != nil {
-      perform { [now = loop.milliseconds] in $0.received(bytes, at: now, into: &$1) }
-    } else {
-      classify(bytes)
-    }
+    guard isLinked else { return classify(bytes) }
+    perform { link?.received(bytes, at: loop.milliseconds, into: &$0) }
   }
 
   func inputEnded(on connection: StreamConnection) {
@@ -184,7 +185,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
       identity: identity, frameBytesMax: owner.options.frameBytesMax,
       deadline: loop.milliseconds + owner.options.handshakeMillisecondsMax,
       frameMillisecondsMax: owner.options.frameMillisecondsMax, proof: proof)
-    perform { [now = loop.milliseconds] in $0.received(bytes, at: now, into: &$1) }
+    isLinked = true
+    received(bytes, on: connection)
   }
 
   private var proof: InboundLink.Proof {
@@ -199,19 +201,22 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
 
   // MARK: - The link
 
-  private func perform(_ input: (inout InboundLink, inout [InboundLink.Effect]) -> Void) {
-    guard !isOver, var current = link else { return }
-    // The link is moved out while it works, so that its buffer is not copied.
-    link = nil
-    var effects: [InboundLink.Effect] = []
-    input(&current, &effects)
-    link = current
+  /// Performs the effects of an input, which returns the link's next deadline.
+  private func perform(_ input: (inout [InboundLink.Effect]) -> UInt64?) {
+    guard !isOver else { return }
+    var effects = exchange(&spareEffects, with: [])
+    let deadline = input(&effects)
     for effect in effects where !isOver { perform(effect) }
-    timer?.cancel()
-    guard !isOver, let deadline = link?.nextDeadline else { return }
+    effects.removeAll(keepingCapacity: effects.count <= 16)
+    spareEffects = effects
+    timer.take()?.cancel()
+    guard !isOver, let deadline else { return }
     timer = loop.schedule(at: deadline) { [weak self] in
       guard let self else { return }
-      perform { $0.advance(to: self.loop.milliseconds, into: &$1) }
+      perform {
+        self.link?.advance(to: self.loop.milliseconds, into: &$0)
+        return self.link?.nextDeadline
+      }
     }
   }
 

@@ -1,4 +1,5 @@
 import Dispatch
+import RaftCore
 import RaftSystem
 
 /// A task that one thread runs on another and waits for.
@@ -34,7 +35,7 @@ private final class Errand<Value, Failure: Error>: @unchecked Sendable {
 /// It waits in one system call for the next event, which is arriving data, a deadline or posted work (see
 /// `LoopThread`). Classes that own sockets are confined to one loop, and check this at their entry points.
 ///
-/// `@unchecked Sendable` because `thread`, `world` and `scratch` never change. Everything behind them, except the
+/// `@unchecked Sendable` because `thread`, `world` and `scratch` never change. Everything else, except the
 /// mailbox, is used only on the loop.
 public final class EventLoop: @unchecked Sendable {
   private let thread: LoopThread
@@ -43,6 +44,8 @@ public final class EventLoop: @unchecked Sendable {
   /// The buffer that sockets read into. All connections of the loop share it, so 10,000 idle clients cost
   /// nothing.
   let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: EventLoop.readBytesMax, alignment: 16)
+  /// The array that ``lend(_:to:)`` used last.
+  private var lent: Bytes = []
 
   /// The maximum number of bytes in one read from a socket.
   static let readBytesMax = 64 << 10
@@ -145,6 +148,20 @@ public final class EventLoop: @unchecked Sendable {
   public func schedule(after milliseconds: UInt64, _ action: @escaping () -> Void) -> LoopTimer {
     schedule(at: self.milliseconds &+ milliseconds, action)
   }
+
+  /// Passes bytes to `body` as an array. Unless `body` keeps the array, its memory serves the next call too.
+  @inline(__always)
+  func lend(_ bytes: UnsafeRawBufferPointer, to body: (Bytes) -> Void) {
+    var array = exchange(&lent, with: [])
+    // Counter-example to reusing any size: each of 10,000 clients keeps half a request, and with it 64 KiB.
+    array.removeAll(keepingCapacity: array.capacity <= 2 * bytes.count + 512)
+    array.append(contentsOf: bytes)
+    body(array)
+    lent = array
+  }
+
+  /// The number of waits so far. It serves as a free clock that shows which of two events was earlier.
+  var turns: UInt64 { thread.poller.turns }
 
   /// The object that watches the sockets of this loop.
   var poller: SocketPoller {

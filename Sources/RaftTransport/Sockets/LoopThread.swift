@@ -182,7 +182,6 @@ final class LoopThread: @unchecked Sendable {
   }
 
   private func runTimers() {
-    guard timers.earliestDeadline != nil else { return }
     let now = nanoseconds / 1_000_000
     while let action = timers.takeDue(at: now) { action() }
   }

@@ -3,6 +3,7 @@ public final class LoopTimer {
   fileprivate let deadline: UInt64
   fileprivate let sequence: UInt64
   fileprivate var action: (() -> Void)?
+  fileprivate var isCancelled = false
 
   fileprivate init(deadline: UInt64, sequence: UInt64, action: @escaping () -> Void) {
     self.deadline = deadline
@@ -12,9 +13,7 @@ public final class LoopTimer {
 
   /// Prevents the action from running, if it has not run yet. Releases everything that the action holds at
   /// once.
-  public func cancel() { action = nil }
-
-  fileprivate var isCancelled: Bool { action == nil }
+  public func cancel() { (isCancelled, action) = (true, nil) }
 
   fileprivate static func < (left: LoopTimer, right: LoopTimer) -> Bool {
     (left.deadline, left.sequence) < (right.deadline, right.sequence)
@@ -31,8 +30,8 @@ struct TimerHeap {
   /// The deadline of the earliest timer that is not cancelled.
   var earliestDeadline: UInt64? {
     mutating get {
-      while let first = heap.first, first.isCancelled { removeFirst() }
-      return heap.first?.deadline
+      while !heap.isEmpty, heap[0].isCancelled { removeFirst() }
+      return heap.isEmpty ? nil : heap[0].deadline
     }
   }
 
@@ -81,7 +80,8 @@ struct TimerHeap {
     var parent = 0
     while true {
       var smallest = parent
-      for child in [2 * parent + 1, 2 * parent + 2] where child < heap.count && heap[child] < heap[smallest] {
+      for child in (2 * parent + 1)...(2 * parent + 2)
+      where child < heap.count && heap[child] < heap[smallest] {
         smallest = child
       }
       guard smallest != parent else { return }

@@ -41,7 +41,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
   }
 
   /// The node at the other end, while the link is established.
-  var node: NodeID? { link.welcome?.identity.node }
+  private(set) var node: NodeID?
 
   var pendingBytes: Int { connection?.pendingBytes ?? 0 }
 
@@ -51,7 +51,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
   func heardFrom() { perform { link, now, _ in link.heardFrom(at: now) } }
 
   func send(_ frames: Bytes) -> Bool {
-    guard link.isEstablished, let connection, connection.isOpen else { return false }
+    guard node != nil, let connection, connection.isOpen else { return false }
     guard connection.pendingBytes + frames.count <= queueBytesMax else { return false }
     connection.write(frames)
     sentBytes &+= UInt64(frames.count)
@@ -78,6 +78,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
     let previous = node
     var effects: [OutboundLink.Effect] = []
     input(&link, loop.milliseconds, &effects)
+    node = link.welcome?.identity.node
     for effect in effects where !isStopped { perform(effect, previous: previous) }
     timer?.cancel()
     guard !isStopped, let deadline = link.nextDeadline else { return }

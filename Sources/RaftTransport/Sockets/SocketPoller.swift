@@ -26,7 +26,7 @@ final class SocketPoller {
   }
 
   private let queue: any ReadinessQueue
-  /// The number of waits so far. It serves as a free clock that shows which of two events was earlier.
+  /// The number of waits so far.
   private(set) var turns: UInt64 = 0
   private var slots: [Slot] = []
   private var free: [UInt32] = []

@@ -12,7 +12,7 @@ import Synchronization
 final class StandIn: @unchecked Sendable {
   private static let lookMilliseconds = 5
   /// The number of looks without any work after which the stand-in sleeps until there is some.
-  private static let idleLooksMax = 10
+  private static let idleLooksMax = 1
   private static let taken = UInt64.max - 1
 
   /// An odd number during work and an even one otherwise, or `taken` while the stand-in runs the loop.

@@ -75,7 +75,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   ) {
     loop.preconditionOnLoop()
     self.origin = origin
-    lastInput = loop.poller.turns
+    lastInput = loop.turns
     self.descriptor = descriptor
     self.remoteAddress = remoteAddress
     self.loop = loop
@@ -109,6 +109,17 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     }
     send(session.write(bytes))
     if let failure = session.failure { end(failure) }
+  }
+
+  /// Writes the bytes of a buffer that the caller reuses. Only those that have to wait or be encrypted are copied.
+  package func write(_ buffer: borrowing ByteBuffer) {
+    loop.preconditionOnLoop()
+    buffer.withMemory { bytes in
+      guard phase == .open, session == nil, output.isEmpty else { return write(Bytes(bytes)) }
+      guard !bytes.isEmpty, let sent = offer(bytes) else { return }
+      output.append(Bytes(UnsafeRawBufferPointer(rebasing: bytes[sent...])))
+      awaitWritability()
+    }
   }
 
   private func send(_ bytes: Bytes) {
@@ -209,7 +220,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
       guard isReading else { return }
       switch Socket.receive(into: loop.scratch, on: descriptor, of: loop) {
       case .moved(let count):
-        lastInput = loop.poller.turns
+        lastInput = loop.turns
         if phase == .open {
           take(UnsafeRawBufferPointer(rebasing: loop.scratch[..<count]))
         } else {
@@ -364,7 +375,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
 
   /// Processes data that has arrived.
   private func take(_ bytes: UnsafeRawBufferPointer) {
-    guard let session else { return received(Bytes(bytes)) }
+    guard let session else { return loop.lend(bytes) { received($0) } }
     guard isEncrypted else { return shakeHands(with: Bytes(bytes), handshakeUrgency) }
     let plain = session.read(bytes)
     send(session.takeOutput())

@@ -14,7 +14,7 @@ import RaftCore
   @inlinable package var count: Int { filled }
   @inlinable package var isEmpty: Bool { filled == 0 }
   /// The size of its memory in bytes.
-  package var capacity: Int { storage.capacity }
+  @inlinable package var capacity: Int { storage.capacity }
 
   /// Adds the bytes that `fill` writes, which are at most `size`.
   @inlinable @inline(__always)
@@ -23,7 +23,9 @@ import RaftCore
     filled = storage.overwrite(from: filled, fill)
   }
 
-  package mutating func append(_ bytes: ArraySlice<UInt8>) { append(upTo: bytes.count) { $0.append(bytes) } }
+  @inlinable package mutating func append(_ bytes: ArraySlice<UInt8>) {
+    append(upTo: bytes.count) { $0.append(bytes) }
+  }
 
   /// Lends the bytes to `body`, which must not keep them.
   @inlinable @inline(__always)

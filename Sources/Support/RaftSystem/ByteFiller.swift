@@ -35,7 +35,7 @@ import RaftCore
     bytes.withUnsafeBytes { append(raw: $0) }
   }
 
-  @inlinable package mutating func append(text: StaticString) {
+  @inlinable @inline(__always) package mutating func append(text: StaticString) {
     append(raw: UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
   }
 

@@ -11,7 +11,10 @@ package enum FastChecksum {
   /// Returns the CRC-32C of `bytes[range]`, continuing from `seed` (the checksum of everything before it).
   package static func crc32c(_ bytes: Bytes, in range: Range<Int>, seed: UInt32 = 0) -> UInt32 {
     guard isSupported else { return Checksum.crc32c(bytes, in: range, seed: seed) }
-    return bytes[range].withUnsafeBytes { ~csystem_crc32c(~seed, $0.baseAddress, $0.count) }
+    precondition(range.lowerBound >= 0 && range.upperBound <= bytes.count, "the range is within the bytes")
+    return bytes.withUnsafeBytes {
+      ~csystem_crc32c(~seed, $0.baseAddress?.advanced(by: range.lowerBound), range.count)
+    }
   }
 
   /// Returns the CRC-32C of all of `bytes`.

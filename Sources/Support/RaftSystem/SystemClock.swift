@@ -2,10 +2,10 @@
 package enum SystemClock {
   #if canImport(Darwin)
   /// A clock that never goes backward, and includes time asleep.
-  package static let continuous = CLOCK_MONOTONIC
+  package static var continuous: clockid_t { CLOCK_MONOTONIC }
   #else
   /// A clock that never goes backward, and includes time asleep.
-  package static let continuous = CLOCK_BOOTTIME
+  package static var continuous: clockid_t { CLOCK_BOOTTIME }
   #endif
 
   /// Returns the time of a clock in nanoseconds.

@@ -65,6 +65,14 @@ package enum SystemThread {
     #endif
   }
 
+  /// Makes a write of the calling thread fail if it exceeds `ulimit -f`. By default, a signal would end the process.
+  package static func surviveFileSizeLimit() {
+    var signals = sigset_t()
+    sigemptyset(&signals)
+    sigaddset(&signals, SIGXFSZ)
+    pthread_sigmask(SIG_BLOCK, &signals, nil)
+  }
+
   /// Lowers the priority of the calling thread, so that the others run first when processors are scarce.
   ///
   /// - Parameter isAwaited: Whether a client waits for the result. Such a thread gives way only a little:

@@ -21,7 +21,8 @@ final class EpollQueue: ReadinessQueue {
 
   init() {
     var event = Self.event([], mark: Self.waking)
-    event.events = EPOLLIN.rawValue
+    // Each write is reported once, so the counter, which has 64 bits, is never read.
+    event.events = EPOLLIN.rawValue | EPOLLET.rawValue
     canWait = waker >= 0 && epoll_ctl(descriptor, EPOLL_CTL_ADD, waker, &event) == 0
   }
 
@@ -65,11 +66,7 @@ final class EpollQueue: ReadinessQueue {
     let count = epoll_wait(descriptor, events, Int32(Self.eventsMax), milliseconds)
     for position in 0..<max(0, Int(count)) {
       let event = events[position]
-      guard event.data.u64 != Self.waking else {
-        var number: UInt64 = 0
-        _ = read(waker, &number, MemoryLayout<UInt64>.size)
-        continue
-      }
+      guard event.data.u64 != Self.waking else { continue }
       let isGone = event.events & (EPOLLHUP.rawValue | EPOLLERR.rawValue) != 0
       tell(
         Readiness(
