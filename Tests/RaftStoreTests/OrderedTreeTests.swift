@@ -146,24 +146,30 @@ struct MemoryBackendTests {
     #expect(backend.count == 8)
   }
 
-  @Test("a value is lent whole, and replaced only if the caller accepts the former one")
-  func lending() {
-    var (source, backend, model) = (PairSource(seed: 15), MemoryBackend(), SortedPairs())
-    for _ in 0..<1_000 {
-      let (key, value, isAccepted) = (Bytes(source.key().prefix(3)), source.value(), source.draw(3) > 0)
-      var seen: [Bytes?] = []
+  @Test(
+    "whatever path is tried, a value is lent whole, and changed only if the caller accepts the former one",
+    arguments: 12...15)
+  func lending(seed: UInt64) {
+    var (source, backend, model) = (PairSource(seed: seed), MemoryBackend(), SortedPairs())
+    var paths = [TreePath](repeating: TreePath(), count: 3)
+    for _ in 0..<1_500 {
+      let isKnown = !model.keys.isEmpty && source.draw(2) == 0
+      let key = isKnown ? model.keys[source.draw(model.keys.count)] : source.key()
+      let (value, isAccepted, isRemoval) = (source.value(), source.draw(3) > 0, source.draw(4) == 0)
+      let (read, tried) = (source.draw(3), source.draw(3))
+      var seen: [Bytes?] = [nil, nil]
       key.withUnsafeBytes { key in
-        if !backend.withValue(of: key, { seen.append(Bytes($0)) }) { seen.append(nil) }
+        for round in 0..<2 { backend.withValue(of: key, along: &paths[read]) { seen[round] = Bytes($0) } }
         let isSet = value.withUnsafeBytes {
-          backend.put($0, for: key) { former in
+          backend.put(isRemoval ? nil : $0, for: key, along: paths[tried]) { former in
             seen.append(former.map { Bytes($0) })
             return isAccepted
           }
         }
         #expect(isSet == isAccepted)
       }
-      #expect(seen.count == 2 && seen.allSatisfy { areSame($0, model[key]) })
-      if isAccepted { model[key] = value }
+      #expect(seen.count == 3 && seen.allSatisfy { areSame($0, model[key]) })
+      if isAccepted { model[key] = isRemoval ? nil : value }
     }
     #expect(SortedPairs { backend.scan(from: [], to: nil, $0) } == model)
   }

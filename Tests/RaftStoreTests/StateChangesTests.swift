@@ -30,13 +30,13 @@ final class StateChangesTests {
       .map { "\(folder)/\($0)" }
   }
 
-  /// Sets a value if `isAccepted`. Returns each former value that the state has shown.
-  private func offer(_ value: Bytes, for key: Bytes, isAccepted: Bool) -> [Bytes?] {
+  /// Sets or removes a value if `isAccepted`. Returns each former value that the state has shown.
+  private func offer(_ value: Bytes?, for key: Bytes, isAccepted: Bool) -> [Bytes?] {
     var seen: [Bytes?] = []
     key.withUnsafeBytes { key in
       if !state.withValue(of: key, { seen.append(Bytes($0)) }) { seen.append(nil) }
-      let isSet = value.withUnsafeBytes {
-        state.put($0, for: key) { former in
+      let isSet = (value ?? []).withUnsafeBytes {
+        state.put(value == nil ? nil : $0, for: key) { former in
           seen.append(former.map { Bytes($0) })
           return isAccepted
         }
@@ -56,6 +56,7 @@ final class StateChangesTests {
       switch source.draw(1_000) {
       case 0..<450:
         let isAccepted = source.draw(5) > 0
+        let value = source.draw(8) > 0 ? value : nil
         let seen = offer(value, for: key, isAccepted: isAccepted)
         try #require(seen.count == 2 && seen.allSatisfy { areSame($0, model[key]) })
         if isAccepted { model[key] = value }

@@ -1,4 +1,3 @@
-import DequeModule
 import RaftCore
 
 /// A change to user data.
@@ -109,28 +108,7 @@ public struct ChangeHistory: Sendable {
     var isNew = false
   }
 
-  /// A change, and the place of its stored key and its content.
-  private struct Mark {
-    let change: Change
-    let keyBytes: Int
-    let contentBytes: Int
-    /// The positions in ``packed`` and in ``shared`` since the start of the history, including what is forgotten.
-    let packedPlace: Int
-    let sharedPlace: Int
-
-    var index: UInt64 { change.index }
-    /// The size that counts towards the limit, in bytes.
-    var bytes: Int { change.nameBytes + contentBytes + KeyEvent.overheadBytes }
-  }
-
-  /// All changes, in order.
-  private var marks: Deque<Mark> = []
-  /// The short keys and contents, one after the other.
-  private var packed: Deque<UInt8> = []
-  /// The long keys and contents, which share their memory with the backend.
-  private var shared: Deque<Bytes> = []
-  /// The numbers of packed bytes and of shared arrays that are forgotten.
-  private var (forgottenPacked, forgottenShared) = (0, 0)
+  private var queue = ChangeQueue()
   /// The number of changes above which even those of the latest command are forgotten. Counter-example to keeping any
   /// number: a transaction sets a million keys, and telling one waiting client holds up the loop until an election.
   var commandEventsMax = 1 << 17
@@ -138,7 +116,6 @@ public struct ChangeHistory: Sendable {
   private var heldFrom: Int?
   /// The revision of held changes that were dropped, because their command has too many; nil if there are none.
   private var droppedIndex: UInt64?
-  private(set) var bytes = 0
   /// The index of the state that the history started from.
   private var resumedAfter: UInt64 = 0
   /// The revision of the first command since then; the highest number if there was none.
@@ -162,9 +139,11 @@ public struct ChangeHistory: Sendable {
   }
 
   /// The number of changes in the history.
-  public var count: Int { marks.count }
+  public var count: Int { queue.count }
+  /// The size that counts towards the limit.
+  var bytes: Int { queue.bytes }
   /// The position after the latest held change.
-  var end: Int { marks.count + (droppedIndex == nil ? 0 : 1) }
+  var end: Int { queue.count + (droppedIndex == nil ? 0 : 1) }
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {
@@ -192,12 +171,9 @@ public struct ChangeHistory: Sendable {
   /// Adds a change. Its index must not be less than the previous one.
   mutating func record(_ change: Change, key: BorrowedBytes, content: some ByteString) {
     guard admits(at: change.index) else { return }
-    let mark = Mark(
-      change: change, keyBytes: key.count, contentBytes: content.count,
-      packedPlace: forgottenPacked + packed.count, sharedPlace: forgottenShared + shared.count)
-    keep(key)
-    keep(content)
-    add(mark)
+    begin(change.index)
+    queue.append(change, key: key, content: content)
+    if heldFrom == nil { trim() }
   }
 
   /// Adds the change that an event describes.
@@ -215,15 +191,7 @@ public struct ChangeHistory: Sendable {
     let change = Change(
       kind: kind, index: event.index, command: event.command, nameBytes: namespace.count + event.key.count,
       hasNamespace: event.namespace != nil, isNew: event.isNew)
-    KeyLayout.stored(event.key, in: namespace).lend { record(change, key: $0, content: content) }
-  }
-
-  private static func isPacked(_ count: Int) -> Bool { count <= NodeBackend.copiedBytesMax }
-
-  @inline(__always)
-  private mutating func keep(_ bytes: some ByteString) {
-    guard Self.isPacked(bytes.count) else { return shared.append(bytes.array) }
-    bytes.lend { packed.append(contentsOf: $0.elements) }
+    KeyLayout.lend(event.key, in: namespace) { record(change, key: $0, content: content) }
   }
 
   /// Returns false if the change's command alone has made more changes than the history can hold.
@@ -241,20 +209,13 @@ public struct ChangeHistory: Sendable {
   }
 
   @inline(__always)
-  private mutating func add(_ mark: consuming Mark) {
-    begin(mark.index)
-    bytes += mark.bytes
-    marks.append(mark)
-    if heldFrom == nil { trim() }
-  }
-
-  @inline(__always)
   private mutating func trim() { if bytes > bytesMax || count > eventsMax { forgetOldest() } }
 
+  @inline(never)
   private mutating func forgetOldest() {
     // The latest change stays, however large it is. Otherwise, followers would lose their position at every
     // large value.
-    while bytes > bytesMax || count > eventsMax, count > 0, marks[0].index < marks[count - 1].index {
+    while bytes > bytesMax || count > eventsMax, count > 0, queue[0].index < queue[count - 1].index {
       forgetFirst()
     }
     if count > max(eventsMax, commandEventsMax) { forgetFirst() }
@@ -273,13 +234,10 @@ public struct ChangeHistory: Sendable {
   /// Removes the held changes after a former ``end``, because they were undone.
   mutating func takeBack(to former: Int) {
     if former == heldFrom { droppedIndex = nil }
-    while count > former, let mark = marks.popLast() {
-      bytes -= mark.bytes
-      packed.removeLast(forgottenPacked + packed.count - mark.packedPlace)
-      shared.removeLast(forgottenShared + shared.count - mark.sharedPlace)
-    }
+    while count > former { queue.removeLast() }
   }
 
+  @inline(never)
   private mutating func forgetAll(through index: UInt64) {
     while count > 0 { forgetFirst() }
     forgottenThrough = index
@@ -287,65 +245,42 @@ public struct ChangeHistory: Sendable {
 
   /// Forgets all changes at the first index, because an incomplete set of them is useless.
   private mutating func forgetFirst() {
-    guard let index = marks.first?.index else { return }
-    var count = 0
-    while count < marks.count, marks[count].index == index {
-      bytes -= marks[count].bytes
-      count += 1
-    }
-    marks.removeFirst(count)
-    let packedBytes = marks.first.map { $0.packedPlace - forgottenPacked } ?? packed.count
-    let sharedCount = marks.first.map { $0.sharedPlace - forgottenShared } ?? shared.count
-    packed.removeFirst(packedBytes)
-    if sharedCount > 0 { shared.removeFirst(sharedCount) }
-    (forgottenPacked, forgottenShared) = (forgottenPacked + packedBytes, forgottenShared + sharedCount)
+    guard count > 0 else { return }
+    let index = queue[0].index
+    repeat { queue.removeFirst() } while count > 0 && queue[0].index == index
     forgottenThrough = index
   }
 
   /// Returns whether a filter, whose key has this stored form, matches the change at a position.
   private func matches(at position: Int, _ filter: KeyFilter, stored: Bytes) -> Bool {
-    let mark = marks[position]
-    if mark.change.kind == .published || mark.change.kind == .groupChanged { return false }
-    guard mark.change.hasNamespace, mark.change.kind != .cleared else {
+    let item = queue[position]
+    if item.change.kind == .published || item.change.kind == .groupChanged { return false }
+    guard item.change.hasNamespace, item.change.kind != .cleared else {
       return filter.matches(event(at: position))
     }
-    guard filter.isPrefix ? mark.keyBytes >= stored.count : mark.keyBytes == stored.count else {
+    guard filter.isPrefix ? item.keyBytes >= stored.count : item.keyBytes == stored.count else {
       return false
     }
-    guard Self.isPacked(mark.keyBytes) else {
-      return shared[mark.sharedPlace - forgottenShared].starts(with: stored)
-    }
-    let start = mark.packedPlace - forgottenPacked
-    // Keys differ mostly at their ends.
-    return stored.indices.reversed().allSatisfy { packed[start + $0] == stored[$0] }
+    return queue.key(at: position).lend { key in stored.lend { key.part(upTo: $0.count).equals($0) } }
   }
 
   /// Returns the change at a position among those that are remembered.
   private func event(at position: Int) -> KeyEvent {
-    let mark = marks[position]
-    var (start, place) = (mark.packedPlace - forgottenPacked, mark.sharedPlace - forgottenShared)
-    func take(_ count: Int) -> Bytes {
-      guard Self.isPacked(count) else {
-        place += 1
-        return shared[place - 1]
-      }
-      start += count
-      return Bytes(packed[start - count..<start])
-    }
-    let name = KeyLayout.split(take(mark.keyBytes))
+    let item = queue[position]
+    let name = KeyLayout.split(queue.key(at: position).array)
     let content: KeyEvent.Content =
-      switch mark.change.kind {
-      case .put: .put(record: take(mark.contentBytes))
+      switch item.change.kind {
+      case .put: .put(record: queue.content(at: position))
       case .deleted: .deleted
       case .expired: .expired
       case .cleared: .cleared
-      case .published: .published(take(mark.contentBytes))
+      case .published: .published(queue.content(at: position))
       case .groupChanged: .groupChanged
       }
     var event = KeyEvent(
-      index: mark.index, namespace: mark.change.hasNamespace ? name?.namespace : nil, key: name?.key ?? [],
+      index: item.index, namespace: item.change.hasNamespace ? name?.namespace : nil, key: name?.key ?? [],
       content: content)
-    (event.command, event.isNew) = (mark.change.command, mark.change.isNew)
+    (event.command, event.isNew) = (item.change.command, item.change.isNew)
     return event
   }
 
@@ -354,7 +289,7 @@ public struct ChangeHistory: Sendable {
     var (low, high) = (0, count)
     while low < high {
       let middle = (low + high) / 2
-      if marks[middle].index < index { low = middle + 1 } else { high = middle }
+      if queue[middle].index < index { low = middle + 1 } else { high = middle }
     }
     return low
   }
@@ -418,7 +353,7 @@ extension ChangeHistory {
     let stored = KeyLayout.storedKey(namespace: query.filter.namespace, key: query.filter.key)
     var bytes = 0
     for place in start..<count {
-      let (index, isMatch) = (marks[place].index, matches(at: place, query.filter, stored: stored))
+      let (index, isMatch) = (queue[place].index, matches(at: place, query.filter, stored: stored))
       if isMatch, page.items.last?.event.index == index {
         page.items[page.items.count - 1].hasMore = true
       }
@@ -428,7 +363,7 @@ extension ChangeHistory {
       page.next = HistoryPosition(index: index, seen: page.next.index == index ? page.next.seen + 1 : 1)
       guard isMatch else { continue }
       page.items.append(.init(event: event(at: place)))
-      bytes += marks[place].bytes
+      bytes += queue[place].bytes
       if bytes >= query.bytesMax { page.isAll = false }
     }
     if page.isAll {

@@ -16,12 +16,20 @@ struct ExpiryIndex: Sendable {
   static func time(of record: Bytes) -> UInt64? { record.lend { RecordSummary($0).due } }
 
   /// Returns the key in the index for the stored key of a value.
-  static func key(at expiry: UInt64, of stored: Bytes) -> Bytes { entry(at: expiry, of: stored).array }
+  static func key(at expiry: UInt64, of stored: Bytes) -> Bytes {
+    var key: Bytes = []
+    lendKey(at: expiry, of: stored) { key = $0.array }
+    return key
+  }
 
-  private static func entry(at expiry: UInt64, of stored: some ByteString) -> InlineBytes {
-    StoredTable.expiries.key(upTo: 8 + stored.count - StoredTable.prefixBytes) { key in
+  @inline(__always)
+  private static func lendKey(at expiry: UInt64, of stored: some ByteString, to body: (BorrowedBytes) -> Void)
+  {
+    StoredTable.expiries.lendKey(upTo: 8 + stored.count - StoredTable.prefixBytes) { key in
       key.append(bigEndian: expiry)
       stored.lend { key.append(string: $0.part(from: StoredTable.prefixBytes)) }
+    } to: {
+      body($0)
     }
   }
 
@@ -35,12 +43,12 @@ struct ExpiryIndex: Sendable {
   }
 
   mutating func add(_ stored: some ByteString, at expiry: UInt64, in backend: inout NodeBackend) {
-    backend.put(BorrowedBytes.empty, for: Self.entry(at: expiry, of: stored), isAbsent: false)
+    Self.lendKey(at: expiry, of: stored) { backend.put(BorrowedBytes.empty, for: $0, isAbsent: false) }
     nothingExpiresBefore = min(nothingExpiresBefore, expiry)
   }
 
   static func remove(_ stored: some ByteString, at expiry: UInt64, in backend: inout NodeBackend) {
-    backend.delete(entry(at: expiry, of: stored).array)
+    lendKey(at: expiry, of: stored) { backend.delete(borrowed: $0) }
   }
 
   /// Returns the earliest expiry, even if it has already passed.

@@ -16,13 +16,14 @@ public enum KeyLayout {
 
   /// Returns the stored key of `key` in `namespace`.
   public static func storedKey(namespace: Bytes, key: Bytes) -> Bytes {
-    stored(key, in: namespace).array
+    Bytes(upTo: startBytes(in: namespace) + key.count) { write(key, in: namespace, to: &$0) }
   }
 
-  /// Returns the same key without allocating memory, unless it's long.
+  /// Lends the same key to `body`.
   @inline(__always)
-  static func stored(_ key: some ByteString, in namespace: Bytes) -> InlineBytes {
-    InlineBytes(upTo: startBytesMax(in: namespace) + key.count) { write(key, in: namespace, to: &$0) }
+  static func lend(_ key: some ByteString, in namespace: Bytes, to body: (BorrowedBytes) -> Void) {
+    BorrowedBytes.lend(
+      upTo: startBytesMax(in: namespace) + key.count, { write(key, in: namespace, to: &$0) }, to: body)
   }
 
   /// Writes the same key.
@@ -76,17 +77,34 @@ public enum KeyLayout {
   }
 
   /// Writes the start of a stored key in a table with one range per namespace.
+  @inline(__always)
   static func writeStart(in table: StoredTable, _ namespace: Bytes, to key: inout ByteFiller) {
     table.writePrefix(to: &key)
-    for byte in namespace {
-      key.append(byte)
-      if byte == 0 { key.append(0xFF) }
+    if needsEscapes(namespace) {
+      key.append(string: escaped(namespace))
+    } else {
+      key.append(string: namespace)
     }
     key.append(bigEndian: 1 as UInt16)
   }
 
+  @inline(__always)
+  private static func needsEscapes(_ namespace: Bytes) -> Bool { namespace.lend { $0.elements.contains(0) } }
+
+  @inline(never)
+  private static func escaped(_ namespace: Bytes) -> Bytes {
+    Bytes(upTo: 2 * namespace.count) {
+      for byte in namespace {
+        $0.append(byte)
+        if byte == 0 { $0.append(0xFF) }
+      }
+    }
+  }
+
   /// Returns the length of such a start in bytes.
-  static func startBytes(in namespace: Bytes) -> Int { 7 + namespace.count + namespace.count { $0 == 0 } }
+  static func startBytes(in namespace: Bytes) -> Int {
+    7 + (needsEscapes(namespace) ? escaped(namespace).count : namespace.count)
+  }
 
   /// Returns a bound for that length, without reading the namespace.
   static func startBytesMax(in namespace: Bytes) -> Int { 7 + 2 * namespace.count }

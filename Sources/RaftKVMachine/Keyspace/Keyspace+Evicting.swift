@@ -34,11 +34,13 @@ extension Keyspace {
   /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its
   /// eviction is on its way, and the new value goes.
   private mutating func remove(_ victim: WatchedKey) -> Int {
-    let stored = KeyLayout.stored(victim.key, in: victim.namespace)
+    let stored = KeyLayout.storedKey(namespace: victim.namespace, key: victim.key)
     guard let (found, total) = backend.summary(of: stored), let header = found.header else { return 0 }
     guard header.version == victim.version else { return 0 }
     if !header.isExpired(at: time) { counts.evicted &+= 1 }
-    erase((found, total), at: stored, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
+    stored.lend {
+      erase((found, total), at: $0, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
+    }
     return stored.count + total + Eviction.overheadBytes
   }
 }

@@ -11,15 +11,14 @@ extension Keyspace {
   mutating func collection(
     _ kind: StoredValue.Kind, _ key: some ByteString, in namespace: Bytes
   ) throws(CommandError) -> StoredCollection? {
-    var collection: StoredCollection?
+    var (collection, isRead) = (StoredCollection(kind, id: 0, namespace: namespace, key: key), false)
     let bytesMax =
       rules.packsCollections && kind != .stream ? PackedMembers.bytesMax : StoredCollection.payloadBytes
     let found = try find(namespace, key, upTo: bytesMax) { header, payload in
-      guard header.kind == kind else { return }
-      collection = StoredCollection(kind, payload, expiry: header.expiry, namespace: namespace, key: key)
+      if header.kind == kind { isRead = collection.read(payload, expiry: header.expiry) }
     }
     guard let found else { return nil }
-    guard found.count <= bytesMax, let collection = collection.take() else { throw .wrongType }
+    guard found.count <= bytesMax, isRead else { throw .wrongType }
     return collection
   }
 
@@ -125,7 +124,7 @@ extension Keyspace {
   mutating func removeMember(_ stored: some ByteString) throws(CommandError) -> Bytes? {
     try meter.charge(WorkMeter.memberUnits + stored.count)
     beginUndo()
-    guard let former = backend.replace(nil, for: stored.array) else { return nil }
+    guard let former = stored.lend({ backend.take($0) }) else { return nil }
     counts.change(bytes: -stored.count - former.count)
     try meter.charge(former.count)
     try noteChange(of: stored, holding: former.count)

@@ -1,6 +1,8 @@
 import RaftCore
 import RaftStore
 
+import struct RaftSystem.ByteBuffer
+
 /// The user data as a command sees it at one point in the log. Each key in a namespace has a value of some
 /// kind, and may have an expiry.
 ///
@@ -50,8 +52,9 @@ package struct Keyspace: Sendable {
   var touched = TouchedKeys()
   /// The revision after which no key was given an expiry. It only avoids searches for keys to evict.
   var latestVolatileRevision: UInt64 = 0
-  /// The position before the running command of a transaction; nil outside of one.
-  private var transaction: UndoLog.Mark?
+  private var isInTransaction = false
+  /// The position before the running command of a transaction.
+  private var commandStart = UndoLog.Mark()
 
   /// The counts of a log entry that its results may depend on, unlike the units of its work.
   struct Tally: Sendable {
@@ -101,108 +104,6 @@ package struct Keyspace: Sendable {
   mutating func nextDraw() -> UInt64 {
     tally.draws += 1
     return rules.unitsOnlyReject ? tally.draws : UInt64(meter.units)
-  }
-}
-
-// MARK: - Reading
-
-extension Keyspace {
-  /// Returns the value of `key`, or nil if it's absent or has expired.
-  mutating func value(namespace: Bytes, key: some ByteString) throws(CommandError) -> StoredValue? {
-    try value(namespace: namespace, key: key, upTo: .max)?.value
-  }
-
-  /// Returns the value of `key` with the first `length` bytes of its payload, and the size of the whole
-  /// payload.
-  mutating func value(
-    namespace: Bytes, key: some ByteString, upTo length: Int
-  ) throws(CommandError) -> (value: StoredValue, count: Int)? {
-    var payload: Bytes = []
-    guard let (header, count) = try find(namespace, key, upTo: length, { payload = $1.array }) else {
-      return nil
-    }
-    return (
-      StoredValue(kind: header.kind, payload: payload, expiry: header.expiry, version: header.version), count
-    )
-  }
-
-  mutating func contains(namespace: Bytes, key: some ByteString) throws(CommandError) -> Bool {
-    try header(namespace: namespace, key: key) != nil
-  }
-
-  /// Returns the header of a value, which has its kind, version, and expiry.
-  mutating func header(namespace: Bytes, key: some ByteString) throws(CommandError) -> StoredValue.Header? {
-    try measure(namespace: namespace, key: key)?.header
-  }
-
-  /// Returns the revision of the last change to a watched key, or 0 if the key is absent.
-  mutating func version(of key: WatchedKey) throws(CommandError) -> UInt64 {
-    try header(namespace: key.namespace, key: key.key)?.version ?? 0
-  }
-
-  /// Returns the header of a value, and the size of its payload.
-  mutating func measure(
-    namespace: Bytes, key: some ByteString
-  ) throws(CommandError) -> (header: StoredValue.Header, count: Int)? {
-    try find(namespace, key, upTo: 0) { _, _ in }
-  }
-
-  /// Returns the stored form of a value, which avoids copying a long payload.
-  mutating func record(
-    namespace: Bytes, key: some ByteString
-  ) throws(CommandError) -> (header: StoredValue.Header, bytes: Bytes)? {
-    try meter.charge(WorkMeter.lookupUnits + key.count)
-    let stored = KeyLayout.stored(key, in: namespace)
-    guard let bytes = backend.get(stored.array) else { return nil }
-    let header = live(bytes)
-    touched.note(key, in: namespace)
-    try charge(reading: bytes.count, of: bytes.count, at: stored, isLive: header != nil)
-    return header.map { ($0, bytes) }
-  }
-
-  /// Returns the bytes in `range` of a value's payload, which follows `header`.
-  mutating func payload(
-    _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString
-  ) throws(CommandError) -> Bytes {
-    try meter.charge(WorkMeter.lookupUnits + key.count + range.count)
-    let place = range.lowerBound + header.length..<range.upperBound + header.length
-    return backend.part(place, of: KeyLayout.stored(key, in: namespace).array)?.bytes ?? []
-  }
-
-  /// Lends the header of a value and the first `length` bytes of its payload to `read`, unless the key is absent.
-  ///
-  /// - Returns: The header, and the size of the whole payload.
-  mutating func find(
-    _ namespace: Bytes, _ key: some ByteString, upTo length: Int,
-    _ read: (StoredValue.Header, BorrowedBytes) -> Void
-  ) throws(CommandError) -> (header: StoredValue.Header, count: Int)? {
-    try meter.charge(WorkMeter.lookupUnits + key.count)
-    let end = length < .max - StoredValue.headRange.count ? length + StoredValue.headRange.count : .max
-    // A closure that used `self` would get a copy of the whole keyspace.
-    let (stored, time) = (KeyLayout.stored(key, in: namespace), time)
-    var (size, live): (Int?, StoredValue.Header?) = (nil, nil)
-    backend.lend(stored, upTo: end) { record, total in
-      size = total
-      guard let header = StoredValue.Header(borrowed: record), !header.isExpired(at: time) else { return }
-      live = header
-      read(header, record.part(from: header.length, upTo: length))
-    }
-    guard let size else { return nil }
-    touched.note(key, in: namespace)
-    try charge(reading: min(size, end), of: size, at: stored, isLive: live != nil)
-    return live.map { ($0, size - $0.length) }
-  }
-
-  /// Charges for the first bytes of a record.
-  @inline(__always)
-  private mutating func charge(
-    reading bytes: Int, of total: Int, at stored: InlineBytes, isLive: Bool
-  ) throws(CommandError) {
-    try meter.note(loaded: total, at: stored)
-    // An expired value is loaded too. The charge for the lookup covers a short one.
-    guard isLive else { return try meter.charge(bytes - WorkMeter.lookupUnits) }
-    try meter.charge(bytes)
-    try meter.gather(bytes)
   }
 }
 
@@ -282,7 +183,7 @@ extension Keyspace {
   /// Ends a command. Applies the pending changes, and makes those of a script permanent, unless it's part of a
   /// transaction.
   mutating func commit() {
-    if case .some = transaction { return makeChanges() }
+    if isInTransaction { return makeChanges() }
     // Nothing can fail from here on, so the pending changes needn't be recorded.
     if backend.undoLog.isOpen {
       backend.keepChanges()
@@ -293,7 +194,7 @@ extension Keyspace {
 
   /// Discards the pending changes, and undoes those of a script.
   mutating func rollBack() {
-    if let transaction { return goBack(to: transaction) }
+    if isInTransaction { return goBack(to: commandStart) }
     forgetChanges()
     guard backend.undoLog.isOpen else { return }
     undo(to: backend.undoLog.start)
@@ -302,12 +203,13 @@ extension Keyspace {
   }
 
   /// Applies the pending changes.
-  mutating func makeChanges() {
-    guard !pending.isEmpty else { return }
-    var taken = PendingChanges()
-    swap(&taken, &pending)
-    taken.drain { make($0, $1) }
-    swap(&taken, &pending)
+  @inline(__always)
+  mutating func makeChanges() { if !pending.isEmpty { makePendingChanges() } }
+
+  @inline(never)
+  private mutating func makePendingChanges() {
+    let bytes = pending.beginTaking()
+    bytes.withMemory { while let change = pending.take() { make(change, BorrowedBytes($0)) } }
   }
 
   @inline(__always)
@@ -339,7 +241,7 @@ extension Keyspace {
 
   @inline(never)
   private mutating func store(_ record: some ByteString, for key: ArraySlice<UInt8>, in namespace: Bytes) {
-    KeyLayout.stored(key, in: namespace).lend { store(record, at: $0, keyBytes: key.count, in: namespace) }
+    KeyLayout.lend(key, in: namespace) { store(record, at: $0, keyBytes: key.count, in: namespace) }
   }
 
   /// Stores a record immediately. The stored key ends with the client's key, which has `keyBytes`.
@@ -379,29 +281,33 @@ extension Keyspace {
   }
 
   /// Removes a key immediately, even if it has expired.
+  @inline(never)
   mutating func erase(_ namespace: Bytes, _ key: some ByteString, keepsMembers: Bool = false) {
-    let stored = KeyLayout.stored(key, in: namespace)
-    guard let found = backend.summary(of: stored) else { return }
-    erase(found, at: stored, keyBytes: key.count, in: namespace, keepsMembers: keepsMembers)
+    KeyLayout.lend(key, in: namespace) { stored in
+      var found: (RecordSummary, Int)?
+      backend.seek(stored, upTo: StoredValue.headRange.count) { found = (RecordSummary($0), $1) }
+      if let found {
+        erase(found, at: stored, keyBytes: key.count, in: namespace, keepsMembers: keepsMembers)
+      }
+    }
   }
 
   /// Removes a record that was just looked up.
   mutating func erase(
-    _ found: (RecordSummary, Int), at stored: InlineBytes, keyBytes: Int, in namespace: Bytes,
+    _ found: (RecordSummary, Int), at stored: BorrowedBytes, keyBytes: Int, in namespace: Bytes,
     keepsMembers: Bool
   ) {
     let (old, total) = found
+    backend.delete(borrowed: stored)
     if let due = old.due { ExpiryIndex.remove(stored, at: due, in: &backend) }
-    let name = stored.array
-    backend.delete(name)
-    if rules.notesRemovals { RemovedKeys.note(name, version: old.header?.version ?? 0, in: &backend) }
+    if rules.notesRemovals { RemovedKeys.note(stored, version: old.header?.version ?? 0, in: &backend) }
     if !keepsMembers, let id = old.collection {
       garbage.add(id, of: namespace, in: &backend)
     }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)
     NamespaceCounts.add(-1, to: namespace, in: &backend)
     let wasThere = old.header?.isExpired(at: time) == false
-    name.lend { note(wasThere ? .deleted : .expired, of: $0, nameBytes: namespace.count + keyBytes) }
+    note(wasThere ? .deleted : .expired, of: stored, nameBytes: namespace.count + keyBytes)
   }
 }
 
@@ -425,15 +331,19 @@ extension Keyspace {
   /// Starts a transaction. Until it ends, its commands can be undone.
   mutating func beginTransaction() {
     beginUndo()
-    transaction = mark
+    isInTransaction = true
+    markCommandStart()
   }
 
   /// Starts a command that can fail after it has changed something. In a transaction, that undoes only this command.
-  mutating func beginCommand() { if case .some = transaction { transaction = mark } }
+  mutating func beginCommand() { if isInTransaction { markCommandStart() } }
+
+  @inline(never)
+  private mutating func markCommandStart() { commandStart = mark }
 
   /// Makes all changes of the transaction permanent, or undoes them.
   mutating func endTransaction(isKept: Bool) {
-    transaction = nil
+    isInTransaction = false
     if isKept { commit() } else { rollBack() }
   }
 
@@ -466,7 +376,9 @@ extension Keyspace {
   mutating func chargeForUndo(_ namespace: Bytes, _ key: some ByteString) throws(CommandError) {
     guard backend.undoLog.isOpen else { return }
     if !rules.undoesCheaply { try meter.charge(WorkMeter.lookupUnits) }
-    guard let count = backend.size(of: KeyLayout.stored(key, in: namespace)) else { return }
+    var count: Int?
+    seek(namespace, key, upTo: 0) { count = $1 }
+    guard let count else { return }
     try meter.charge(count)
     try meter.hold(count)
   }

@@ -14,7 +14,9 @@ struct KeyspaceCounts: Hashable, Sendable {
   private var namedBytes = 0
   private var namedKeys = 0
   /// The number of keys with an expiry in each numbered database.
-  private(set) var expiring = [Int](repeating: 0, count: Databases.count)
+  var expiring: [Int] { (0..<Databases.count).map { databaseExpiring[$0 / 4][$0 % 4] } }
+  /// The same numbers without an array, because each mark of the undo log copies the statistics.
+  private var databaseExpiring = Quartet(repeating: Quartet(repeating: 0))
   /// The number of keys that have expired since the node started.
   var expired: UInt64 = 0
   /// The number of keys that were evicted since the node started.
@@ -62,6 +64,7 @@ struct KeyspaceCounts: Hashable, Sendable {
 
   /// Counts changes in the keys of a namespace, in their stored size, and in the number of those that expire.
   mutating func change(_ namespace: Bytes, keys: Int, bytes: Int, expiring: Int) {
+    guard keys != 0 || bytes != 0 || expiring != 0 else { return }
     self.bytes &+= bytes
     self.keys &+= keys
     guard let database = Databases.number(of: namespace) else {
@@ -70,8 +73,7 @@ struct KeyspaceCounts: Hashable, Sendable {
       return
     }
     databaseBytes[database / 4][database % 4] &+= bytes
-    // During a script, the array is shared, and any write would copy it.
-    if expiring != 0 { self.expiring[database] &+= expiring }
+    if expiring != 0 { databaseExpiring[database / 4][database % 4] &+= expiring }
   }
 }
 
@@ -86,10 +88,12 @@ extension KeyspaceCounts {
     numbers.withUnsafeMutableBufferPointer { numbers in
       (numbers[0], numbers[1], numbers[2]) = (Int(truncatingIfNeeded: time), bytes, keys)
       (numbers[3], numbers[4]) = (namedBytes, namedKeys)
-      for database in expiring.indices {
-        (numbers[5 + 2 * database], numbers[6 + 2 * database]) = (
-          expiring[database], databaseBytes[database / 4][database % 4]
-        )
+      for row in 0..<4 {
+        let (expiring, bytes) = (databaseExpiring[row], databaseBytes[row])
+        for column in 0..<4 {
+          let place = 5 + 2 * (4 * row + column)
+          (numbers[place], numbers[place + 1]) = (expiring[column], bytes[column])
+        }
       }
     }
   }
@@ -103,10 +107,9 @@ extension KeyspaceCounts {
       return nil
     }
     (bytes, keys, namedBytes, namedKeys) = (numbers[1], numbers[2], numbers[3], numbers[4])
-    for database in expiring.indices {
-      (expiring[database], databaseBytes[database / 4][database % 4]) = (
-        numbers[5 + 2 * database], numbers[6 + 2 * database]
-      )
+    for database in 0..<Databases.count {
+      databaseExpiring[database / 4][database % 4] = numbers[5 + 2 * database]
+      databaseBytes[database / 4][database % 4] = numbers[6 + 2 * database]
     }
   }
 }

@@ -8,24 +8,29 @@ import struct RaftSystem.ByteFiller
 /// A key in ``StoredTable/keyCounts`` is the unmodified namespace, and the value is a number greater than 0 (8 bytes,
 /// little-endian).
 enum NamespaceCounts {
-  static func key(of namespace: Bytes) -> Bytes { stored(namespace).array }
-
-  private static func stored(_ namespace: Bytes) -> InlineBytes {
-    StoredTable.keyCounts.key(upTo: namespace.count) { $0.append(namespace) }
-  }
+  static func key(of namespace: Bytes) -> Bytes { StoredTable.keyCounts.prefix + namespace }
 
   /// Returns the number of keys in a namespace.
   static func count(of namespace: Bytes, in backend: NodeBackend) -> Int {
-    Int(truncatingIfNeeded: backend.number(at: stored(namespace)))
+    Int(truncatingIfNeeded: backend.number(at: key(of: namespace)))
   }
 
   static func set(_ count: Int, of namespace: Bytes, in backend: inout NodeBackend) {
-    let key = stored(namespace)
-    if count > 0 { backend.put(number: UInt64(count), for: key) } else { backend.delete(key.array) }
+    key(of: namespace).lend { set(count, at: $0, in: &backend) }
   }
 
   static func add(_ change: Int, to namespace: Bytes, in backend: inout NodeBackend) {
-    set(count(of: namespace, in: backend) + change, of: namespace, in: &backend)
+    StoredTable.keyCounts.lendKey(upTo: namespace.count) {
+      $0.append(string: namespace)
+    } to: { key in
+      var count = change
+      backend.seek(key) { if $1 == 8 { count += Int(truncatingIfNeeded: $0.littleEndian(at: 0)) } }
+      set(count, at: key, in: &backend)
+    }
+  }
+
+  private static func set(_ count: Int, at key: BorrowedBytes, in backend: inout NodeBackend) {
+    if count > 0 { backend.put(number: UInt64(count), for: key) } else { backend.delete(borrowed: key) }
   }
 
   /// Returns up to `limit` namespaces that have keys, in the order of their bytes, starting from `lower`.

@@ -1,6 +1,8 @@
 import RaftCore
 import RaftStore
 
+import struct RaftSystem.ByteFiller
+
 /// A node's pairs, with the means to undo changes to them. They are in memory until the node provides its own store.
 ///
 /// The keyspace and the commands use this concrete type, not a protocol, so that the compiler can specialize
@@ -64,6 +66,15 @@ public struct NodeBackend: Sendable {
     if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
   }
 
+  /// Lends a value in the same way, and makes the next access to its key faster.
+  @inline(never)
+  mutating func seek(
+    _ key: BorrowedBytes, upTo length: Int = .max, _ body: (BorrowedBytes, _ total: Int) -> Void
+  ) {
+    guard cleared.layers.isEmpty else { return lend(borrowed: key, upTo: length, body) }
+    store.seek(key, upTo: length, body)
+  }
+
   /// Returns the size of the value of `key`, or nil if the key is absent.
   func size(of key: some ByteString) -> Int? {
     var size: Int?
@@ -85,9 +96,9 @@ public struct NodeBackend: Sendable {
   }
 
   /// Returns a copy of the value of `key`, or nil if the key is absent.
-  func copy(of key: some ByteString) -> Bytes? {
+  mutating func copy(of key: some ByteString) -> Bytes? {
     var copy: Bytes?
-    lend(key) { value, _ in copy = value.array }
+    key.lend { seek($0) { value, _ in copy = value.array } }
     return copy
   }
 
@@ -147,12 +158,12 @@ public struct NodeBackend: Sendable {
     share(value.array, as: key.array, former)
   }
 
-  /// Copies a short pair into the store. Does nothing, and returns false, if ranges are hidden, or if undoing needs a
-  /// long former value. Counter-example to copying that too: a transaction overwrites ten values of 64 MiB, and they
-  /// take twice their memory.
+  /// Copies a short pair into the store, or removes its key. Does nothing, and returns false, if ranges are hidden, or if
+  /// undoing needs a long former value. Counter-example to copying that too: a transaction overwrites ten values of
+  /// 64 MiB, and they take twice their memory.
   @inline(never)
   private mutating func copy(
-    _ value: BorrowedBytes, to key: BorrowedBytes, _ former: (BorrowedBytes, Int) -> Void
+    _ value: BorrowedBytes?, to key: BorrowedBytes, _ former: (BorrowedBytes, Int) -> Void
   )
     -> Bool
   {
@@ -182,25 +193,40 @@ public struct NodeBackend: Sendable {
   /// - Parameter isAbsent: Whether the caller knows that there is no previous value.
   mutating func put(_ value: some ByteString, for key: some ByteString, isAbsent: Bool) {
     assert(!isAbsent || size(of: key) == nil, "otherwise, removing the key could bring back its former value")
-    guard store.isDatabase, cleared.layers.isEmpty else { return exchange(value, for: key) { _, _ in } }
-    guard isAbsent else { return put(value.array, for: key.array) }
-    if undoLog.isOpen { undoLog.note(key, former: Bytes?.none) }
-    store.write(value.array, for: key.array, isAbsent: true)
+    let isShort = key.count + value.count <= Self.copiedBytesMax
+    if isShort, key.lend({ key in value.lend { copy($0, to: key, isAbsent: isAbsent) } }) { return }
+    share(value.array, as: key.array, isAbsent: isAbsent)
+  }
+
+  /// Copies or removes a short pair, and looks for the former value only if undoing needs it. Returns whether it did.
+  @inline(never)
+  private mutating func copy(_ value: BorrowedBytes?, to key: BorrowedBytes, isAbsent: Bool) -> Bool {
+    guard cleared.layers.isEmpty else { return false }
+    if undoLog.isOpen {
+      guard isAbsent else { return copy(value, to: key) { _, _ in } }
+      undoLog.note(key, former: BorrowedBytes?.none)
+    }
+    store.write(borrowed: value, for: key, isAbsent: isAbsent)
+    return true
+  }
+
+  @inline(never)
+  private mutating func share(_ value: Bytes?, as key: Bytes, isAbsent: Bool) {
+    if undoLog.isOpen {
+      let former = isAbsent ? nil : get(key)
+      undoLog.note(key, former: former)
+    }
+    write(value, for: key, isAbsent: isAbsent)
   }
 
   /// Sets `key` to a number of 8 bytes, little-endian.
   mutating func put(number: UInt64, for key: some ByteString) {
-    let value = InlineBytes(littleEndian: number)
-    // Only ``NodeStore/write(_:for:isAbsent:)`` keeps the traces of removed keys out of the size of the data.
-    guard StoredTable(of: key) != .removals else { return put(value.array, for: key.array) }
-    exchange(value, for: key) { _, _ in }
+    BorrowedBytes.lend(
+      upTo: 8, { $0.append(littleEndian: number) }, to: { put($0, for: key, isAbsent: false) })
   }
 
   /// Sets the value of `key`.
-  package mutating func put(_ value: Bytes, for key: Bytes) {
-    record(key)
-    write(value, for: key)
-  }
+  package mutating func put(_ value: Bytes, for key: Bytes) { put(value, for: key, isAbsent: false) }
 
   /// Sets or removes the value of `key`, and returns the previous value.
   mutating func replace(_ value: Bytes?, for key: Bytes) -> Bytes? {
@@ -216,9 +242,17 @@ public struct NodeBackend: Sendable {
   }
 
   /// Removes `key` if it exists.
-  package mutating func delete(_ key: Bytes) {
-    record(key)
-    write(nil, for: key)
+  package mutating func delete(_ key: Bytes) { key.lend { delete(borrowed: $0) } }
+
+  mutating func delete(borrowed key: BorrowedBytes) {
+    if !copy(nil, to: key, isAbsent: false) { share(nil, as: key.array, isAbsent: false) }
+  }
+
+  /// Removes `key`, and returns its value.
+  mutating func take(_ key: BorrowedBytes) -> Bytes? {
+    var former: Bytes?
+    let isRemoved = copy(nil, to: key) { value, _ in former = value.array }
+    return isRemoved ? former : replace(nil, for: key.array)
   }
 
   /// Removes all keys with `lower <= key < upper`, however many there are.
@@ -233,15 +267,9 @@ public struct NodeBackend: Sendable {
     for key in keys { delete(key) }
   }
 
-  private mutating func record(_ key: Bytes) {
-    guard undoLog.isOpen else { return }
-    let former = get(key)
-    undoLog.note(key, former: former)
-  }
-
   /// Sets or removes the value of `key`, without noting the former one.
-  private mutating func write(_ value: Bytes?, for key: Bytes) {
-    guard let layer = cleared.layer(of: key) else { return store.write(value, for: key) }
+  private mutating func write(_ value: Bytes?, for key: Bytes, isAbsent: Bool = false) {
+    guard let layer = cleared.layer(of: key) else { return store.write(value, for: key, isAbsent: isAbsent) }
     guard let value else { return cleared.layers[layer].pairs.delete(key) }
     cleared.layers[layer].pairs.put(value, for: key)
   }
@@ -251,7 +279,11 @@ public struct NodeBackend: Sendable {
   /// Closes the ``undoLog``, and makes its changes permanent.
   mutating func keepChanges() {
     undoLog.close()
-    guard !cleared.layers.isEmpty else { return }
+    if !cleared.layers.isEmpty { removeClearedRanges() }
+  }
+
+  @inline(never)
+  private mutating func removeClearedRanges() {
     for layer in Swift.exchange(&cleared.layers, with: []) {
       delete(from: layer.lower, to: layer.upper)
       layer.pairs.scan(from: layer.lower, to: layer.upper) { key, value in

@@ -13,6 +13,8 @@ struct NodeStore: Sendable {
   private var state: MachineState?
   private var view: MachineStateView?
   private var heads: LongValueHeads?
+  /// The paths to the pairs in memory that were sought last. The busiest tables each have their own.
+  private var paths = Quartet(repeating: TreePath())
 
   /// Creates an empty store in memory.
   init() {}
@@ -48,13 +50,35 @@ struct NodeStore: Sendable {
     return found
   }
 
+  /// Returns the position of a key's table in ``paths``.
+  @inline(__always)
+  private static func lane(of key: BorrowedBytes) -> Int { Int(StoredTable.number(in: key) % 4) }
+
   /// Lends the first `length` bytes of a value to `body`, together with the size of the whole value.
   @inline(__always)
   func lend(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    guard case .none = state, case .none = view else { return lendStored(key, upTo: length, body) }
-    _ = memory.withValue(of: key.memory) { body(BorrowedBytes($0).part(upTo: length), $0.count) }
+    var path = paths[Self.lane(of: key)]
+    lend(key, upTo: length, along: &path, body)
   }
 
+  /// Does the same, and makes the next access to the key faster.
+  @inline(__always)
+  mutating func seek(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
+    let lane = Self.lane(of: key)
+    var path = paths[lane]
+    lend(key, upTo: length, along: &path, body)
+    paths[lane] = path
+  }
+
+  @inline(__always)
+  private func lend(
+    _ key: BorrowedBytes, upTo length: Int, along path: inout TreePath, _ body: (BorrowedBytes, Int) -> Void
+  ) {
+    guard case .none = state, case .none = view else { return lendStored(key, upTo: length, body) }
+    memory.withValue(of: key.memory, along: &path) { body(BorrowedBytes($0).part(upTo: length), $0.count) }
+  }
+
+  @inline(never)
   private func lendStored(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, Int) -> Void) {
     guard let state, let heads, !heads.mayKnow(upTo: length) else {
       if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
@@ -77,22 +101,39 @@ struct NodeStore: Sendable {
 
   // MARK: - Changing
 
-  /// Copies a short pair into the store if `accepts` returns true for the former value, which is nil if there is none.
-  /// Returns whether it did.
+  /// Copies a short pair into the store, or removes its key, if `accepts` returns true for the former value. That is nil
+  /// if there is none. Returns whether it did.
   @inline(__always)
-  mutating func put(_ value: BorrowedBytes, for key: BorrowedBytes, if accepts: (BorrowedBytes?) -> Bool)
+  mutating func put(_ value: BorrowedBytes?, for key: BorrowedBytes, if accepts: (BorrowedBytes?) -> Bool)
     -> Bool
   {
     guard let state else {
-      return isBlank || memory.put(value.memory, for: key.memory) { accepts($0.map { BorrowedBytes($0) }) }
+      guard !isBlank else { return true }
+      let path = paths[Self.lane(of: key)]
+      let before = StoredTable.number(in: key) == StoredTable.removals.rawValue ? memory.bytes : nil
+      let isPut = memory.put(value?.memory, for: key.memory, along: path) {
+        accepts($0.map { BorrowedBytes($0) })
+      }
+      if let before { removalBytes += memory.bytes - before }
+      return isPut
     }
     var wasLong = false
-    let isPut = state.put(value.memory, for: key.memory) { former in
+    let isPut = state.put(value?.memory, for: key.memory) { former in
       wasLong = former?.count ?? 0 >= LongValueHeads.longBytes
       return accepts(former.map { BorrowedBytes($0) })
     }
     if isPut, wasLong { heads?.note(written: nil, for: key.array) }
     return isPut
+  }
+
+  /// Copies a short pair into the store, or removes its key. A database isn't asked for the former value.
+  mutating func write(borrowed value: BorrowedBytes?, for key: BorrowedBytes, isAbsent: Bool) {
+    guard let state else {
+      _ = put(value, for: key) { _ in true }
+      return
+    }
+    if let heads, heads.mayKnow(upTo: 0) { heads.note(written: nil, for: key.array) }
+    state.write(value?.memory, for: key.memory, isNew: isAbsent)
   }
 
   /// Sets or removes a value.

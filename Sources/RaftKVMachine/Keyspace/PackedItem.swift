@@ -70,12 +70,7 @@ enum PackedItem {
   func equals(_ other: PackedItem) -> Bool {
     switch (self, other) {
     case (.integer(let one), .integer(let other)): return one == other
-    case (.text(let one), .text(let other)):
-      guard one.count == other.count else { return false }
-      // Names tend to differ at their end.
-      var left = one.count
-      while left > 0, one[left - 1] == other[left - 1] { left -= 1 }
-      return left == 0
+    case (.text(let one), .text(let other)): return one.equals(other)
     default: return false
     }
   }
@@ -96,6 +91,7 @@ enum PackedItem {
   }
 
   /// Writes the stored form. A text must be shorter than 8 KiB.
+  @inline(__always)
   func write(to filler: inout ByteFiller) {
     switch self {
     case .text(let bytes):
@@ -117,8 +113,9 @@ struct PackedReader {
 
   @inline(__always)
   private mutating func nextByte() -> Int {
-    defer { offset += 1 }
-    return offset < bytes.count ? Int(bytes[offset]) : 0
+    let place = offset
+    offset &+= 1
+    return place >= 0 && place < bytes.count ? Int(bytes[place]) : 0
   }
 
   /// Returns the length of the content that follows a first byte.
@@ -143,9 +140,39 @@ struct PackedReader {
 
   @inline(__always)
   mutating func skip(_ count: Int) {
-    for _ in 0..<count {
+    var left = count
+    while left > 0 {
       let length = length(after: nextByte())
-      offset += length
+      (offset, left) = (offset &+ length, left &- 1)
     }
+  }
+
+  /// Returns the offset of the next row that starts with an item, or nil if there is none.
+  @inline(never)
+  func row(startingWith sought: PackedItem, width: Int) -> Int? {
+    var reader = self
+    guard case .text(let text) = sought, text.count > 0 else {
+      return reader.row(width: width) { $0.next().equals(sought) }
+    }
+    let (length, last) = (text.count, Int(text[text.count - 1]))
+    return reader.row(width: width) { reader in
+      let first = reader.nextByte()
+      let found = reader.length(after: first)
+      // Most rows already differ in their length or in their last byte.
+      reader.offset &+= found &- 1
+      guard reader.nextByte() == last, found == length, first < PackedItem.integerMark else { return false }
+      return reader.bytes.part(from: reader.offset - length, upTo: length).equals(text)
+    }
+  }
+
+  /// - Parameter isSought: Reads the first item of a row.
+  @inline(__always)
+  private mutating func row(width: Int, where isSought: (inout PackedReader) -> Bool) -> Int? {
+    while offset < bytes.count {
+      let start = offset
+      if isSought(&self) { return start }
+      skip(width &- 1)
+    }
+    return nil
   }
 }

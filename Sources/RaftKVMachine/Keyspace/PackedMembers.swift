@@ -120,7 +120,14 @@ struct PackedMembers: Hashable, Sendable {
   // MARK: - Reading
 
   /// The number of items in a row.
-  var width: Int { kind == .set || kind == .list ? 1 : hasExpiries ? 3 : 2 }
+  @inline(__always)
+  var width: Int {
+    switch kind {
+    case .set, .list: 1
+    case .hash where head & 1 << 62 != 0: 3
+    default: 2
+    }
+  }
 
   /// The work of one pass over the rows, which may compare or move all bytes.
   var passUnits: Int { WorkMeter.wordUnits + 8 * count * width + bytes.count }
@@ -169,11 +176,8 @@ struct PackedMembers: Hashable, Sendable {
   /// Returns the offset of the row that starts with a member, or nil if there is none.
   func find(_ member: some ByteString, _ meter: inout WorkMeter) throws(CommandError) -> Int? {
     try meter.charge(passUnits)
-    let found = member.lend { bytes in
-      let sought = PackedItem(bytes)
-      return firstRow { $0.next().equals(sought) }
-    }
-    return found.offset < bytes.count ? found.offset : nil
+    let width = width
+    return member.lend { sought in read { $0.row(startingWith: PackedItem(sought), width: width) } }
   }
 
   /// Returns what `make` reads from each of some rows, unless that is nil.
@@ -225,15 +229,22 @@ struct PackedMembers: Hashable, Sendable {
 
   /// Replaces an item in the row at an offset.
   mutating func set(_ item: PackedItem, column: Int, inRowAt row: Int) {
-    let start = offset(after: column, from: row)
-    replace(start..<offset(after: 1, from: start), with: item)
+    let range = read(from: row) { reader in
+      reader.skip(column)
+      let start = min(reader.offset, reader.bytes.count)
+      reader.skip(1)
+      return start..<min(reader.offset, reader.bytes.count)
+    }
+    replace(range, with: item)
   }
 
+  @inline(__always)
   private mutating func replace(_ range: Range<Int>, with item: PackedItem) {
     resize(range, to: item.size)
     _ = bytes.overwrite(from: range.lowerBound) { item.write(to: &$0) }
   }
 
+  @inline(__always)
   private mutating func resize(_ range: Range<Int>, to size: Int) {
     sameStart = min(sameStart, Int32(clamping: range.lowerBound))
     sameEnd = min(sameEnd, Int32(clamping: bytes.count - range.upperBound))

@@ -26,7 +26,7 @@ struct PendingChanges: Sendable {
   /// The changes, latest first once they are being taken.
   private var changes: [Change] = []
   /// The short stored keys and records, in the form in which the backend takes them.
-  private(set) var bytes = ByteBuffer()
+  private var bytes = ByteBuffer()
 
   var isEmpty: Bool { changes.isEmpty }
 
@@ -56,14 +56,19 @@ struct PendingChanges: Sendable {
       by: command)
   }
 
-  /// Passes each change to `make`, in order, together with ``bytes``. Then it discards them.
+  /// Prepares for ``take()``, and hands over the bytes that the changes refer to.
   @inline(__always)
-  mutating func drain(_ make: (Change, BorrowedBytes) -> Void) {
-    let isLong = changes.count >= 64
+  mutating func beginTaking() -> ByteBuffer {
     if changes.count > 1 { changes.reverse() }
-    bytes.withMemory { memory in while let change = changes.popLast() { make(change, BorrowedBytes(memory)) }
-    }
-    if isLong { changes = [] }
-    bytes.removeAll()
+    defer { bytes.removeAll() }
+    return bytes
+  }
+
+  /// Removes and returns the oldest change.
+  @inline(__always)
+  mutating func take() -> Change? {
+    guard changes.isEmpty else { return changes.removeLast() }
+    if changes.capacity > 128 { changes = [] }
+    return nil
   }
 }

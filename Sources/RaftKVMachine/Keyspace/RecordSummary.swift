@@ -11,6 +11,7 @@ struct RecordSummary {
   private(set) var due: UInt64?
 
   /// Reads a record, of which ``StoredValue/headRange`` is enough.
+  @inline(__always)
   init(_ record: BorrowedBytes) {
     header = StoredValue.Header(borrowed: record)
     guard let header else { return }

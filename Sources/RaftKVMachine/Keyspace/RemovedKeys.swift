@@ -14,32 +14,35 @@ enum RemovedKeys {
   /// The record with the revision of the last flush that was too large to note each key.
   private static var flush: Bytes { StoredTable.removals.prefix }
 
-  private struct Slot {
-    let stored: Bytes
-    let hash: UInt64
-    /// The highest version that the key may have had when it was removed.
-    private(set) var own: UInt64 = 0
-    /// The same for all other keys.
-    private(set) var others: UInt64 = 0
+  /// Returns the highest version that a key may have had when it was removed, and the same for all other keys of its slot.
+  private static func versions(of hash: UInt64, in slot: BorrowedBytes) -> (own: UInt64, others: UInt64) {
+    guard slot.count == 24 else { return (0, 0) }
+    let (latest, earlier) = (slot.littleEndian(at: 8), slot.littleEndian(at: 16))
+    return slot.littleEndian(at: 0) == hash
+      ? (max(latest, earlier), earlier) : (earlier, max(latest, earlier))
+  }
 
-    init(of key: Bytes, in backend: NodeBackend) {
-      hash = ByteHash.hash(key, seed: 0)
-      let number = hash % RemovedKeys.slotCount
-      stored = StoredTable.removals.key(upTo: 2) { $0.append(bigEndian: UInt16(number)) }.array
-      guard let value = backend.get(stored), value.count == 24 else { return }
-      let (latest, earlier): (UInt64, UInt64) = (value.littleEndian(at: 8), value.littleEndian(at: 16))
-      (own, others) =
-        value.littleEndian(at: 0) == hash ? (max(latest, earlier), earlier) : (earlier, max(latest, earlier))
-    }
+  /// Lends the stored key of a key's slot to `body`, together with the key's hash.
+  @inline(__always)
+  private static func lendSlot(of key: some ByteString, to body: (BorrowedBytes, _ hash: UInt64) -> Void) {
+    let hash = key.lend { ByteHash.hash(borrowed: $0, seed: 0) }
+    StoredTable.removals.lendKey(
+      upTo: 2, { $0.append(bigEndian: UInt16(hash % slotCount)) }, to: { body($0, hash) })
   }
 
   /// Notes the removal of a stored key with this version.
-  static func note(_ key: Bytes, version: UInt64, in backend: inout NodeBackend) {
-    let slot = Slot(of: key, in: backend)
-    let value = Bytes(upTo: 24) {
-      for number in [slot.hash, version, slot.others] { $0.append(littleEndian: number) }
+  static func note(_ key: some ByteString, version: UInt64, in backend: inout NodeBackend) {
+    lendSlot(of: key) { stored, hash in
+      var others: UInt64 = 0
+      backend.seek(stored) { slot, _ in others = versions(of: hash, in: slot).others }
+      BorrowedBytes.lend(upTo: 24) {
+        $0.append(littleEndian: hash)
+        $0.append(littleEndian: version)
+        $0.append(littleEndian: others)
+      } to: {
+        backend.put($0, for: stored, isAbsent: false)
+      }
     }
-    backend.put(value, for: slot.stored)
   }
 
   /// Notes that all stored keys of a range are about to be removed.
@@ -57,7 +60,11 @@ enum RemovedKeys {
 
   /// Whether a stored key may have been written after a revision, and then removed.
   static func mayContain(_ key: Bytes, after revision: UInt64, in backend: NodeBackend) -> Bool {
-    max(Slot(of: key, in: backend).own, backend.number(at: flush)) > revision
+    var own: UInt64 = 0
+    lendSlot(of: key) { stored, hash in
+      backend.lend(stored) { slot, _ in own = versions(of: hash, in: slot).own }
+    }
+    return max(own, backend.number(at: flush)) > revision
   }
 
   /// Whether a pair of a snapshot belongs to this table.

@@ -14,7 +14,7 @@ struct StoredCollection: Hashable, Sendable {
   let key: ArraySlice<UInt8>
   let kind: StoredValue.Kind
   /// The unique number of the collection, which is never reused; 0 if it's packed.
-  let id: UInt64
+  private(set) var id: UInt64
   /// The number of members.
   var count: Int {
     get { isPacked ? packed.count : recordCount }
@@ -51,11 +51,10 @@ struct StoredCollection: Hashable, Sendable {
   var details: Bytes = []
 
   /// The length of the prefix in a member's stored key, before the part passed to ``stored(_:_:)``.
-  let restOffset: Int
+  var restOffset: Int { KeyLayout.startBytes(in: namespace) + 9 }
 
   init(_ kind: StoredValue.Kind, id: UInt64, namespace: Bytes, key: some ByteString) {
     (self.kind, self.id, self.namespace, self.key) = (kind, id, namespace, key.slice)
-    restOffset = KeyLayout.startBytes(in: namespace) + 9
   }
 
   /// Returns a collection without members that takes the place of this one.
@@ -80,30 +79,26 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Reads the value of a key, or returns nil if it isn't a collection.
   init?(_ value: StoredValue, namespace: Bytes, key: some ByteString) {
-    let found = value.payload.lend {
-      Self(value.kind, $0, expiry: value.expiry, namespace: namespace, key: key)
-    }
-    guard let found else { return nil }
-    self = found
+    guard value.kind.isCollection else { return nil }
+    self.init(value.kind, id: 0, namespace: namespace, key: key)
+    guard value.payload.lend({ read($0, expiry: value.expiry) }) else { return nil }
   }
 
-  /// Reads a payload, or returns nil if it isn't that of a collection.
-  init?(
-    _ kind: StoredValue.Kind, _ bytes: BorrowedBytes, expiry: UInt64?, namespace: Bytes, key: some ByteString
-  ) {
-    if kind.isCollection, let packed = PackedMembers(kind, bytes) {
-      self.init(kind, id: 0, namespace: namespace, key: key)
-      (self.packed, self.expiry) = (packed, expiry)
-      return
+  /// Fills a new collection from a payload. Returns false if that is invalid.
+  mutating func read(_ bytes: BorrowedBytes, expiry: UInt64?) -> Bool {
+    self.expiry = expiry
+    if let members = PackedMembers(kind, bytes) {
+      packed = members
+      return true
     }
-    guard kind.isCollection, Self.isReadable(bytes, kind) else { return nil }
-    self.init(kind, id: bytes.littleEndian(at: 0), namespace: namespace, key: key)
+    guard Self.isReadable(bytes, kind) else { return false }
+    id = bytes.littleEndian(at: 0)
     count = Int(bytes.littleEndian(at: 8))
     first = Int64(bitPattern: bytes.littleEndian(at: 16))
     let flags = bytes[24]
     (isLarge, isOfIntegers, hasBlocks) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
     if kind == .stream { details = bytes.part(from: Self.fixedBytes).array }
-    self.expiry = expiry
+    return true
   }
 
   /// The size of the payload of a collection that isn't packed, without the details of a stream.
@@ -184,7 +179,7 @@ struct StoredCollection: Hashable, Sendable {
   /// Returns a stored key in a section. `fill` writes the part after the section, which has at most `size` bytes.
   @inline(__always)
   private func stored(_ section: Section, upTo size: Int, _ fill: (inout ByteFiller) -> Void) -> InlineBytes {
-    InlineBytes(upTo: restOffset + size) { [id, namespace] key in
+    InlineBytes(upTo: KeyLayout.startBytesMax(in: namespace) + 9 + size) { [id, namespace] key in
       Self.writePrefix(of: id, in: namespace, to: &key)
       key.append(section.rawValue)
       fill(&key)

@@ -54,12 +54,14 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
     key.append(rawValue)
   }
 
-  /// Returns a key of the table. `fill` writes the part after the prefix, which has at most `size` bytes.
+  /// Lends a key of the table to `body`. `fill` writes the part after the prefix, which has at most `size` bytes.
   @inline(__always)
-  func key(upTo size: Int, _ fill: (inout ByteFiller) -> Void) -> InlineBytes {
-    InlineBytes(upTo: Self.prefixBytes + size) {
+  func lendKey(upTo size: Int, _ fill: (inout ByteFiller) -> Void, to body: (BorrowedBytes) -> Void) {
+    BorrowedBytes.lend(upTo: Self.prefixBytes + size) {
       writePrefix(to: &$0)
       fill(&$0)
+    } to: {
+      body($0)
     }
   }
 
@@ -67,11 +69,11 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   var end: Bytes { Self.prefixes[Int(rawValue) + 1] }
 
   /// Creates the table of a stored key, or returns nil if it belongs to none.
-  init?(of key: some ByteString) {
-    guard key.count >= Self.prefixBytes else { return nil }
-    self.init(
-      rawValue: key.lend { (key: BorrowedBytes) -> UInt8 in
-        key[0] | key[1] | key[2] | key[3] == 0 ? key[4] : 0
-      })
+  init?(of key: some ByteString) { self.init(rawValue: key.lend { Self.number(in: $0) }) }
+
+  /// Returns the number of the table in a stored key, or 0 if the key doesn't start with the group.
+  @inline(__always)
+  static func number(in key: BorrowedBytes) -> UInt8 {
+    key.count >= prefixBytes && key[0] | key[1] | key[2] | key[3] == 0 ? key[4] : 0
   }
 }

@@ -7,8 +7,8 @@ import struct RaftSystem.ByteBuffer
 /// changes members. While the log is open, the backend notes the former value of each pair that changes. A ``Mark``
 /// allows undoing only the latest changes.
 ///
-/// Short pairs are packed, and the beginning that a key shares with the previous one of its table is stored once.
-/// Otherwise, the log of a million new keys would be larger than their request.
+/// Short pairs are packed. In a long log, the beginning that a key shares with the previous one of its table is stored
+/// once. Otherwise, the log of a million new keys would be larger than their request.
 struct UndoLog: Sendable {
   /// The parts of a keyspace outside its backend that are undone too.
   struct Surroundings: Sendable {
@@ -21,8 +21,8 @@ struct UndoLog: Sendable {
 
   /// A position in the log.
   struct Mark: Sendable {
-    fileprivate let stepCount: Int
-    let surroundings: Surroundings
+    fileprivate var stepCount = 0
+    fileprivate(set) var surroundings = Surroundings()
   }
 
   /// The way to undo one change.
@@ -37,6 +37,8 @@ struct UndoLog: Sendable {
 
   /// The place of a step.
   private enum Place {
+    /// The key and the former value are in ``packed`` with these sizes.
+    case whole(key: UInt16, former: UInt16?)
     /// The key is that of a lane. The lane's previous key has its first `shared` bytes. The rest of the previous key,
     /// and the former value, are in ``packed`` with these sizes.
     case packed(lane: UInt8, shared: UInt8, rest: UInt16, former: UInt16?)
@@ -52,6 +54,8 @@ struct UndoLog: Sendable {
 
   /// The maximum size of a packed pair in bytes. Longer ones share their memory with the backend.
   private static var packedBytesMax: Int { 1_024 }
+  /// The number of steps from which it pays to shorten their keys.
+  static var wholeStepsMax: Int { 32 }
   /// All logs start with the same arrays, so that creating one allocates nothing.
   private static let emptyLanes = [Lane](repeating: Lane(), count: StoredTable.allCases.count + 1)
   private static let emptyKeys = Bytes(repeating: 0, count: emptyLanes.count * packedBytesMax)
@@ -59,7 +63,7 @@ struct UndoLog: Sendable {
   /// Whether changes are being recorded.
   private(set) var isOpen = false
   /// The position at which the log was last opened.
-  private(set) var start = Mark(stepCount: 0, surroundings: Surroundings())
+  private(set) var start = Mark()
   private var places: [Place] = []
   private var packed = ByteBuffer()
   private var unpacked: [Step] = []
@@ -104,6 +108,13 @@ struct UndoLog: Sendable {
   }
 
   private mutating func pack(_ key: BorrowedBytes, former: BorrowedBytes?) {
+    guard places.count < Self.wholeStepsMax else { return shorten(key, former: former) }
+    places.append(.whole(key: UInt16(key.count), former: former.map { UInt16($0.count) }))
+    packed.append(key, former)
+  }
+
+  @inline(never)
+  private mutating func shorten(_ key: BorrowedBytes, former: BorrowedBytes?) {
     let lane = StoredTable(of: key)?.rawValue ?? 0
     let previous = exchange(&lanes[Int(lane)], with: Lane(keyBytes: key.count, round: round))
     let place = Int(lane) * Self.packedBytesMax
@@ -116,10 +127,7 @@ struct UndoLog: Sendable {
       let rest = previousKey.part(from: Int(kept))
       places.append(
         .packed(lane: lane, shared: kept, rest: UInt16(rest.count), former: former.map { UInt16($0.count) }))
-      packed.append(upTo: rest.count + (former?.count ?? 0)) {
-        $0.append(string: rest)
-        if let former { $0.append(string: former) }
-      }
+      packed.append(rest, former)
     }
     _ = laneKeys.overwrite(from: place) { $0.append(string: key) }
   }
@@ -145,14 +153,29 @@ struct UndoLog: Sendable {
   mutating func takeStep(after mark: Mark) -> Step? {
     guard hasChanges(since: mark) else { return nil }
     round += 1
-    guard case .packed(let lane, let shared, let restBytes, let formerBytes) = places.removeLast() else {
-      return unpacked.popLast()
+    let (key, former): (Bytes, Bytes?)
+    switch places.removeLast() {
+    case .unpacked: return unpacked.popLast()
+    case .whole(let keyBytes, let formerBytes):
+      former = formerBytes.map { packed.takeLast(Int($0)) }
+      key = packed.takeLast(Int(keyBytes))
+    case .packed(let lane, let shared, let restBytes, let formerBytes):
+      former = formerBytes.map { packed.takeLast(Int($0)) }
+      let (place, rest) = (Int(lane) * Self.packedBytesMax, packed.takeLast(Int(restBytes)))
+      key = laneKeys[place..<place + lanes[Int(lane)].keyBytes].array
+      _ = laneKeys.overwrite(from: place + Int(shared)) { $0.append(rest) }
+      lanes[Int(lane)].keyBytes = Int(shared) + rest.count
     }
-    let former = formerBytes.map { packed.takeLast(Int($0)) }
-    let (place, rest) = (Int(lane) * Self.packedBytesMax, packed.takeLast(Int(restBytes)))
-    let key = laneKeys[place..<place + lanes[Int(lane)].keyBytes].array
-    _ = laneKeys.overwrite(from: place + Int(shared)) { $0.append(rest) }
-    lanes[Int(lane)].keyBytes = Int(shared) + rest.count
     return .restore(key, former: former)
+  }
+}
+
+extension ByteBuffer {
+  @inline(__always)
+  fileprivate mutating func append(_ key: BorrowedBytes, _ value: BorrowedBytes?) {
+    append(upTo: key.count + (value?.count ?? 0)) {
+      $0.append(string: key)
+      if let value { $0.append(string: value) }
+    }
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 import struct RaftSystem.ByteFiller
 
@@ -42,9 +43,17 @@ struct BorrowedBytes: ByteString {
 
   static var empty: BorrowedBytes { BorrowedBytes(UnsafeRawBufferPointer(start: nil, count: 0)) }
 
+  /// Lends the bytes that `fill` writes, which are at most `size`. Unless they are long, they are on the stack.
+  @inline(__always)
+  static func lend(upTo size: Int, _ fill: (inout ByteFiller) -> Void, to body: (BorrowedBytes) -> Void) {
+    withUnsafeTemporaryAllocation(byteCount: size, alignment: 1) {
+      body(BorrowedBytes(UnsafeRawBufferPointer(start: $0.baseAddress, count: ByteFiller.fill($0, fill))))
+    }
+  }
+
   var count: Int { memory.count }
   var elements: UnsafeBufferPointer<UInt8> { memory.assumingMemoryBound(to: UInt8.self) }
-  var array: Bytes { count == 0 ? [] : Bytes(upTo: count) { $0.append(raw: memory) } }
+  var array: Bytes { count == 0 ? [] : Bytes(elements) }
   var slice: ArraySlice<UInt8> { array[...] }
   var text: String { String(decoding: memory, as: UTF8.self) }
 
@@ -62,6 +71,14 @@ struct BorrowedBytes: ByteString {
     return UInt64(littleEndian: memory.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
   }
 
+  @inline(__always)
+  func equals(_ other: BorrowedBytes) -> Bool {
+    guard count == other.count else { return false }
+    // Names tend to differ at their end.
+    return count == 0
+      || memory[count &- 1] == other.memory[count &- 1] && compare(memory: memory, other.memory) == 0
+  }
+
   /// Returns up to `length` bytes from `start` on, as far as they reach.
   @inline(__always)
   func part(from start: Int = 0, upTo length: Int = .max) -> BorrowedBytes {
@@ -69,7 +86,7 @@ struct BorrowedBytes: ByteString {
     let start = min(start, count)
     return BorrowedBytes(
       UnsafeRawBufferPointer(
-        start: memory.baseAddress?.advanced(by: start), count: min(length, count - start)))
+        start: memory.baseAddress?.advanced(by: start), count: min(length, count &- start)))
   }
 }
 

@@ -5,7 +5,8 @@ import RaftCore
 /// A command pays for the bytes that it uses, but a database loads a value as a whole, unless it's cached.
 /// Counter-example to having no limit: EXISTS names a key of 32 MiB 25,000 times. Every replica reads 800 GB.
 struct LongValueReads: Hashable, Sendable {
-  private static let longBytes = 16 << 10
+  /// The size from which reading a value counts.
+  static let longBytes = 16 << 10
   /// The size of the values that are assumed to stay cached. It can't depend on a node's store or options,
   /// because all replicas must reject the same commands.
   private static let cachedBytes = 24 << 20

@@ -69,17 +69,17 @@ package func compare(_ left: Bytes, _ right: Bytes) -> Int {
 
 /// Compares byte strings in memory in the same way.
 @inline(__always)
-func compare(memory left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
+package func compare(memory left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
   guard let first = left.baseAddress, let second = right.baseAddress else { return left.count - right.count }
   let order = memcmp(first, second, left.count < right.count ? left.count : right.count)
-  return order == 0 ? left.count - right.count : Int(order)
+  return order == 0 ? left.count &- right.count : Int(order)
 }
 
 extension UnsafeRawBufferPointer {
   /// Returns the eight bytes from `offset` on as a number that sorts like them. Missing bytes count as 0.
   @inline(__always)
   func sortingWord(at offset: Int) -> UInt64 {
-    let rest = count - offset
+    let rest = count &- offset
     if rest >= 8 { return loadUnaligned(fromByteOffset: offset, as: UInt64.self).bigEndian }
     guard rest > 0 else { return 0 }
     var word: UInt64 = 0
@@ -89,7 +89,7 @@ extension UnsafeRawBufferPointer {
       var next = offset
       while next < count { (word, next) = (word &<< 8 | UInt64(self[next]), next + 1) }
     }
-    return word &<< UInt64(truncatingIfNeeded: 64 - 8 * rest)
+    return word &<< UInt64(truncatingIfNeeded: 64 &- 8 &* rest)
   }
 
   /// Returns the number of leading bytes that this shares with `other`.

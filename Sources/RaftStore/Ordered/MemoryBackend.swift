@@ -57,18 +57,22 @@ public struct MemoryBackend: OrderedStore {
     tree.warm(numbers, write)
   }
 
-  /// Lends the whole value of `key` to `body`. Returns false if there is none.
-  package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    tree.withValue(of: key) { $0.withMemory(body) } != nil
+  /// Lends the whole value of `key` to `body`, and sets `path` to it. Does neither if there is none.
+  package func withValue(
+    of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (UnsafeRawBufferPointer) -> Void
+  ) {
+    _ = tree.withValue(of: key, along: &path) { $0.withMemory(body) }
   }
 
-  /// Sets the value of `key` if `accepts` returns true for its whole former value, which is nil if there is none.
-  /// Returns whether it did.
+  /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is
+  /// none. Returns whether it did.
   package mutating func put(
-    _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+    _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, along path: TreePath,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
-    tree.put(LentBytes(value), for: key) { $0?.withMemory { accepts($0) } ?? accepts(nil) }
+    tree.put(value.map { LentBytes($0) }, for: key, along: path) {
+      $0?.withMemory { accepts($0) } ?? accepts(nil)
+    }
   }
 
   /// Removes `key` if it exists.

@@ -4,6 +4,8 @@ import RaftSystem
 extension OrderedTree {
   /// The average room for a key in ``warm(_:_:)``, in bytes.
   private static var warmedKeyBytes: Int { 64 }
+  /// The size in bytes below which a tree stays in the processor's cache anyway.
+  private static var cachedBytes: Int { 4 << 20 }
 
   /// Brings the pairs of some keys into the processor's cache. A lookup in a large tree waits for the memory twice: for
   /// the slots of its leaf, and for its record. Here, all keys share these two waits.
@@ -11,11 +13,11 @@ extension OrderedTree {
   /// - Parameter write: Writes the key with a number, if it fits.
   func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
     precondition(numbers.count <= MemoryBackend.warmedMax, "there is room for all keys")
+    guard bytes >= Self.cachedBytes else { return }
     defer { root.keepAlive() }
     // Asking a page whether it's a leaf would already wait for it.
     var (first, depth) = (root.content, 0)
     while !first.isLeaf { (first, depth) = (first.child(at: 0), depth + 1) }
-    guard depth > 1 else { return }
     typealias Search = (key: UnsafeRawBufferPointer, leaf: PageContent)
     withUnsafeTemporaryAllocation(byteCount: MemoryBackend.warmedMax * Self.warmedKeyBytes, alignment: 1) {
       keys in

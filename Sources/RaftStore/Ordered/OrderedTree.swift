@@ -17,11 +17,19 @@ struct OrderedTree: Sendable {
   /// Returns what `body` makes of the value of a key, or nil if there is none.
   @inline(__always)
   func withValue<Result>(of key: UnsafeRawBufferPointer, _ body: (LentBytes) -> Result) -> Result? {
+    var path = TreePath()
+    return withValue(of: key, along: &path, body)
+  }
+
+  /// Does the same, but tries `path` first. If the key is found elsewhere, `path` leads there afterwards.
+  @inline(__always)
+  func withValue<Result>(
+    of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (LentBytes) -> Result
+  ) -> Result? {
     defer { root.keepAlive() }
-    var page = root.content
-    while !page.isLeaf { page = page.child(at: page.childPosition(of: key)) }
-    let (position, isFound) = page.position(of: key)
-    return isFound ? body(page.value(at: position)) : nil
+    guard let (leaf, position) = root.content.follow(path, to: key) ?? root.content.search(key, noting: &path)
+    else { return nil }
+    return body(leaf.value(at: position))
   }
 
   /// Visits the pairs with `lower <= key < upper` in ascending order, until `visit` returns false.
@@ -37,20 +45,20 @@ struct OrderedTree: Sendable {
     }
   }
 
-  /// Sets the value of a key if `accepts` returns true for the former one. Returns whether it did.
+  /// Sets or removes the value of a key if `accepts` returns true for the former one. Returns whether it did.
   @discardableResult
   mutating func put(
-    _ value: LentBytes, for key: UnsafeRawBufferPointer, if accepts: (LentBytes?) -> Bool = { _ in true }
+    _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath = TreePath(),
+    if accepts: (LentBytes?) -> Bool = { _ in true }
   ) -> Bool {
-    defer { mendRoot() }
-    return root.put(value, for: key, if: accepts)
+    let known: TreePath? = root.content.follow(path, to: key) == nil ? nil : path
+    let effect = root.put(value, for: key, along: known, if: accepts)
+    if effect == .resized { mendRoot() }
+    return effect != .rejected
   }
 
   /// Removes a key if it exists.
-  mutating func remove(_ key: UnsafeRawBufferPointer) {
-    root.remove(key: key)
-    mendRoot()
-  }
+  mutating func remove(_ key: UnsafeRawBufferPointer) { put(nil, for: key) }
 
   /// Removes all keys with `lower <= key < upper`.
   ///
@@ -97,6 +105,37 @@ extension PageContent {
 
   fileprivate var pairCount: Int { isLeaf ? count : (0...count).reduce(0) { $0 + child(at: $1).pairCount } }
 
+  /// Returns the place at the end of a path, unless `key` isn't there.
+  @inline(__always)
+  fileprivate func follow(_ path: TreePath, to key: UnsafeRawBufferPointer) -> (
+    leaf: PageContent, position: Int
+  )? {
+    var (page, path) = (self, path)
+    while !page.isLeaf {
+      guard path.first <= page.count else { return nil }
+      (page, path) = (page.child(at: path.first), path.rest)
+    }
+    return page.has(key, at: path.first) ? (page, path.first) : nil
+  }
+
+  /// Returns the place of a key and sets `path` to it, unless the key is absent.
+  @inline(__always)
+  fileprivate func search(_ key: UnsafeRawBufferPointer, noting path: inout TreePath) -> (
+    leaf: PageContent, position: Int
+  )? {
+    var (page, taken, depth) = (self, TreePath(), 0)
+    while !page.isLeaf {
+      let position = page.childPosition(of: key)
+      taken.append(position, at: depth)
+      (page, depth) = (page.child(at: position), depth &+ 1)
+    }
+    let (position, isFound) = page.position(of: key)
+    guard isFound else { return nil }
+    taken.append(position, at: depth)
+    path = taken
+    return (page, position)
+  }
+
   /// Visits pairs, with `key` as the array for their keys. Nil is no bound. Returns whether to continue.
   fileprivate func scan(
     from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?, _ key: inout Bytes,
@@ -134,32 +173,36 @@ extension PageContent {
 
 // A change may leave a page too full or too empty. Its parent then mends it.
 extension TreePage {
-  fileprivate mutating func put(
-    _ value: LentBytes, for key: UnsafeRawBufferPointer, if accepts: (LentBytes?) -> Bool
-  ) -> Bool {
-    guard content.isLeaf else {
-      let position = content.childPosition(of: key)
-      defer { mendChild(at: position) }
-      return changeChild(at: position) { $0.put(value, for: key, if: accepts) }
-    }
-    let (position, isFound) = content.position(of: key)
-    guard accepts(isFound ? content.value(at: position) : nil) else { return false }
-    if isFound {
-      replace(at: position, with: value, for: LentBytes(key))
-    } else {
-      insert(value, for: LentBytes(key), at: position)
-    }
-    return true
+  /// The effect of a change on the pages along its way.
+  fileprivate enum Effect {
+    case rejected, sameSize, resized
   }
 
-  fileprivate mutating func remove(key: UnsafeRawBufferPointer) {
+  /// - Parameter path: The path to the key, which the caller has checked; nil if it's unknown.
+  fileprivate mutating func put(
+    _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath?,
+    if accepts: (LentBytes?) -> Bool
+  ) -> Effect {
     guard content.isLeaf else {
-      let position = content.childPosition(of: key)
-      changeChild(at: position) { $0.remove(key: key) }
-      return mendChild(at: position)
+      let position = path?.first ?? content.childPosition(of: key)
+      let effect = changeChild(at: position) { $0.put(value, for: key, along: path?.rest, if: accepts) }
+      if effect == .resized { mendChild(at: position) }
+      return effect
     }
-    let (position, isFound) = content.position(of: key)
-    if isFound { remove(position..<position + 1) }
+    let (position, isFound) = path.map { (position: $0.first, isFound: true) } ?? content.position(of: key)
+    guard accepts(isFound ? content.value(at: position) : nil) else { return .rejected }
+    guard let value else {
+      if isFound { remove(position..<position + 1) }
+      return .resized
+    }
+    if !isFound {
+      insert(value, for: LentBytes(key), at: position)
+    } else if overwrite(at: position, with: value) {
+      return .sameSize
+    } else {
+      replace(at: position, with: value, for: LentBytes(key))
+    }
+    return .resized
   }
 
   /// Cuts off the children between the two bounds, and continues in the children that hold a bound.

@@ -40,7 +40,7 @@ struct PageContent {
   var count: Int { header.pointee.count }
   var isLeaf: Bool { header.pointee.children.isEmpty }
   /// The bytes that slots and records take, and the bytes that are left for more.
-  var size: Int { 8 * count + header.pointee.recordBytes }
+  var size: Int { 8 &* count &+ header.pointee.recordBytes }
   var room: Int { header.pointee.end - UnsafeMutableRawPointer(slots) - size }
 
   var prefix: UnsafeRawBufferPointer {
@@ -67,7 +67,12 @@ struct PageContent {
   @inline(__always)
   private func record(at position: Int) -> Record {
     precondition(position >= 0 && position < count, "a position is that of a pair")
-    let start = header.pointee.end - Int(truncatingIfNeeded: slots[position] & Self.distanceMask)
+    return record(in: slots[position])
+  }
+
+  @inline(__always)
+  private func record(in slot: UInt64) -> Record {
+    let start = header.pointee.end - Int(truncatingIfNeeded: slot & Self.distanceMask)
     let fields = Int(truncatingIfNeeded: start.loadUnaligned(as: UInt32.self))
     return Record(start: start, keyField: fields & 0xFFFF, valueField: fields >> 16)
   }
@@ -112,83 +117,116 @@ struct PageContent {
 
   /// Returns the bytes that a new pair takes in a page with a prefix of this length.
   static func size(of value: LentBytes, for key: LentBytes, prefixCount: Int) -> Int {
-    12 + (key.isShort ? key.count - prefixCount : 0) + (value.isShort ? value.count : 0)
+    12 &+ (key.isShort ? key.count &- prefixCount : 0) &+ (value.isShort ? value.count : 0)
   }
 
   /// Returns the memory that a key or value counts as. It includes a share of the free space in pages and
   /// between them, or the header of an array. It doesn't depend on the order of changes, so replicas agree.
   private static func weight(of count: Int) -> Int {
-    6 + count + (count <= LentBytes.shortMax ? count / 16 : 64)
+    6 &+ count &+ (count <= LentBytes.shortMax ? count >> 4 : 64)
   }
 
   // MARK: - Searching
 
   /// Returns the first position whose key is not less than `key`, and whether that key is equal.
-  @inline(__always)
+  @inline(never)
   func position(of key: UnsafeRawBufferPointer) -> (position: Int, isFound: Bool) {
-    let (count, slots, skipped) = (count, slots, header.pointee.prefixCount)
-    let start = UnsafeRawBufferPointer(
-      start: key.baseAddress, count: key.count < skipped ? key.count : skipped)
-    let order = compare(memory: start, prefix)
-    guard order == 0 else { return (order < 0 ? 0 : count, false) }
-    let head = key.sortingWord(at: skipped) & ~Self.distanceMask
-    var low = slotCount(below: head)
-    var high = low
+    let order = comparePrefix(with: key)
+    guard order == 0 else { return (order > 0 ? 0 : count, false) }
+    let (slots, head, rest) = (slots, head(of: key), rest(of: key))
+    var (low, high) = (line(of: head), count)
     // In a branch above several tables, most keys can have the same head.
-    if low &+ 8 < count, slots[low &+ 8] & ~Self.distanceMask == head {
-      high = slotCount(below: head | Self.distanceMask)
-    }
-    while high < count, slots[high] & ~Self.distanceMask == head { high &+= 1 }
+    if low &+ 7 < high, slots[low &+ 7] > head | Self.distanceMask { high = low &+ 7 }
     while low < high {
-      let middle = (low &+ high) / 2
-      let order = compareKey(at: middle, with: key)
-      if order == 0 { return (middle, true) }
-      if order < 0 { low = middle &+ 1 } else { high = middle }
+      let middle = (low &+ high) >> 1
+      let slot = slots[middle]
+      var isLess = slot < head
+      if slot & ~Self.distanceMask == head {
+        let order = compareKey(in: slot, with: rest)
+        if order == 0 { return (middle, true) }
+        isLess = order < 0
+      }
+      if isLess { low = middle &+ 1 } else { high = middle }
     }
     return (low, false)
   }
 
+  /// Returns the position of the child in which `key` belongs.
   @inline(__always)
-  private func slotCount(below head: UInt64) -> Int {
-    let (count, slots) = (count, slots)
-    // Counting needs no branches, and the processor fetches all lines of slots at once. A binary search would
-    // wait for one after the other.
-    var (low, next) = (0, 7)
-    while next < count { (low, next) = (low &+ (slots[next] < head ? 8 : 0), next &+ 8) }
-    let end = low &+ 7 < count ? low &+ 7 : count
-    next = low
-    while next < end { (low, next) = (low &+ (slots[next] < head ? 1 : 0), next &+ 1) }
-    return low
+  func childPosition(of key: UnsafeRawBufferPointer) -> Int {
+    let (position, isFound) = position(of: key)
+    return isFound ? position &+ 1 : position
+  }
+
+  /// Returns whether `key` is at a position, which may be beyond the end.
+  @inline(__always)
+  func has(_ key: UnsafeRawBufferPointer, at position: Int) -> Bool {
+    guard position < count, slots[position] & ~Self.distanceMask == head(of: key) else { return false }
+    return comparePrefix(with: key) == 0 && compareKey(in: slots[position], with: rest(of: key)) == 0
   }
 
   /// Starts to fetch the record that is most likely that of a key.
   func prefetchRecord(of key: UnsafeRawBufferPointer) {
-    let position = slotCount(below: key.sortingWord(at: header.pointee.prefixCount) & ~Self.distanceMask)
+    let head = head(of: key)
+    var position = line(of: head)
+    while position < count, slots[position] < head { position &+= 1 }
     guard position < count else { return }
     SystemMemory.prefetch(header.pointee.end - Int(slots[position] & Self.distanceMask), bytes: 192)
   }
 
-  /// Compares a key of the page with one that starts with the prefix.
+  /// Returns the part of a key that its slot holds.
   @inline(__always)
-  private func compareKey(at position: Int, with key: UnsafeRawBufferPointer) -> Int {
-    let (record, skipped) = (record(at: position), header.pointee.prefixCount)
-    guard record.keyField < Self.longMark else {
-      return long(record.keyField).withUnsafeBytes { compare(memory: $0, key) }
-    }
-    guard let start = key.baseAddress else { return record.keyField }
-    return compare(
-      memory: record.restOfKey, UnsafeRawBufferPointer(start: start + skipped, count: key.count - skipped))
+  private func head(of key: UnsafeRawBufferPointer) -> UInt64 {
+    key.sortingWord(at: header.pointee.prefixCount) & ~Self.distanceMask
   }
 
-  /// Returns the position of the child in which `key` belongs.
-  func childPosition(of key: UnsafeRawBufferPointer) -> Int {
-    let (position, isFound) = position(of: key)
-    return isFound ? position + 1 : position
+  /// Returns the start of the first line of eight slots that aren't all below a head.
+  @inline(__always)
+  private func line(of head: UInt64) -> Int {
+    // The processor runs ahead, and fetches several lines at once. A binary search would wait for one after the other.
+    var last = 7
+    while last < count, slots[last] < head { last &+= 8 }
+    return last &- 7
+  }
+
+  /// The part of a key after the prefix.
+  private typealias Rest = (start: UnsafeRawPointer, count: Int)
+
+  @inline(__always)
+  private func rest(of key: UnsafeRawBufferPointer) -> Rest {
+    let skipped = header.pointee.prefixCount
+    return ((key.baseAddress ?? UnsafeRawPointer(header)) + skipped, key.count &- skipped)
+  }
+
+  /// Compares the prefix with the start of a key. Returns 0 if the key starts with the prefix.
+  @inline(__always)
+  private func comparePrefix(with key: UnsafeRawBufferPointer) -> Int {
+    let skipped = header.pointee.prefixCount
+    guard let start = key.baseAddress, key.count >= skipped else { return compare(memory: prefix, key) }
+    return Int(memcmp(header + 1, start, skipped))
+  }
+
+  /// Compares a key of the page with one that starts with the prefix.
+  @inline(__always)
+  private func compareKey(in slot: UInt64, with rest: Rest) -> Int {
+    let record = record(in: slot)
+    guard record.keyField < Self.longMark else { return compareLongKey(record.keyField, with: rest) }
+    let order = memcmp(
+      record.start + 4, rest.start, record.keyField < rest.count ? record.keyField : rest.count)
+    return order == 0 ? record.keyField &- rest.count : Int(order)
+  }
+
+  @inline(never)
+  private func compareLongKey(_ field: Int, with rest: Rest) -> Int {
+    long(field)[prefix.count...].withUnsafeBytes {
+      compare(memory: $0, UnsafeRawBufferPointer(start: rest.start, count: rest.count))
+    }
   }
 
   // MARK: - Changing, which only the sole owner of the page may do
 
   /// Adds a pair whose key starts with the prefix.
+  @inline(__always)
   func insert(_ value: LentBytes, for key: LentBytes, at position: Int) {
     let (slots, skipped) = (slots, header.pointee.prefixCount)
     let size = Self.size(of: value, for: key, prefixCount: skipped)
@@ -201,7 +239,7 @@ struct PageContent {
     record.start.storeBytes(
       of: UInt32(truncatingIfNeeded: record.keyField | record.valueField << 16), as: UInt32.self)
     if value.isShort { value.copy(to: record.value) }
-    memmove(slots + position + 1, slots + position, 8 * (count - position))
+    if position < count { memmove(slots + position + 1, slots + position, 8 * (count - position)) }
     key.withMemory { key in
       slots[position] =
         key.sortingWord(at: skipped) & ~Self.distanceMask | UInt64(truncatingIfNeeded: distance)
@@ -211,6 +249,24 @@ struct PageContent {
     header.pointee.count += 1
     header.pointee.recordBytes = distance
     if isLeaf { header.pointee.weight += Self.weight(of: key.count) + Self.weight(of: value.count) }
+  }
+
+  /// Adds pairs of another page after all others. Their keys start with the prefix.
+  func append(_ range: Range<Int>, of other: PageContent) {
+    withUnsafeTemporaryAllocation(byteCount: LentBytes.shortMax, alignment: 1) { key in
+      guard let start = key.baseAddress else { return }
+      let skipped = other.header.pointee.prefixCount
+      LentBytes(other.prefix).copy(to: start)
+      for position in range {
+        let record = other.record(at: position)
+        LentBytes(record.restOfKey).copy(to: start + skipped)
+        let whole =
+          record.keyField < Self.longMark
+          ? LentBytes(UnsafeRawBufferPointer(start: start, count: skipped + record.keyField))
+          : LentBytes(other.long(record.keyField))
+        insert(other.value(at: position), for: whole, at: count)
+      }
+    }
   }
 
   /// Adds an array to `longs`, and returns the field that names it.
@@ -251,9 +307,10 @@ struct PageContent {
     let lowest = header.pointee.end - header.pointee.recordBytes
     memmove(lowest + record.size, lowest, record.start - lowest)
     memmove(slots + position, slots + position + 1, 8 * (left - position))
+    // The compiler can work on several slots at once, because the sign of the difference replaces a comparison.
     var next = 0
     while next < left {
-      slots[next] &-= slots[next] & Self.distanceMask > distance ? size : 0
+      slots[next] &-= (distance &- slots[next] & Self.distanceMask) >> 48 & size
       next &+= 1
     }
     header.pointee.count = left

@@ -49,6 +49,7 @@ struct TreePage: @unchecked Sendable {
   /// Returns the capacity for a page that is growing.
   private static func capacity(for size: Int) -> Int { (size + size / 32 + 255) & ~255 }
 
+  @inline(never)
   private mutating func move(toCapacity capacity: Int) {
     let page = TreePage(prefix: content.prefix, capacity: capacity)
     page.content.copyAll(of: content)
@@ -75,11 +76,7 @@ struct TreePage: @unchecked Sendable {
       let end = range.upperBound == content.count ? children.count : range.upperBound + 1
       page.replaceChildren(0..<0, with: Array(children[range.lowerBound..<end]))
     }
-    var key: Bytes = []
-    for position in range {
-      content.copyKey(at: position, to: &key)
-      page.content.insert(content.value(at: position), for: LentBytes(key), at: page.content.count)
-    }
+    page.content.append(range, of: content)
     keepAlive()
     return page
   }
@@ -96,6 +93,7 @@ struct TreePage: @unchecked Sendable {
   // MARK: - Pairs
 
   /// Adds a pair at the position where its key belongs.
+  @inline(never)
   mutating func insert(_ value: LentBytes, for key: LentBytes, at position: Int) {
     key.withMemory { memory in
       let shared =
@@ -113,16 +111,23 @@ struct TreePage: @unchecked Sendable {
     content.insert(value, for: key, at: position)
   }
 
-  /// Replaces the value of `key`, which is at `position`.
+  /// Replaces a value if its record keeps its size. Returns whether it did.
   @inline(__always)
+  mutating func overwrite(at position: Int, with value: LentBytes) -> Bool {
+    makeUnique()
+    return content.overwrite(at: position, with: value)
+  }
+
+  /// Replaces the value of `key`, which is at `position`.
+  @inline(never)
   mutating func replace(at position: Int, with value: LentBytes, for key: LentBytes) {
     makeUnique()
-    guard !content.overwrite(at: position, with: value) else { return }
     content.remove(at: position)
     insert(value, for: key, at: position)
     trim()
   }
 
+  @inline(never)
   mutating func remove(_ range: Range<Int>) {
     guard !range.isEmpty else { return }
     makeUnique()

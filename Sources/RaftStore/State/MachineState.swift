@@ -98,10 +98,10 @@ public final class MachineState: @unchecked Sendable {
     return recent.withChange(to: key) { $0?.withMemory(body) != nil } ?? withValueBelow(of: key, body)
   }
 
-  /// Sets the value of `key` if `accepts` returns true for its whole former value, which is nil if there is none.
-  /// Returns whether it did. `accepts` must not use the state.
+  /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is
+  /// none. Returns whether it did. `accepts` must not use the state.
   package func put(
-    _ value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer,
+    _ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer,
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
     let key = StateKey(.machine, key)
@@ -109,14 +109,21 @@ public final class MachineState: @unchecked Sendable {
       guard recent.withValue(at: place, { $0?.withMemory { accepts($0) } ?? accepts(nil) }) else {
         return false
       }
-      recent.update(LentBytes(value), at: place, for: key)
+      recent.update(value.map { LentBytes($0) }, at: place, for: key)
       return true
     }
     var isAccepted = false
     let isNew = recent.hides(key) || !withValueBelow(of: key) { isAccepted = accepts($0) }
     guard isNew ? accepts(nil) : isAccepted else { return false }
-    recent.insert(LentBytes(value), for: key, isNew: isNew)
+    if value != nil || !isNew { recent.insert(value.map { LentBytes($0) }, for: key, isNew: isNew) }
     return true
+  }
+
+  /// Sets or removes the value of `key`, without looking for the former one.
+  ///
+  /// - Parameter isNew: Whether the caller knows that there is none, as for ``add(_:for:)``.
+  package func write(_ value: UnsafeRawBufferPointer?, for key: UnsafeRawBufferPointer, isNew: Bool) {
+    recent.set(value.map { LentBytes($0) }, for: StateKey(.machine, key), isNew: isNew)
   }
 
   /// Removes `key` if it exists.

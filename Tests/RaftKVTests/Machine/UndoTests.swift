@@ -81,8 +81,9 @@ struct UndoTests {
       }
     }
     var (keyspace, key) = (Keyspace(), keys[0])
-    for _ in 0..<3 {
+    for earlierSteps in [0, UndoLog.wholeStepsMax - 4, UndoLog.wholeStepsMax, UndoLog.wholeStepsMax] {
       keyspace.beginUndo()
+      for _ in 0..<earlierSteps { keyspace.backend.delete([9]) }
       var marks = [(keyspace.mark, Self.pairs(of: keyspace))]
       for _ in 0..<150 {
         if draw(0..<2) == 0 { key = keys[draw(0..<keys.count)] }

@@ -1,0 +1,112 @@
+import RaftCore
+import RaftStore
+
+extension Keyspace {
+  /// Returns the value of `key`, or nil if it's absent or has expired.
+  mutating func value(namespace: Bytes, key: some ByteString) throws(CommandError) -> StoredValue? {
+    try value(namespace: namespace, key: key, upTo: .max)?.value
+  }
+
+  /// Returns the value of `key` with the first `length` bytes of its payload, and the size of the whole
+  /// payload.
+  mutating func value(
+    namespace: Bytes, key: some ByteString, upTo length: Int
+  ) throws(CommandError) -> (value: StoredValue, count: Int)? {
+    var payload: Bytes = []
+    guard let (header, count) = try find(namespace, key, upTo: length, { payload = $1.array }) else {
+      return nil
+    }
+    return (
+      StoredValue(kind: header.kind, payload: payload, expiry: header.expiry, version: header.version), count
+    )
+  }
+
+  mutating func contains(namespace: Bytes, key: some ByteString) throws(CommandError) -> Bool {
+    try header(namespace: namespace, key: key) != nil
+  }
+
+  /// Returns the header of a value, which has its kind, version, and expiry.
+  mutating func header(namespace: Bytes, key: some ByteString) throws(CommandError) -> StoredValue.Header? {
+    try measure(namespace: namespace, key: key)?.header
+  }
+
+  /// Returns the revision of the last change to a watched key, or 0 if the key is absent.
+  mutating func version(of key: WatchedKey) throws(CommandError) -> UInt64 {
+    try header(namespace: key.namespace, key: key.key)?.version ?? 0
+  }
+
+  /// Returns the header of a value, and the size of its payload.
+  mutating func measure(
+    namespace: Bytes, key: some ByteString
+  ) throws(CommandError) -> (header: StoredValue.Header, count: Int)? {
+    try find(namespace, key, upTo: 0) { _, _ in }
+  }
+
+  /// Returns the stored form of a value, which avoids copying a long payload.
+  mutating func record(
+    namespace: Bytes, key: some ByteString
+  ) throws(CommandError) -> (header: StoredValue.Header, bytes: Bytes)? {
+    try meter.charge(WorkMeter.lookupUnits + key.count)
+    guard let bytes = backend.get(KeyLayout.storedKey(namespace: namespace, key: key.array)) else {
+      return nil
+    }
+    let header = live(bytes)
+    try noteReading(bytes.count, of: bytes.count, namespace, key, isLive: header != nil)
+    return header.map { ($0, bytes) }
+  }
+
+  /// Returns the bytes in `range` of a value's payload, which follows `header`.
+  mutating func payload(
+    _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString
+  ) throws(CommandError) -> Bytes {
+    try meter.charge(WorkMeter.lookupUnits + key.count + range.count)
+    let place = range.lowerBound + header.length..<range.upperBound + header.length
+    return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key.array))?.bytes ?? []
+  }
+
+  /// Lends the header of a value and the first `length` bytes of its payload to `read`, unless the key is absent.
+  ///
+  /// - Returns: The header, and the size of the whole payload.
+  mutating func find(
+    _ namespace: Bytes, _ key: some ByteString, upTo length: Int,
+    _ read: (StoredValue.Header, BorrowedBytes) -> Void
+  ) throws(CommandError) -> (header: StoredValue.Header, count: Int)? {
+    try meter.charge(WorkMeter.lookupUnits + key.count)
+    let end = length < .max - StoredValue.headRange.count ? length + StoredValue.headRange.count : .max
+    // A closure that used `self` would get a copy of the whole keyspace.
+    let time = time
+    var (size, live): (Int?, StoredValue.Header?) = (nil, nil)
+    seek(namespace, key, upTo: end) { record, total in
+      size = total
+      guard let header = StoredValue.Header(borrowed: record), !header.isExpired(at: time) else { return }
+      live = header
+      read(header, record.part(from: header.length, upTo: length))
+    }
+    guard let size else { return nil }
+    try noteReading(min(size, end), of: size, namespace, key, isLive: live != nil)
+    return live.map { ($0, size - $0.length) }
+  }
+
+  /// Lends the first `length` bytes of a key's record and its whole size, even if the key has expired.
+  @inline(never)
+  mutating func seek(
+    _ namespace: Bytes, _ key: some ByteString, upTo length: Int, _ body: (BorrowedBytes, Int) -> Void
+  ) {
+    KeyLayout.lend(key, in: namespace) { backend.seek($0, upTo: length, body) }
+  }
+
+  /// Notes the use of a key, and charges for the first bytes of its record.
+  @inline(__always)
+  private mutating func noteReading(
+    _ bytes: Int, of total: Int, _ namespace: Bytes, _ key: some ByteString, isLive: Bool
+  ) throws(CommandError) {
+    touched.note(key, in: namespace)
+    if total >= LongValueReads.longBytes {
+      try meter.note(loaded: total, at: KeyLayout.storedKey(namespace: namespace, key: key.array))
+    }
+    // An expired value is loaded too. The charge for the lookup covers a short one.
+    guard isLive else { return try meter.charge(bytes - WorkMeter.lookupUnits) }
+    try meter.charge(bytes)
+    try meter.gather(bytes)
+  }
+}
