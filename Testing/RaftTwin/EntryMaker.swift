@@ -141,12 +141,35 @@ struct EntryMaker {
       if random.isOne(in: 15), case .run(let settings, _) = limits() {
         calls.insert(contentsOf: settings, at: 1)
       }
+      if level >= FeatureLevel.ofSharedSteps {
+        if random.isOne(in: 3) { calls = withTransactions(calls) }
+        if random.isOne(in: 10) { marks.insert(.stopsAtWait) }
+      }
     } else if level == 5, random.isOne(in: 10) {
       // The budget is fixed. These calls take no time, and leave about a sixtieth of it.
       let spending = call(["function", "flush"].map { Bytes($0.utf8) }, in: Self.namespaces[0])
       calls = Array(repeating: spending, count: 126) + calls
     }
     return .run(calls, watched: watched, marks: marks)
+  }
+
+  /// Returns calls for a read, which may be transactions.
+  mutating func query() -> KeyValueQuery {
+    let calls = calls()
+    if random.isOne(in: 8) { return .transaction(calls, watched: []) }
+    return .run(random.isOne(in: 4) ? withTransactions(calls) : calls)
+  }
+
+  /// Makes transactions of some of the calls. A few marks announce more calls than they have.
+  private mutating func withTransactions(_ calls: [KeyValueCall]) -> [KeyValueCall] {
+    var (marked, rest) = ([KeyValueCall](), calls[...])
+    while !rest.isEmpty {
+      let count = min(random.below(5), rest.count)
+      if !random.isOne(in: 3) { marked.append(.transaction(of: random.isOne(in: 30) ? count + 1 : count)) }
+      marked += rest.prefix(count)
+      rest.removeFirst(count)
+    }
+    return marked
   }
 
   private func bundled(_ calls: [KeyValueCall]) -> [KeyValueCall] {

@@ -64,7 +64,7 @@ package struct TwinRun {
       for command in maker.opening() { try apply(command) }
     }
     switch maker.random.below(20) {
-    case 0...1: _ = try read(.run(maker.calls()))
+    case 0...1: _ = try read(maker.query())
     case 2...3: try request(RequestMaker.request(&maker.random))
     default: try apply(maker.entry(for: twins.warm.machine))
     }
@@ -76,8 +76,7 @@ package struct TwinRun {
     let pause: UInt64 = maker.random.isOne(in: 7) ? maker.random.one(of: 900, 2_000, 200_000) : 1
     let outcome = try twins.apply(command, level: maker.level, after: pause)
     guard case .run(let calls, _) = command, case .replies(let replies) = outcome else { return outcome }
-    let answered = calls.drop { $0.isReserved && !$0.isBundle }
-    for (call, reply) in zip(answered, replies) {
+    for (call, reply) in zip(calls.answered, replies) {
       try Self.checkAsConnection(call, reply)
       if case .error = reply { continue }
       guard let name = CommandTable.command(of: call.arguments)?.name else { continue }

@@ -1,7 +1,5 @@
 import RaftCore
 
-import struct RaftSystem.ByteFiller
-
 /// A command with its arguments and namespace.
 struct CommandCall {
   /// The command's name and arguments.
@@ -26,12 +24,8 @@ struct CommandCall {
 
   /// Returns an argument as an option name in uppercase.
   func option(_ index: Int) -> String {
-    let word = arguments.slice(index)
-    guard !rules.limitsOptions, word.count <= 64 else { return word.keyword.uppercased() }
-    let name = InlineBytes(upTo: 64) {
-      for byte in word { $0.append(byte &- 0x61 < 26 ? byte - 0x20 : byte) }
-    }
-    return name.lend { $0.text }
+    guard !rules.limitsOptions, arguments.length(of: index) <= 64 else { return arguments.option(index) }
+    return arguments.withWord(index) { BorrowedBytes($0).capitals }
   }
 
   /// Lends the arguments from an index on to `body`, two at a time.
@@ -50,7 +44,7 @@ struct CommandCall {
 
   /// Returns an argument as an integer.
   func integer(_ index: Int) throws(CommandError) -> Int64 {
-    guard let value = NumberText.integer(arguments.slice(index)) else { throw .notInteger }
+    guard let value = arguments.integer(index) else { throw .notInteger }
     return value
   }
 

@@ -24,9 +24,17 @@ final class CommandContext: Sendable {
     CommandContext(scripts: scripts, rights: rights, walk: RandomWalk(), bookmarks: ScanBookmarks())
   }
 
-  /// Returns the context with a user's rights, or unchanged for nil.
+  /// Returns the context with a user's rights, or with all rights for nil.
   func limited(to rights: Rights?) -> CommandContext {
-    guard let rights else { return self }
+    guard rights !== self.rights else { return self }
     return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks)
+  }
+}
+
+extension Keyspace {
+  /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: the scripts of two clients
+  /// share it, and draw the same token.
+  mutating func nextScriptSeed() -> UInt64 {
+    revision ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
   }
 }

@@ -39,6 +39,8 @@ public final class CommandInfo: Sendable {
   let isInspecting: Bool
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
+  /// What else in a request the rights of a user depend on.
+  let reach: Rights.Reach
   /// Whether the connection layer runs the command.
   public let isConnection: Bool
   /// The subcommands, selected by the first argument.
@@ -83,6 +85,7 @@ public final class CommandInfo: Sendable {
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
     access = User.KeyAccess.needed(by: name, isWrite: isWrite)
+    reach = Rights.Reach(of: name)
     self.keys = keys
     self.isConnection = isConnection
     self.subcommands = subcommands
@@ -103,7 +106,7 @@ public final class CommandInfo: Sendable {
   }
 
   /// Whether the command accepts this number of arguments, including the name.
-  public func accepts(argumentCount: Int) -> Bool {
+  @inlinable public func accepts(argumentCount: Int) -> Bool {
     arity >= 0 ? argumentCount == arity : argumentCount >= -arity
   }
 
@@ -125,7 +128,7 @@ public final class CommandInfo: Sendable {
     if keys.optionsStart > 0 {
       var (word, target) = (keys.optionsStart, 0)
       while word + 1 < request.count {
-        let isStoring = ["STORE", "STOREDIST"].contains(request.slice(word).keyword.uppercased())
+        let isStoring = ["STORE", "STOREDIST"].contains(request.option(word))
         if isStoring { target = word + 1 }
         word += isStoring ? 2 : 1
       }
@@ -135,15 +138,14 @@ public final class CommandInfo: Sendable {
       // The keys follow that word, and then the same number of IDs.
       var word = 1
       while word < request.count {
-        let option = request.slice(word).keyword.uppercased()
-        if option == "STREAMS" { break }
+        if request.has("STREAMS", at: word) { break }
         // A group or a consumer may have that word as its name.
-        word += option == "GROUP" ? 3 : 1
+        word += request.has("GROUP", at: word) ? 3 : 1
       }
       let first = min(word, request.count) + 1
       return KeyIndices(lone: 0, position: first, last: first + (request.count - first) / 2 - 1, step: 1)
     }
-    let count = request.count > keys.count ? NumberText.integer(request.slice(keys.count)) ?? 0 : 0
+    let count = request.count > keys.count ? request.integer(keys.count) ?? 0 : 0
     let last = keys.count + Int(min(max(count, 0), Int64(max(request.count - keys.count - 1, 0))))
     return KeyIndices(lone: lone, position: keys.count + 1, last: last, step: 1)
   }
@@ -158,15 +160,15 @@ public final class CommandInfo: Sendable {
 }
 
 /// The positions of the keys in a request, in order.
-package struct KeyIndices: Sequence, IteratorProtocol {
+@usableFromInline package struct KeyIndices: Sequence, IteratorProtocol {
   /// The position of a single key before the others; 0 if there is none.
-  fileprivate var lone: Int
-  fileprivate var position: Int
-  fileprivate let last: Int
-  fileprivate let step: Int
+  @usableFromInline var lone: Int
+  @usableFromInline var position: Int
+  @usableFromInline let last: Int
+  @usableFromInline let step: Int
 
   /// Returns the next position.
-  package mutating func next() -> Int? {
+  @inlinable package mutating func next() -> Int? {
     if lone > 0 {
       defer { lone = 0 }
       return lone

@@ -21,19 +21,33 @@ package enum CommandInterpreter {
   static func execute(
     _ arguments: Words, namespace: Bytes, in context: CommandContext, on keyspace: inout Keyspace
   ) -> Reply {
-    execute(arguments, CommandTable.command(of: arguments), namespace: namespace, in: context, on: &keyspace)
+    guard let info = CommandTable.command(of: arguments) else {
+      return conclude(on: &keyspace) { keyspace throws(CommandError) in
+        try keyspace.meter.beginCommand(words: arguments.count)
+        throw unknown(arguments)
+      }
+    }
+    let call = CommandCall(
+      arguments: arguments, namespace: namespace, info: info, context: context, rules: keyspace.rules)
+    return execute(call, on: &keyspace)
   }
 
-  /// Runs a command that has already been looked up; nil if it doesn't exist.
-  static func execute(
-    _ arguments: Words, _ info: CommandInfo?, namespace: Bytes, in context: CommandContext,
-    takesFlatReply: Bool = false, on keyspace: inout Keyspace
-  ) -> Reply {
+  /// Runs a command that has already been looked up.
+  @inline(never)
+  static func execute(_ call: CommandCall, on keyspace: inout Keyspace) -> Reply {
+    conclude(on: &keyspace) { keyspace throws(CommandError) in try run(call, on: &keyspace) { _ in } }
+  }
+
+  /// Keeps the changes of a command, or undoes them if it fails.
+  @inline(__always)
+  private static func conclude(
+    on keyspace: inout Keyspace, _ command: (inout Keyspace) throws(CommandError) -> Reply
+  )
+    -> Reply
+  {
     keyspace.beginCommand()
     do throws(CommandError) {
-      let reply = try run(
-        arguments, info, namespace: namespace, in: context, takesFlatReply: takesFlatReply, on: &keyspace
-      ) { _ in }
+      let reply = try command(&keyspace)
       try keyspace.meter.admit(reply)
       keyspace.commit()
       return reply
@@ -49,21 +63,30 @@ package enum CommandInterpreter {
   /// - Parameter check: A further check, which follows the charge for starting the command.
   @inline(__always)
   static func run(
-    _ arguments: Words, _ info: CommandInfo?, namespace: Bytes, in context: CommandContext,
-    takesFlatReply: Bool = false, on keyspace: inout Keyspace,
-    check: (inout Keyspace) throws(CommandError) -> Void
+    _ arguments: Words, _ info: CommandInfo, namespace: Bytes, in context: CommandContext,
+    on keyspace: inout Keyspace, check: (inout Keyspace) throws(CommandError) -> Void
   ) throws(CommandError) -> Reply {
-    try keyspace.meter.beginCommand(words: arguments.count)
-    guard let info, let body = info.body, keyspace.rules.knows(commandOf: info.level) else {
-      throw CommandError(CommandTable.unknownCommand(arguments))
-    }
-    guard info.accepts(argumentCount: arguments.count, by: keyspace.rules) else { throw .arity(info.name) }
+    let call = CommandCall(
+      arguments: arguments, namespace: namespace, info: info, context: context, rules: keyspace.rules)
+    return try run(call, on: &keyspace, check: check)
+  }
+
+  @inline(__always)
+  private static func run(
+    _ call: CommandCall, on keyspace: inout Keyspace, check: (inout Keyspace) throws(CommandError) -> Void
+  ) throws(CommandError) -> Reply {
+    let (info, count) = (call.info, call.count)
+    try keyspace.meter.beginCommand(words: count)
+    guard let body = info.body, call.rules.knows(commandOf: info.level) else { throw unknown(call.arguments) }
+    guard info.accepts(argumentCount: count, by: call.rules) else { throw call.wrongArity }
     try check(&keyspace)
     keyspace.command = info.name
     keyspace.touched.isInspecting = info.isInspecting
-    let call = CommandCall(
-      arguments: arguments, namespace: namespace, info: info, context: context, rules: keyspace.rules,
-      takesFlatReply: takesFlatReply)
     return try body(call, &keyspace)
+  }
+
+  @inline(never)
+  private static func unknown(_ request: Words) -> CommandError {
+    CommandError(CommandTable.unknownCommand(request))
   }
 }

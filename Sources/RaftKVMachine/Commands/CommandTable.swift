@@ -54,8 +54,10 @@ public enum CommandTable {
     request.isEmpty ? nil : request.withWord(0) { find(borrowed: BorrowedBytes($0)) }
   }
 
-  private static func find(borrowed name: BorrowedBytes) -> CommandInfo? {
+  @inline(never)
+  static func find(borrowed name: BorrowedBytes) -> CommandInfo? {
     guard let name = PackedName(name) else { return nil }
+    let slots = slots
     return slots[place(of: name, in: slots)].info
   }
 
@@ -72,13 +74,14 @@ public enum CommandTable {
     init() {}
 
     /// Returns nil if the name is too long or contains a byte 0, because no command has such a name.
+    @inline(__always)
     init?(_ name: BorrowedBytes) {
       guard name.count <= 24 else { return nil }
       for byte in name.elements {
         guard byte != 0 else { return nil }
         highest = highest << 8 | high >> 56
         high = high << 8 | low >> 56
-        low = low << 8 | UInt64((0x41...0x5A).contains(byte) ? byte + 0x20 : byte)
+        low = low << 8 | UInt64(byte &- 0x41 < 26 ? byte | 0x20 : byte)
       }
     }
   }

@@ -11,7 +11,8 @@ import struct RaftSystem.ByteFiller
 ///
 /// The reply is the list of the calls' replies, or any other reply if all of them have that one.
 package struct CallBundle: Sendable {
-  static let head: Bytes = [0, 6]
+  static var kind: UInt8 { 6 }
+  static let head: Bytes = [0, kind]
 
   private let namespace: Bytes
   /// The calls, without the head.

@@ -30,8 +30,8 @@ extension KeyValueCommand {
     guard case .run(let calls, let watched) = self,
       !calls.contains(where: { $0.mayGrowData { !$0.isScript } })
     else { return nil }
-    guard case .commands(let commands, let marks) = RunForm(calls) else { return self }
-    return .run(Array(commands), watched: watched, marks: marks.union(.whileFull))
+    guard case .commands(let first, let marks) = RunForm(calls) else { return self }
+    return .run(Array(calls[first...]), watched: watched, marks: marks.union(.whileFull))
   }
 
   package var mayGrowData: Bool {
@@ -40,7 +40,7 @@ extension KeyValueCommand {
     case .delete, .tick, .users, .backup: false
     case .by(_, let command): command.mayGrowData
     case .run(let calls, _):
-      calls.contains { $0.mayGrowData { _ in true } }
+      calls.indices.contains { calls[$0].info?.mayGrowData == true || calls[$0].mayGrowData { _ in true } }
     case .change(let changes): changes.contains(where: \.mayGrowData)
     }
   }

@@ -50,13 +50,17 @@ extension KeyValueCall {
   @inlinable package var isRead: Bool { info?.isWrite == false }
 
   /// Whether it has the form of a ``ReservedCall``.
-  package var isReserved: Bool {
-    info == nil && namespace.isEmpty && arguments.count == 1 && arguments.slice(0).first == 0
+  @inlinable package var isReserved: Bool {
+    if case .some = info { false } else { namespace.isEmpty && kind != nil }
   }
 
   /// Whether it starts like a ``CallBundle``.
-  package var isBundle: Bool {
-    info == nil && arguments.count == 1 && arguments.slice(0).starts(with: CallBundle.head)
+  package var isBundle: Bool { kind == CallBundle.kind }
+
+  /// The byte after the 0 with which the only word starts, or 0 if there is none; nil for an ordinary call.
+  @usableFromInline var kind: UInt8? {
+    guard arguments.count == 1 else { return nil }
+    return arguments.withWord(0) { $0.first != 0 ? nil : $0.count > 1 ? $0[1] : 0 }
   }
 
   /// The length of its encoding.
@@ -95,4 +99,9 @@ extension KeyValueCall {
 extension [KeyValueCall] {
   /// The length of their encodings.
   package var bytes: Int { indices.reduce(0) { $0 + self[$1].bytes } }
+
+  /// The calls that get a reply, which are all but the ``RunMarks``.
+  package var answered: ArraySlice<KeyValueCall> {
+    if case .commands(let first, _) = RunForm(self) { self[first...] } else { self[...] }
+  }
 }

@@ -8,7 +8,7 @@ extension KeyValueMachine {
   mutating func perform(_ calls: [KeyValueCall], watched: [WatchedKey], with rights: Rights?)
     -> KeyValueOutcome
   {
-    switch keyspace.rules.hasReservedCalls ? RunForm(calls) : .commands(calls[...], []) {
+    switch keyspace.rules.hasReservedCalls ? RunForm(calls) : .commands(from: 0, []) {
     // Nodes evict by themselves, without a user.
     case .reserved(.evict(let eviction)): return keyspace.evict(eviction) ? .done : .changed
     case .reserved(.used(let digests)):
@@ -16,90 +16,113 @@ extension KeyValueMachine {
       return .done
     case .reserved(.start(let changes)) where keyspace.rules.hasFirstSettings && rights == nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
-    case .reserved: return perform(calls[...], watched: watched, [], with: rights)
-    case .commands(let calls, let marks): return perform(calls, watched: watched, marks, with: rights)
+    case .reserved: return perform(calls, from: 0, watched: watched, [], with: rights)
+    case .commands(let first, let marks):
+      return perform(calls, from: first, watched: watched, marks, with: rights)
     }
   }
 
   private mutating func perform(
-    _ calls: ArraySlice<KeyValueCall>, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
+    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
   ) -> KeyValueOutcome {
-    var denials: [Int: Denial] = [:]
-    if let rights {
-      for position in calls.indices {
-        if let denial = rights.denial(of: position, in: calls, &keyspace.meter) { denials[position] = denial }
-      }
+    logContext = logContext.limited(to: rights)
+    var step = Step(calls, from: first, in: logContext)
+    // All rights are charged before any command.
+    if let rights { step.checkAll(against: rights, &keyspace.meter) }
+    guard areUnchanged(watched) else { return .changed }
+    keyspace.isFull = marks.contains(.whileFull)
+    if marks.contains(.transaction) {
+      if let refusal = transact(&step, upTo: calls.count) { step.replies = [.error(refusal.text)] }
+    } else if keyspace.rules.limitsWork {
+      pipeline(&step, stopsAtWait: marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps)
+    } else {
+      pipelineByBytes(&step)
     }
-    let allowed = denials.isEmpty ? calls : calls.indices.filter { denials[$0] == nil }.map { calls[$0] }[...]
-    let outcome = run(allowed, watched: watched, marks, with: rights)
-    let isUndone = marks.contains(.transaction) && keyspace.meter.refusal != nil
-    guard !denials.isEmpty, !isUndone, case .replies(let replies) = outcome else { return outcome }
-    var rest = replies[...]
-    return .replies(calls.indices.map { denials[$0].map { .error($0.text) } ?? rest.popFirst() ?? .null })
+    keyspace.reclaimExpired(limit: reclaimedWithCommand)
+    keyspace.reclaimMembers(limit: membersWithCommand)
+    keyspace.isFull = false
+    return .replies(step.replies)
   }
 
-  /// Runs calls. Only the commands in scripts and in bundles are checked against the rights.
-  private mutating func run(
-    _ calls: ArraySlice<KeyValueCall>, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
-  ) -> KeyValueOutcome {
+  mutating func areUnchanged(_ watched: [WatchedKey]) -> Bool {
     for key in watched {
       // If these checks take too much work, the commands fail for the same reason.
       guard let isUnchanged = try? keyspace.isUnchanged(key) else { break }
-      guard isUnchanged else { return .changed }
+      guard isUnchanged else { return false }
     }
-    keyspace.isFull = marks.contains(.whileFull)
-    defer { keyspace.isFull = false }
-    let context = logContext.limited(to: rights)
-    let replies = marks.contains(.transaction) ? transact(calls, in: context) : execute(calls, in: context)
-    keyspace.reclaimExpired(limit: reclaimedWithCommand)
-    keyspace.reclaimMembers(limit: membersWithCommand)
-    return .replies(replies)
+    return true
   }
 
-  private mutating func execute(_ calls: ArraySlice<KeyValueCall>, in context: CommandContext) -> [Reply] {
-    guard keyspace.rules.limitsWork else {
-      var budget = ByteBudget()
-      return calls.map { budget.execute($0.arguments, namespace: $0.namespace, on: &keyspace) }
-    }
-    return calls.indices.map {
-      keyspace.backend.store.warm(calls, at: $0)
-      return execute(calls[$0], in: context)
+  private mutating func pipeline(_ step: inout Step, stopsAtWait: Bool) {
+    while !step.isOver {
+      if keyspace.rules.sharesSteps, let members = step.beginTransaction() {
+        if let refusal = transact(&step, upTo: members.upperBound) { step.refuse(members, with: refusal) }
+      } else {
+        executeNext(of: &step, isInTransaction: false)
+        if stopsAtWait, step.hasToWait { return }
+      }
     }
   }
 
-  private mutating func execute(_ call: KeyValueCall, in context: CommandContext) -> Reply {
-    if call.isReserved, keyspace.rules.hasReservedCalls, case .set(let changes) = ReservedCall(call) {
-      return change(settings: changes)
+  /// Runs the calls of an entry of version 0.2.
+  @inline(never)
+  private mutating func pipelineByBytes(_ step: inout Step) {
+    var budget = ByteBudget()
+    for call in step.calls {
+      let reply = step.denial ?? budget.execute(call.arguments, namespace: call.namespace, on: &keyspace)
+      step.add(reply)
     }
-    return CommandInterpreter.execute(
-      call.arguments, call.info, namespace: call.namespace, in: context, on: &keyspace)
   }
 
-  /// Runs all calls, or none if they exceed a limit. Other errors undo only their own command, as in Redis.
+  /// Runs all calls before a position, or none if they exceed a limit, whose error it then returns. Other errors undo
+  /// only their own command, as in Redis.
   ///
   /// Counter-example to stopping at the limit: a transaction takes 100 from one account, adds many members to a set,
   /// and never gives the 100 to the other account.
-  private mutating func transact(_ calls: ArraySlice<KeyValueCall>, in context: CommandContext) -> [Reply] {
-    var replies: [Reply] = []
-    replies.reserveCapacity(calls.count)
+  private mutating func transact(_ step: inout Step, upTo end: Int) -> CommandError? {
     let formerSettings = settings
     keyspace.beginTransaction()
-    for call in calls where keyspace.meter.refusal == nil {
-      replies.append(CallBundle(call).map { execute($0, in: context) } ?? execute(call, in: context))
-    }
-    let refusal = keyspace.meter.refusal
-    keyspace.endTransaction(isKept: refusal == nil)
-    if refusal != nil { settings = formerSettings }
-    return refusal.map { [.error($0.text)] } ?? replies
+    while step.position < end, !keyspace.meter.hasRefused { executeNext(of: &step, isInTransaction: true) }
+    keyspace.endTransaction(isKept: !keyspace.meter.hasRefused)
+    guard keyspace.meter.hasRefused else { return nil }
+    settings = formerSettings
+    return keyspace.meter.refusal
   }
 
-  private mutating func execute(_ bundle: CallBundle, in context: CommandContext) -> Reply {
+  @inline(__always)
+  private mutating func executeNext(of step: inout Step, isInTransaction: Bool) {
+    if let denial = step.denial { return step.add(denial) }
+    if step.executeNext(on: &keyspace, isQuery: false) { return }
+    let reply = execute(other: step.calls[step.position], in: step.context, takesBundle: isInTransaction)
+    step.add(reply)
+  }
+
+  /// Runs a call whose name isn't that of a command, or one of a bundle.
+  @inline(never)
+  private mutating func execute(other call: KeyValueCall, in context: CommandContext, takesBundle: Bool)
+    -> Reply
+  {
+    if takesBundle, let bundle = CallBundle(call) {
+      return execute(bundle, in: context) { $0.execute(other: $1, in: context, takesBundle: false) }
+    }
+    if keyspace.rules.hasReservedCalls, case .set(let changes) = ReservedCall(call) {
+      return change(settings: changes)
+    }
+    return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
+  }
+
+  /// Passes those calls of a bundle to `run` that the rights allow.
+  mutating func execute(
+    _ bundle: CallBundle, in context: CommandContext, by run: (inout Self, KeyValueCall) -> Reply
+  )
+    -> Reply
+  {
     var replies: [Reply] = []
     replies.reserveCapacity(bundle.count)
     for call in bundle.calls {
-      guard keyspace.meter.refusal == nil else { break }
+      guard !keyspace.meter.hasRefused else { break }
       let denial = context.rights?.denial(of: call, &keyspace.meter)
-      replies.append(denial.map { .error($0.text) } ?? execute(call, in: context))
+      replies.append(denial.map { .error($0.text) } ?? run(&self, call))
     }
     return CallBundle.reply(from: replies)
   }

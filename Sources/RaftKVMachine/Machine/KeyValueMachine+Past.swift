@@ -24,7 +24,11 @@ package struct SavedKey {
 extension KeyValueMachine {
   /// Returns a key's value as JSON text, whatever the users may read.
   package func json(of key: SavedKey) -> Bytes? {
-    if case .value(let text) = answer(.get(namespace: key.namespace, key: key.name)) { text } else { nil }
+    var copy = self
+    guard case .value(let text) = copy.answer(.get(namespace: key.namespace, key: key.name)) else {
+      return nil
+    }
+    return text
   }
 
   /// Visits the keys that haven't expired, in the order of their namespaces. No limit on work applies.

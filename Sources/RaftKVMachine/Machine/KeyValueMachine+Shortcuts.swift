@@ -8,6 +8,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
   /// The users and settings must be current. Counter-example to having no users while a script runs: the node takes its
   /// cluster for an open one, and lets anyone change its members.
   private var latestUsers = UserTable()
+  private var userChanges = 0
   private var latestSettings = ClusterSettings()
   private var revision: UInt64 = 0
   private var figures: KeyValueAnswer?
@@ -19,6 +20,8 @@ package final class KeyValueShortcuts: MachineShortcuts {
   /// The users and the settings that the node has applied; nil if it doesn't know them yet.
   package var users: UserTable? { isAvailable ? latestUsers : nil }
   package var settings: ClusterSettings? { isAvailable ? latestSettings : nil }
+  /// A number that changes whenever ``users`` does.
+  package var usersEdition: Int { isAvailable ? userChanges + 1 : 0 }
 
   package init() {}
 
@@ -26,14 +29,17 @@ package final class KeyValueShortcuts: MachineShortcuts {
     if machine.notable.last?.revision ?? 0 > revision {
       notable = machine.notable.filter { [revision] in $0.revision > revision }
     }
-    (latestUsers, latestSettings, revision) = (machine.users, machine.settings, machine.keyspace.revision)
-    use = machine.use
+    if latestUsers.identity !== machine.users.identity {
+      (latestUsers, userChanges) = (machine.users, userChanges + 1)
+    }
+    (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
+    if use !== machine.use { use = machine.use }
   }
 
   package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }
 
   package func summarizeRarely(_ machine: borrowing KeyValueMachine) {
-    (figures, backups) = (machine.answer(.figures), machine.answer(.backups))
+    (figures, backups) = (.figures(machine.keyspace.figures), .backups(machine.backups))
   }
 
   package func recall(_ query: KeyValueQuery) -> KeyValueAnswer? {
@@ -75,14 +81,8 @@ extension KeyValueMachine: MachineWithShortcuts {
 
   /// Answers a query, or the first calls of one, within the small budget. Returns nil if the first call exceeds it.
   package func readBriefly(_ query: KeyValueQuery) -> KeyValueAnswer? {
-    let answer =
-      if case .by(let login, let query) = query {
-        answer(query, by: login, isBrief: true)
-      } else if users.isOpen {
-        answer(query, isBrief: true)
-      } else {
-        answer(query, by: .anonymous, isBrief: true)
-      }
+    var copy = self
+    let answer = copy.ask(query, isBrief: true)
     if case .replies(let replies) = answer, replies.isEmpty { return nil }
     return answer
   }

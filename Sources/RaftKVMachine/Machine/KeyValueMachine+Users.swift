@@ -18,7 +18,7 @@ extension KeyValueMachine {
     case .backup(let change): change.level
     case .run(let calls, _):
       calls.indices.reduce(FeatureLevel.lowest) {
-        max($0, calls[$1].info?.level ?? (calls[$1].isReserved ? ReservedCall.level(of: calls[$1]) : $0))
+        max($0, calls[$1].info?.level ?? ReservedCall.level(of: calls[$1]))
       }
     case .put, .delete, .tick, .change: FeatureLevel.lowest
     }
@@ -56,31 +56,17 @@ extension KeyValueMachine {
   }
 
   /// Answers the parts of a query that its user has the right to ask.
-  func answer(_ query: KeyValueQuery, by login: Login, isBrief: Bool = false) -> KeyValueAnswer {
-    guard query.isOfClient else { return answer(query) }
+  mutating func answer(_ query: KeyValueQuery, by login: Login, isBrief: Bool) -> KeyValueAnswer {
     let rights = users.rights(of: login)
-    if rights.isUnrestricted { return answer(query, isBrief: isBrief) }
-    var meter = WorkMeter(settings)
-    guard case .run(let calls) = query else {
-      do throws(Denial) { try rights.check(query, &meter) } catch {
-        return .forbidden(needsLogin: rights.needsLogin)
-      }
-      return answer(query)
+    if case .run(let calls) = query {
+      return answer(calls, with: rights.isUnrestricted ? nil : rights, isBrief: isBrief)
     }
-    // Answers the calls up to the point where the next one changes between allowed and denied. The connection
-    // sends the rest again.
-    var denials: [Reply] = []
-    for position in calls.indices {
-      let denial = rights.denial(of: position, in: calls[...], &meter)
-      if let denial, position == denials.count {
-        denials.append(.error(denial.text))
-      } else if denial != nil {
-        return answer(.run(Array(calls[..<position])), with: rights, isBrief: isBrief)
-      } else if !denials.isEmpty {
-        break
-      }
+    guard query.isOfClient, !rights.isUnrestricted else { return answer(query) }
+    keyspace.meter.restart(with: settings)
+    do throws(Denial) { try rights.check(query, &keyspace.meter) } catch {
+      return .forbidden(needsLogin: rights.needsLogin)
     }
-    return denials.isEmpty ? answer(query, with: rights, isBrief: isBrief) : .replies(denials)
+    return answer(query)
   }
 }
 
@@ -88,8 +74,7 @@ extension KeyValueQuery {
   /// Whether the query comes from a client, not from the node itself.
   fileprivate var isOfClient: Bool {
     switch self {
-    case .run(let calls): if case .reserved(.victims) = RunForm(calls) { false } else { true }
-    case .get, .namespaces, .versions, .lookup, .page, .namespacePage, .changes: true
+    case .run, .get, .namespaces, .versions, .lookup, .page, .namespacePage, .changes: true
     case .clock, .changed, .messages, .position, .figures, .users, .backups, .by: false
     }
   }
@@ -98,12 +83,13 @@ extension KeyValueQuery {
 extension Rights {
   /// Returns the reason why one of several calls must not run; nil if it may. For most, their command is enough to know.
   @inline(__always)
-  func denial(of position: Int, in calls: ArraySlice<KeyValueCall>, _ meter: inout WorkMeter) -> Denial? {
+  func denial(of position: Int, in calls: [KeyValueCall], _ meter: inout WorkMeter) -> Denial? {
     if let info = calls[position].info, allowsAnyRequest(for: info) { return nil }
-    return denial(of: calls[position], &meter)
+    return !needsLogin && calls[position].transactionCount != nil ? nil : denial(of: calls[position], &meter)
   }
 
   /// Returns the reason why a call must not run; nil if it may.
+  @inline(never)
   func denial(of call: KeyValueCall, _ meter: inout WorkMeter) -> Denial? {
     do throws(Denial) {
       try checkLogin()

@@ -33,9 +33,10 @@ public struct KeyValueMachine: StateMachine {
   let use = KeyUse()
   /// The latest notable changes, which the replica logs.
   var notable: [NotableChange] = []
-  /// The context for commands in the log, and the one for reads that only this node runs.
-  let logContext = CommandContext()
-  private let readContext: CommandContext
+  /// The context for commands in the log, and the one for reads that only this node runs. Each has the rights
+  /// of its latest user.
+  var logContext = CommandContext()
+  var readContext: CommandContext
 
   /// Creates an empty store in memory.
   public init() { self.init(backend: NodeBackend()) }
@@ -64,9 +65,11 @@ public struct KeyValueMachine: StateMachine {
     keyspace.rules = Rules(context)
     keyspace.history.begin(context.revision)
     (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
-    keyspace.meter =
-      keyspace.rules.takesLimitsFromSettings
-      ? WorkMeter(settings) : keyspace.rules.limitsWork ? WorkMeter() : .unlimited
+    if keyspace.rules.takesLimitsFromSettings {
+      keyspace.meter.restart(with: settings)
+    } else {
+      keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
+    }
     if context.time > keyspace.time {
       keyspace.time = context.time
       keyspace.storeTime()
@@ -103,93 +106,8 @@ public struct KeyValueMachine: StateMachine {
 
   /// Answers a query from the state after the last command.
   public func read(_ query: KeyValueQuery) -> KeyValueAnswer {
-    if case .by(let login, let query) = query { return answer(query, by: login) }
-    return users.isOpen ? answer(query) : answer(query, by: .anonymous)
-  }
-
-  /// Answers a query. Only scripts are checked against the user's rights.
-  ///
-  /// - Parameter isBrief: Whether to answer only the calls that fit into ``briefUnits``, which may be none.
-  func answer(_ query: KeyValueQuery, with rights: Rights? = nil, isBrief: Bool = false) -> KeyValueAnswer {
-    let revision = keyspace.revision
-    var view = keyspace
-    (view.meter, view.rules) = (WorkMeter(settings), keyspace.rules.forReads)
-    view.touched.isWanted = settings.policy.followsUse
-    defer { use.note(read: view.touched.digests, after: revision) }
-    switch query {
-    case .get(let namespace, let key):
-      guard let value = JSONView.value(of: key, in: namespace, &view) else { return .value(nil) }
-      return value.json.map { .value($0) } ?? .notText
-    case .run(let calls):
-      if case .reserved(.victims(let bytesMax)) = RunForm(calls) {
-        return .replies([eviction(below: bytesMax)])
-      }
-      if calls.count == 1, calls[0].isReserved, calls[0] == NamespaceSize.call {
-        return .replies(isBrief ? [] : [NamespaceSize.reply(from: view)])
-      }
-      return .replies(replies(to: calls, on: &view, with: rights, isBrief: isBrief))
-    case .namespaces:
-      // One more than a client receives.
-      return .namespaces(NamespaceCounts.names(limit: AnswerLimit.namespaces + 1, in: keyspace.backend))
-    case .versions(let keys):
-      view.touched.isInspecting = true
-      return .versions(
-        keys.map { key in
-          view.meter = WorkMeter()
-          var version = (try? view.version(of: key)) ?? 0
-          if version == 0, key.version == WatchedKey.absence { version = WatchedKey.absence | revision }
-          return WatchedKey(namespace: key.namespace, key: key.key, version: version)
-        })
-    case .clock:
-      // Ticks also remove the remains of deleted collections.
-      return .clock(now: keyspace.time, nextExpiry: keyspace.hasGarbage ? keyspace.time : keyspace.nextExpiry)
-    case .lookup(let namespace, let key):
-      return .found(KeyFinding(value: JSONView.value(of: key, in: namespace, &view), time: keyspace.time))
-    case .page(let query): return .page(.read(query, from: view))
-    case .namespacePage(let lower, let limit):
-      return .namespacePage(.read(from: lower, limit: limit, in: keyspace.backend))
-    case .changes(let query):
-      return keyspace.history.page(query, applied: revision).map { .changes($0) }
-        ?? .forgotten(before: keyspace.history.forgottenThrough + 1)
-    case .changed(let first):
-      return .changed(keyspace.history.events(from: first), through: revision)
-    case .messages(let first):
-      let isWhole = first > keyspace.messages.forgottenThrough
-      return .changed(isWhole ? keyspace.messages.remembered(from: first) : nil, through: revision)
-    case .position: return .position(revision)
-    case .figures: return .figures(keyspace.figures)
-    case .users: return .users(users)
-    case .backups: return .backups(backups)
-    case .by(let login, let query): return answer(query, by: login)
-    }
-  }
-
-  /// Runs commands that only read, as many as one answer and its budget hold.
-  private func replies(
-    to calls: [KeyValueCall], on view: inout Keyspace, with rights: Rights?, isBrief: Bool
-  ) -> [Reply] {
-    let context = readContext.limited(to: rights)
-    var replies: [Reply] = []
-    replies.reserveCapacity(calls.count)
-    var bytes = 0
-    if isBrief { view.meter.leave(min(2 * Self.briefUnits, view.meter.unitsLeft)) }
-    for call in calls where bytes < AnswerLimit.readBytes {
-      view.backend.store.warm(calls[...], at: replies.count)
-      let info = call.info
-      guard info?.isWrite != true else {
-        replies.append(.error("ERR a command that changes something is proposed, not asked"))
-        continue
-      }
-      let reply = CommandInterpreter.execute(
-        call.arguments, info, namespace: call.namespace, in: context, takesFlatReply: call.takesFlatReply,
-        on: &view)
-      if isBrief, view.meter.unitsLeft < Self.briefUnits { break }
-      // The next batch starts with it, and has its own budget.
-      if view.meter.refusal != nil, !replies.isEmpty { break }
-      bytes += reply.bytes
-      replies.append(reply)
-    }
-    return replies
+    var copy = self
+    return copy.ask(query, isBrief: false)
   }
 
   /// The approximate size of the data in bytes, either in memory or as stored.

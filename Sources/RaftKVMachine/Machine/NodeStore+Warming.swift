@@ -6,12 +6,13 @@ import struct RaftSystem.ByteFiller
 extension NodeStore {
   /// Prepares the memory for the first keys of the calls from a position on, a group at a time. It changes no result.
   @inline(__always)
-  func warm(_ calls: @autoclosure () -> ArraySlice<KeyValueCall>, at position: Int) {
-    if position % MemoryBackend.warmedMax == 0 { warm(calls()[position...].prefix(MemoryBackend.warmedMax)) }
+  func warm(_ calls: [KeyValueCall], at position: Int) {
+    if position % MemoryBackend.warmedMax == 0, calls.count - position >= 4 {
+      warm(calls[position...].prefix(MemoryBackend.warmedMax))
+    }
   }
 
   private func warm(_ calls: ArraySlice<KeyValueCall>) {
-    guard calls.count >= 4 else { return }
     warm(keys: calls.indices) { position, stored in
       guard calls[position].arguments.count > 1 else { return }
       calls[position].arguments.withWord(1) { key in

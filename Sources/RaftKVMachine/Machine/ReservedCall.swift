@@ -5,7 +5,8 @@ import RaftServer
 /// enum can't grow. Clients can't send one, since no command has such a name.
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
-/// 5 victims, 7 start), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``.
+/// 5 victims, 7 start, 9 reads), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
+/// and kind 8 is ``KeyValueCall/transaction(of:)``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
   case marks(RunMarks)
@@ -20,15 +21,21 @@ package enum ReservedCall: Hashable, Sendable {
   /// A query for the ``Eviction`` that brings the data below a size (8 bytes). The reply is the word of its call, 0 if
   /// none is needed, null if no key can be evicted, or ``undecided``.
   case victims(bytesMax: Int)
+  /// Starts a ``KeyValueQuery/transaction(_:watched:)``: the number of watched keys (4 bytes), and each of them.
+  case reads(watched: [WatchedKey])
 
   /// The reply to a query for victims whose search continues with the next such query.
   package static var undecided: Reply { .integer(1) }
 
   private static var startKind: UInt8 { 7 }
 
-  /// Returns the lowest feature level at which a log may contain a call of this form.
+  /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
-    let kind = call.arguments.slice(0).dropFirst().first
+    guard call.namespace.isEmpty, let kind = call.kind else { return FeatureLevel.lowest }
+    if kind == KeyValueCall.transactionKind { return FeatureLevel.ofSharedSteps }
+    if kind == 1, case .marks(let marks) = Self(call), marks.contains(.stopsAtWait) {
+      return FeatureLevel.ofSharedSteps
+    }
     if kind == 2, case .set(let changes) = Self(call), changes.contains(where: { $0.setting == .redisMode }) {
       return FeatureLevel.ofRedisMode
     }
@@ -39,7 +46,7 @@ package enum ReservedCall: Hashable, Sendable {
   package var call: KeyValueCall { KeyValueCall(namespace: [], arguments: [word]) }
 
   var word: Bytes {
-    var writer = ByteWriter()
+    var writer = ByteWriter(capacity: 16)
     writer.write(0 as UInt8)
     switch self {
     case .marks(let marks):
@@ -62,6 +69,10 @@ package enum ReservedCall: Hashable, Sendable {
     case .victims(let bytesMax):
       writer.write(5 as UInt8)
       writer.write(UInt64(truncatingIfNeeded: bytesMax))
+    case .reads(let watched):
+      writer.write(9 as UInt8)
+      writer.write(UInt32(watched.count))
+      for key in watched { key.encode(into: &writer) }
     }
     return writer.bytes
   }
@@ -93,6 +104,10 @@ package enum ReservedCall: Hashable, Sendable {
       for _ in 0..<(try reader.readCount(elementBytes: 8)) { digests.append(try reader.readUInt64()) }
       return .used(digests)
     case 5: return .victims(bytesMax: Int(clamping: try reader.readUInt64()))
+    case 9:
+      var watched: [WatchedKey] = []
+      for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
+      return .reads(watched: watched)
     default: return nil
     }
   }
@@ -108,6 +123,9 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   package static let transaction = RunMarks(rawValue: 1)
   /// The node that received them was full, so scripts must not start with a command that adds data.
   package static let whileFull = RunMarks(rawValue: 2)
+  /// If a blocking command outside of a transaction finds nothing, the calls after it neither run nor get a reply. It
+  /// needs feature level 8.
+  package static let stopsAtWait = RunMarks(rawValue: 4)
 }
 
 /// A new value for a setting.
@@ -120,18 +138,35 @@ package struct SettingChange: Hashable, Sendable {
 
 /// The meaning of the calls in a ``KeyValueCommand/run(_:watched:)`` or a ``KeyValueQuery/run(_:)``.
 enum RunForm {
-  /// A pipeline or a transaction. Its calls may be bundles, or change settings.
-  case commands(ArraySlice<KeyValueCall>, RunMarks)
-  /// An operation that takes the place of commands.
+  /// A pipeline or a transaction, from a position on. Its calls may be bundles, or change settings.
+  case commands(from: Int, RunMarks)
+  /// An operation that takes the place of commands, or that starts a query.
   case reserved(ReservedCall)
 
+  @inline(__always)
   init(_ calls: [KeyValueCall]) {
-    switch calls.first.flatMap(ReservedCall.init) {
-    case .marks(let marks): self = .commands(calls.dropFirst(), marks)
-    case nil, .set: self = .commands(calls[...], [])
-    // Only marks are followed by other calls.
-    case let call?: self = calls.count == 1 ? .reserved(call) : .commands(calls[...], [])
+    let isOrdinary = calls.isEmpty || !calls[0].namespace.isEmpty || calls[0].transactionCount != nil
+    self = isOrdinary ? .commands(from: 0, []) : Self.read(calls)
+  }
+
+  private static func read(_ calls: [KeyValueCall]) -> Self {
+    switch ReservedCall(calls[0]) {
+    case .marks(let marks): .commands(from: 1, marks)
+    case nil, .set: .commands(from: 0, [])
+    case .reads(let watched): .reserved(.reads(watched: watched))
+    // The others aren't followed by calls.
+    case let call?: calls.count == 1 ? .reserved(call) : .commands(from: 0, [])
     }
+  }
+}
+
+extension KeyValueQuery {
+  /// Returns the query for a transaction that only reads. Its calls may be bundles.
+  ///
+  /// The answer has the replies of all calls, or only the error of a limit. If a watched key has changed, it's an empty
+  /// ``KeyValueAnswer/versions(_:)``.
+  package static func transaction(_ calls: [KeyValueCall], watched: [WatchedKey]) -> Self {
+    .run([ReservedCall.reads(watched: watched).call] + calls)
   }
 }
 

@@ -17,6 +17,8 @@ public struct UserTable: Sendable {
     }
   }
 
+  final class Identity: Sendable {}
+
   private static let untouchedDefault = Entry(.untouchedDefault)
   private static let keyHolder: Entry = {
     var user = User.untouchedDefault
@@ -28,6 +30,8 @@ public struct UserTable: Sendable {
   /// The users that have ever been changed, in the order of their names.
   private var entries: [Entry] = []
   private var bytes = 0
+  /// An object that copies of the table share until one of them changes.
+  private(set) var identity = Identity()
   private var defaultEntry = untouchedDefault
   /// Whether every connection has all rights without a login.
   package private(set) var isOpen = true
@@ -81,7 +85,7 @@ public struct UserTable: Sendable {
 
   /// Returns the user of a login, or nil if the login isn't valid, or no longer valid.
   package func entry(for login: Login) -> Entry? {
-    if login == .keyHolder { return Self.keyHolder }
+    if login.generation == .max, login == .keyHolder { return Self.keyHolder }
     guard let entry = self[login.user], entry.user.isOn else { return nil }
     guard entry.user.hasNoPassword || login.generation >= max(entry.user.firstValidGeneration, 1) else {
       return nil
@@ -135,6 +139,7 @@ public struct UserTable: Sendable {
     for (key, record) in records {
       if let record { backend.put(record, for: key) } else { backend.delete(key) }
     }
+    changed.identity = Identity()
     self = changed
     return true
   }

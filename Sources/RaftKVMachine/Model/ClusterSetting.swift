@@ -128,7 +128,7 @@ package struct ClusterSettings: Hashable, Sendable {
   package init() {}
 
   package subscript(setting: ClusterSetting) -> Int {
-    get { isSet(setting) ? number(of: setting) : setting.standard }
+    @inline(__always) get { isSet(setting) ? number(of: setting) : setting.standard }
     set { numbers[Int(setting.rawValue) / 2][Int(setting.rawValue) % 2] = newValue }
   }
 

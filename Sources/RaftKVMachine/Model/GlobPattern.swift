@@ -99,7 +99,13 @@ package struct GlobPattern: Hashable, Sendable {
   /// could. Even so, matching a pattern such as `*aaaa…b` against a text of `a`s takes as many steps as the
   /// product of their lengths, so each step is charged.
   package func matches(_ text: Bytes, charging meter: inout WorkMeter) throws(CommandError) -> Bool {
-    guard !text.isEmpty else { return matchesEmpty }
+    try text.lend { text in
+      Result { () throws(CommandError) in try matches(borrowed: text, charging: &meter) }
+    }.get()
+  }
+
+  func matches(borrowed text: BorrowedBytes, charging meter: inout WorkMeter) throws(CommandError) -> Bool {
+    guard text.count > 0 else { return matchesEmpty }
     try meter.charge(Self.stepUnits * text.count)
     var token = 0
     var index = 0
@@ -108,6 +114,7 @@ package struct GlobPattern: Hashable, Sendable {
       if token < tokens.count {
         switch tokens[token] {
         case .anything:
+          if token == tokens.count - 1 { return true }
           retry = (token, index)
           token += 1
           continue

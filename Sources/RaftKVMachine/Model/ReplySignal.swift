@@ -90,7 +90,11 @@ extension Reply {
   ///
   /// - Parameter level: The level that was committed when the command was proposed, or the highest one for a read. If
   ///   the entry has run at a higher one, the client merely gets the errors of all commands that did not run.
-  package func isOverBudget(proposedAt level: UInt8) -> Bool {
+  @inlinable package func isOverBudget(proposedAt level: UInt8) -> Bool {
+    if case .error = self { namesLimit(of: level) } else { false }
+  }
+
+  @usableFromInline func namesLimit(of level: UInt8) -> Bool {
     isOverFixedLimit || level >= FeatureLevel.ofReservedCalls && isOverSetting
   }
 

@@ -148,4 +148,7 @@ struct Rules: Hashable, Sendable {
   var hasOwnHelp: Bool { level >= 8 }
   /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.
   var countsPassingMemory: Bool { level >= 8 }
+  /// Whether a step can have several transactions, can end at a command that has to wait, and gives each script its own
+  /// random numbers.
+  var sharesSteps: Bool { level >= FeatureLevel.ofSharedSteps }
 }

@@ -13,25 +13,26 @@ public struct Words: Sendable {
   /// The number of words.
   public let count: Int
   /// The position of each word, if there are so many that counting would be slow.
-  @usableFromInline var places: [UInt32]?
+  @usableFromInline let places: [UInt32]?
 
   @inlinable static var countedOff: Int { 8 }
 
   /// - Parameter bytes: Exactly `count` words, and nothing else.
   @inlinable package init(_ bytes: consuming ArraySlice<UInt8>, count: Int) {
+    places = count > Self.countedOff ? Self.places(in: bytes, count: count) : nil
     self.bytes = bytes
     self.count = count
-    if count > Self.countedOff { findPlaces() }
   }
 
-  @usableFromInline mutating func findPlaces() {
-    var (places, place) = ([UInt32](), 0)
-    places.reserveCapacity(count)
-    for _ in 0..<count {
-      places.append(UInt32(place))
-      place += 4 + length(at: place)
+  @usableFromInline static func places(in bytes: ArraySlice<UInt8>, count: Int) -> [UInt32] {
+    bytes.lend { bytes in
+      var (places, rest) = ([UInt32](repeating: 0, count: count), bytes)
+      for index in 0..<count {
+        places[index] = UInt32(bytes.count - rest.count)
+        _ = rest.takeWord()
+      }
+      return places
     }
-    self.places = places
   }
 
   /// The same words in memory of their own. Counter-example to keeping a shared request: each of ten thousand waiting
@@ -53,8 +54,8 @@ public struct Words: Sendable {
   /// Returns the word at `index` without copying it.
   @inlinable package func slice(_ index: Int) -> ArraySlice<UInt8> {
     let place = place(of: index)
-    let start = bytes.startIndex + place + 4
-    return bytes[start..<start + length(at: place)]
+    let start = bytes.startIndex &+ place &+ 4
+    return bytes[start..<start &+ length(at: place)]
   }
 
   /// Returns the size of the word at `index` in bytes.
@@ -70,6 +71,22 @@ public struct Words: Sendable {
     let end = place + 4 + length(at: place)
     precondition(end <= bytes.count, "a word lies within the bytes")
     return bytes.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[place + 4..<end])) }
+  }
+
+  /// Returns the ``keyword`` of the word at `index`, in uppercase.
+  package func option(_ index: Int) -> String {
+    withWord(index) { word in
+      word.count <= 64 && word.allSatisfy { $0 < 0x80 } ? BorrowedBytes(word).capitals : "\u{FFFD}"
+    }
+  }
+
+  /// Returns the word at `index` as an integer; nil if it isn't one.
+  func integer(_ index: Int) -> Int64? { withWord(index) { NumberText.integer(borrowed: BorrowedBytes($0)) } }
+
+  /// Whether the word at `index` is an option of capital letters, in any case.
+  @inline(__always)
+  func has(_ option: StaticString, at index: Int) -> Bool {
+    withWord(index) { BorrowedBytes($0).spells(option) }
   }
 
   /// Returns the distance of a word's length from the start of ``bytes``.
@@ -90,6 +107,22 @@ public struct Words: Sendable {
 }
 
 extension BorrowedBytes {
+  /// The text, with the letters of ASCII in uppercase.
+  var capitals: String {
+    String(unsafeUninitializedCapacity: count) { text in
+      for place in 0..<count { text[place] = self[place] &- 0x61 < 26 ? self[place] &- 0x20 : self[place] }
+      return count
+    }
+  }
+
+  /// Whether these are the letters of an option, in any case.
+  @inline(__always)
+  func spells(_ option: StaticString) -> Bool {
+    guard count == option.utf8CodeUnitCount else { return false }
+    for place in 0..<count where self[place] & 0xDF != option.utf8Start[place] { return false }
+    return true
+  }
+
   /// Removes and returns the first word in the bytes of ``Words``.
   @inline(__always)
   mutating func takeWord() -> BorrowedBytes {
@@ -109,7 +142,7 @@ extension Words: RandomAccessCollection, ExpressibleByArrayLiteral {
   /// The index after the last word.
   @inlinable public var endIndex: Int { count }
   /// Returns a copy of a word.
-  @inlinable public subscript(index: Int) -> Bytes { Bytes(slice(index)) }
+  public subscript(index: Int) -> Bytes { withWord(index) { BorrowedBytes($0).array } }
 }
 
 extension Words: Hashable {

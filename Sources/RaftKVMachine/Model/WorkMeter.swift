@@ -52,6 +52,7 @@ package struct WorkMeter: Hashable, Sendable {
     static var none: Limits { Limits(countsWork: false, answerBytes: .max) }
 
     /// Since version 0.4, the cluster's settings are the limits.
+    @inline(__always)
     static func of(_ settings: ClusterSettings) -> Limits {
       Limits(
         settings: settings, units: unitsMax * settings[.workLimit] / 50, valueBytes: settings[.valueLimit],
@@ -85,6 +86,8 @@ package struct WorkMeter: Hashable, Sendable {
   var knownScriptBytes = 0
   /// The error that caused the first rejection. All later commands get the same one.
   package private(set) var refusal: CommandError?
+  /// Whether there is a ``refusal``. Swift would copy the whole meter to compare that with nil.
+  private(set) var hasRefused = false
 
   /// Creates a meter with the full budget.
   ///
@@ -97,9 +100,14 @@ package struct WorkMeter: Hashable, Sendable {
   /// Creates a meter with the limits of a cluster.
   package init(_ settings: ClusterSettings) { self.init(limits: .of(settings)) }
 
+  @inline(__always)
   private init(limits: Limits) {
     (self.limits, answerBytesLeft, memoryBytesLeft) = (limits, limits.answerBytes, limits.memoryBytes ?? .max)
   }
+
+  /// Starts a new budget with the limits of a cluster.
+  @inline(never)
+  mutating func restart(with settings: ClusterSettings) { self = WorkMeter(limits: .of(settings)) }
 
   /// Everything that was counted. The recorded logs of each release pin these numbers, in this order.
   var counters: [Int] {
@@ -122,7 +130,7 @@ package struct WorkMeter: Hashable, Sendable {
   @inline(__always)
   package mutating func charge(_ count: Int) throws(CommandError) {
     guard limits.countsWork else { return }
-    guard case .none = refusal, count <= budget - units else { throw refuseWork() }
+    guard !hasRefused, count <= budget - units else { throw refuseWork() }
     units += max(count, 0)
   }
 
@@ -154,6 +162,7 @@ package struct WorkMeter: Hashable, Sendable {
   }
 
   /// Charges for starting a command, in a script or outside of one.
+  @inline(__always)
   mutating func beginCommand(words: Int) throws(CommandError) {
     gatheredEarlier &+= exchange(&gatheredBytes, with: 0)
     try charge(Self.commandUnits + words * Self.wordUnits)
@@ -161,11 +170,13 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// Notes the error of a command. If it's that of a ``ByteLimit``, later commands are rejected too.
   mutating func note(_ error: CommandError) {
-    if settings != nil, refusal == nil, Reply.error(error.text).isOverSetting { refusal = error }
+    if settings != nil, !hasRefused, Reply.error(error.text).isOverSetting {
+      (refusal, hasRefused) = (error, true)
+    }
   }
 
   /// The remaining budget.
-  var unitsLeft: Int { refusal == nil ? budget - units : 0 }
+  var unitsLeft: Int { hasRefused ? 0 : budget - units }
 
   /// Sets the remaining budget after a script has used a part of it.
   mutating func leave(_ count: Int) { units = budget - count }
@@ -198,7 +209,7 @@ package struct WorkMeter: Hashable, Sendable {
   @inline(never)
   private mutating func refuse(over setting: ClusterSetting, or fixed: CommandError) -> CommandError {
     let error = settings.map { CommandError.over(setting, of: $0) } ?? fixed
-    refusal = error
+    (refusal, hasRefused) = (error, true)
     return error
   }
 }

@@ -12,7 +12,8 @@ public enum FeatureLevel {
   /// The level supported by every version that can take part in a cluster with this one.
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
-  /// collections, level 6 settings, level 7 packed collections and the stored log, and level 8 corrected replies.
+  /// collections, level 6 settings, level 7 packed collections and the stored log, and level 8 shared steps and
+  /// corrected replies.
   public static let highest: UInt8 = 8
 }
 
@@ -36,4 +37,6 @@ extension FeatureLevel {
   package static var ofStoredLog: UInt8 { 7 }
   /// The level from which options can give settings their first values.
   package static var ofFirstSettings: UInt8 { 7 }
+  /// The level from which transactions, scripts and blocking commands may be in one step with other calls.
+  @inlinable package static var ofSharedSteps: UInt8 { 8 }
 }

@@ -17,11 +17,33 @@ package final class Rights: Sendable {
   /// The rights of a connection that has to log in first.
   package static let beforeLogin = Rights(User(name: []), needsLogin: true)
 
+  /// What a command can reach besides the keys at its positions, in its own database.
+  enum Reach {
+    case nothing
+    /// The old value, with an option of SET.
+    case oldValue
+    /// Channels, other databases, or further keys.
+    case more
+
+    init(of command: String) {
+      switch command {
+      case "set": self = .oldValue
+      case "select", "flushall", "namespaces", "monitor", "copy", "move", "watch", "sort", "sort_ro",
+        "publish",
+        "spublish", "subscribe", "ssubscribe", "psubscribe":
+        self = .more
+      default: self = .nothing
+      }
+    }
+  }
+
   package let needsLogin: Bool
   /// Whether everything is allowed.
   package let isUnrestricted: Bool
   /// Whether a command that is allowed may still be denied because of its arguments or its database.
   private let limitsArguments: Bool
+  /// Whether that may be because of keys or databases.
+  private let limitsData: Bool
   private let commands: CommandSet
   private let keys: [(access: User.KeyAccess, text: Bytes, pattern: GlobPattern)]
   private let allowsAllKeys: Bool
@@ -38,7 +60,8 @@ package final class Rights: Sendable {
     channels = user.channels.map { ($0, GlobPattern($0)) }
     allowsAllChannels = user.channels == User.untouchedDefault.channels
     databases = user.flags.contains(.allDatabases) ? nil : user.databases
-    limitsArguments = !allowsAllKeys || !allowsAllChannels || databases != nil
+    limitsData = !allowsAllKeys || databases != nil
+    limitsArguments = limitsData || !allowsAllChannels
     isUnrestricted = user.commands == ["+@all"] && !limitsArguments
   }
 
@@ -46,7 +69,10 @@ package final class Rights: Sendable {
   package var isAdministrator: Bool { allows("acl|setuser") }
 
   package func allows(_ name: String) -> Bool {
-    CommandTable.commands(named: name)?.allSatisfy(commands.contains) ?? false
+    var text = name
+    let info = text.withUTF8 { CommandTable.find(borrowed: BorrowedBytes(UnsafeRawBufferPointer($0))) }
+    if let info, info.subcommands.isEmpty { return commands.contains(info) }
+    return CommandTable.commands(named: name)?.allSatisfy(commands.contains) ?? false
   }
 
   func checkDatabase(_ name: Bytes?) throws(Denial) {
@@ -60,16 +86,20 @@ package final class Rights: Sendable {
   func checkKey(
     _ key: Bytes, _ access: User.KeyAccess, _ meter: inout WorkMeter
   ) throws(Denial) {
-    guard !allowsAllKeys else { return }
-    for rule in keys where rule.access.isSuperset(of: access) {
+    if !allowsAllKeys, let denial = key.lend({ denial(ofKey: $0, access, &meter) }) { throw denial }
+  }
+
+  private func denial(ofKey key: BorrowedBytes, _ access: User.KeyAccess, _ meter: inout WorkMeter) -> Denial?
+  {
+    for rule in keys.indices where keys[rule].access.isSuperset(of: access) {
       do throws(CommandError) {
         try meter.charge(Self.patternUnits)
-        if try rule.pattern.matches(key, charging: &meter) { return }
+        if try keys[rule].pattern.matches(borrowed: key, charging: &meter) { return nil }
       } catch {
-        throw .tooMuchWork
+        return .tooMuchWork
       }
     }
-    throw .key(key)
+    return .key(key.array)
   }
 
   /// Checks that a single pattern covers all keys from `lower` up to `upper`. Only a prefix followed by a
@@ -98,13 +128,18 @@ package final class Rights: Sendable {
     try checkLogin()
     let part = info.part(for: request)
     guard commands.contains(part) else { throw .command(part.name) }
-    if limitsArguments { try checkArguments(request, info, in: namespace, &meter) }
+    guard limitsArguments else { return }
+    guard info.reach != .more else { return try checkWideRequest(request, info, in: namespace, &meter) }
+    if !info.isConnection { try checkDatabase(namespace) }
+    if !allowsAllKeys { try checkKeys(request, part, &meter) }
   }
 
   /// Whether a command is allowed whatever its words are, so that ``check(_:_:in:_:)`` would pass without a charge.
   @inline(__always)
   package func allowsAnyRequest(for info: CommandInfo) -> Bool {
-    !needsLogin && !limitsArguments && info.subcommands.isEmpty && commands.contains(info)
+    // Most users have no right to channels, which doesn't matter to other commands.
+    !needsLogin && !(info.reach == .more ? limitsArguments : limitsData) && info.subcommands.isEmpty
+      && commands.contains(info)
   }
 
   /// Returns the reason why a request isn't allowed, or nil if it is. This is for checks outside the log.
@@ -120,7 +155,9 @@ package final class Rights: Sendable {
 
   func checkLogin() throws(Denial) { if needsLogin { throw .loginRequired } }
 
-  private func checkArguments(
+  /// Checks the arguments of a command that reaches ``Reach/more``.
+  @inline(never)
+  private func checkWideRequest(
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
   ) throws(Denial) {
     if databases != nil {
@@ -130,18 +167,21 @@ package final class Rights: Sendable {
     guard !allowsAllKeys else { return }
     // A monitor sees the keys and values of all clients.
     if info.name == "monitor" { try checkRange(from: [], to: nil) }
-    let part = info.part(for: request)
+    try checkKeys(request, info.part(for: request), &meter)
+    if info.name == "sort" || info.name == "sort_ro" { try checkSortOptions(request, &meter) }
+  }
+
+  private func checkKeys(_ request: Words, _ part: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
     var access = part.access.first
-    if request.count > 3, info.name == "set",
-      request.dropFirst(3).contains(where: { $0.keyword.uppercased() == "GET" })
-    {
-      access = .all
+    if part.reach == .oldValue, request.count > 3 {
+      for index in 3..<request.count where request.has("GET", at: index) { access = .all }
     }
     for position in part.keyIndices(of: request) {
-      try checkKey(request[position], access, &meter)
+      if let denial = request.withWord(position, { denial(ofKey: BorrowedBytes($0), access, &meter) }) {
+        throw denial
+      }
       if position == part.keys.first { access = part.access.others }
     }
-    if info.name == "sort" || info.name == "sort_ro" { try checkSortOptions(request, &meter) }
   }
 
   private func checkChannels(_ request: Words, _ info: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
@@ -187,7 +227,7 @@ package final class Rights: Sendable {
     let readsAll = keys.contains { $0.access.contains(.read) && $0.text == [star] }
     var index = 2
     while index + 1 < request.count {
-      switch request.slice(index).keyword.uppercased() {
+      switch request.option(index) {
       case "STORE":
         try checkKey(request[index + 1], .write, &meter)
         index += 2
@@ -207,7 +247,7 @@ package final class Rights: Sendable {
     case "select": return [request.count > 1 ? Databases.namespace(named: request[1]) : nil]
     case "flushall", "namespaces", "monitor": return [nil]
     case "copy":
-      let target = request.indices.dropFirst(3).last { request[$0].keyword.uppercased() == "DB" }
+      let target = request.indices.dropFirst(3).last { request.has("DB", at: $0) }
       guard let target, target + 1 < request.count else { return [namespace] }
       return [namespace, Databases.namespace(named: request[target + 1])]
     case "move": return [namespace, request.count > 2 ? Databases.namespace(named: request[2]) : nil]

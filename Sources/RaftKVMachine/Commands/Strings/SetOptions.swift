@@ -11,6 +11,18 @@ struct SetOptions {
     case set, get
   }
 
+  /// One of the options EX, PX, EXAT and PXAT.
+  private struct Deadline: Equatable {
+    let unit: TimeUnit
+    let isRelative: Bool
+
+    init?(_ word: BorrowedBytes) {
+      isRelative = word.spells("EX") || word.spells("PX")
+      guard isRelative || word.spells("EXAT") || word.spells("PXAT") else { return nil }
+      unit = word.part(upTo: 2).spells("EX") ? .seconds : .milliseconds
+    }
+  }
+
   private(set) var onlyIfAbsent = false
   private(set) var onlyIfPresent = false
   private(set) var returnsOld = false
@@ -18,25 +30,33 @@ struct SetOptions {
   private(set) var persists = false
   /// The condition on the old value, and the position of its argument.
   private(set) var comparison: (condition: ValueCondition, index: Int)?
-  private var deadline: (word: String, amount: ArraySlice<UInt8>)?
+  /// The form of the expiry, and the position of its amount.
+  private var deadline: (form: Deadline, index: Int)?
 
   /// Whether the options depend on the old value.
   var asksForPresence: Bool { onlyIfAbsent || onlyIfPresent || keepsExpiry }
 
   /// Reads the options, starting at `first`.
-  init(_ call: borrowing CommandCall, from first: Int, allowing command: Command) throws(CommandError) {
+  @inline(__always)
+  init(_ call: CommandCall, from first: Int, allowing command: Command) throws(CommandError) {
+    if first < call.count { try read(call, from: first, allowing: command) }
+  }
+
+  private mutating func read(_ call: CommandCall, from first: Int, allowing command: Command)
+    throws(CommandError)
+  {
     var index = first
     while index < call.count {
-      let word = call.option(index)
-      if Self.deadlines.contains(word) {
-        guard !keepsExpiry, !persists, deadline.map({ $0.word == word }) ?? true, index + 1 < call.count
+      if let form = call.arguments.withWord(index, { Deadline(BorrowedBytes($0)) }) {
+        guard !keepsExpiry, !persists, deadline.map({ $0.form == form }) ?? true, index + 1 < call.count
         else {
           throw .syntax
         }
-        deadline = (word, call.arguments.slice(index + 1))
+        deadline = (form, index + 1)
         index += 2
         continue
       }
+      let word = call.option(index)
       if !take(word, command) {
         guard command == .set, call.rules.comparesValues, let condition = ValueCondition(rawValue: word),
           comparison?.condition ?? condition == condition, index + 1 < call.count
@@ -62,22 +82,18 @@ struct SetOptions {
     return true
   }
 
-  private static let deadlines = ["EX", "PX", "EXAT", "PXAT"]
-
   /// Returns the expiry of the value if the options set one.
+  @inline(__always)
   func expiry(for call: CommandCall, at time: UInt64) throws(CommandError) -> UInt64? {
-    guard let (word, amount) = deadline else { return nil }
-    return try Self.expiry(
-      amount, word == "EX" || word == "EXAT" ? .seconds : .milliseconds, isRelative: word.utf8.count == 2,
-      for: call,
-      at: time)
+    guard let (form, index) = deadline else { return nil }
+    return try Self.expiry(wordAt: index, form.unit, isRelative: form.isRelative, for: call, at: time)
   }
 
   /// Returns the expiry for a relative duration or an absolute time.
   static func expiry(
-    _ amount: ArraySlice<UInt8>, _ unit: TimeUnit, isRelative: Bool, for call: CommandCall, at time: UInt64
+    wordAt index: Int, _ unit: TimeUnit, isRelative: Bool, for call: CommandCall, at time: UInt64
   ) throws(CommandError) -> UInt64 {
-    guard let number = NumberText.integer(amount) else { throw .notInteger }
+    let number = try call.integer(index)
     guard number > 0 else { throw .invalidExpiry(call.info.name) }
     let (scaled, overflow) = number.multipliedReportingOverflow(by: unit == .seconds ? 1000 : 1)
     let (sum, overflowed) = scaled.addingReportingOverflow(isRelative ? Int64(clamping: time) : 0)

@@ -93,9 +93,8 @@ enum StringCommands {
   private static func set(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let options = try SetOptions(call, from: 3, allowing: .set)
     let expiry = try options.expiry(for: call, at: store.time)
-    let old = options.returnsOld ? try StoredString.find(call.key, in: call.namespace, &store) : nil
+    let answer = options.returnsOld ? try get(call, &store) : .ok
     let found = options.asksForPresence ? try store.header(namespace: call.namespace, key: call.key) : nil
-    let answer: Reply = options.returnsOld ? old.map { .bulk($0.payload) } ?? .null : .ok
     if let (condition, index) = options.comparison, try !condition.holds(for: call, wordAt: index, &store) {
       return options.returnsOld ? answer : .null
     }
@@ -130,8 +129,7 @@ enum StringCommands {
   private static func set(
     _ call: CommandCall, expiringAfter unit: TimeUnit, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    let expiry = try SetOptions.expiry(
-      call.arguments.slice(2), unit, isRelative: true, for: call, at: store.time)
+    let expiry = try SetOptions.expiry(wordAt: 2, unit, isRelative: true, for: call, at: store.time)
     try put(call, wordAt: 3, expiry: expiry, &store)
     return .ok
   }
@@ -176,7 +174,9 @@ enum StringCommands {
   ) throws(CommandError) -> Reply {
     guard call.count % 2 == 1 else { throw call.wrongArity }
     for index in stride(from: 1, to: call.count, by: 2) {
-      if try store.contains(namespace: call.namespace, key: call[index]) { return .integer(0) }
+      if try store.contains(namespace: call.namespace, key: call.arguments.slice(index)) {
+        return .integer(0)
+      }
     }
     _ = try setMany(call, &store)
     return .integer(1)

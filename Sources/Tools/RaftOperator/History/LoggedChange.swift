@@ -37,8 +37,7 @@ struct LoggedChange {
       changes = list.map { other($0.user == nil ? "deluser" : "setuser", $0.name) }
     case (.run(let calls, _), .replies(let replies)):
       infos = calls.compactMap(\.info)
-      // The marks of a transaction come first, and have no reply.
-      for (call, reply) in zip(calls.suffix(replies.count), replies) where call.isReserved && reply == .ok {
+      for (call, reply) in zip(calls.answered, replies) where call.isReserved && reply == .ok {
         changes += call.changedSettings.map { other("config", Bytes($0.name.utf8)) }
       }
     default: break

@@ -1,0 +1,179 @@
+import RaftCore
+import RaftServer
+
+// A query runs on the keyspace itself, because a copy would take longer than most reads. It changes only the meter and
+// caches, on which no later result depends.
+
+extension KeyValueMachine {
+  /// Answers a query with the rights of its user.
+  ///
+  /// - Parameter isBrief: Whether to answer only the calls that fit into ``briefUnits``, which may be none.
+  mutating func ask(_ query: KeyValueQuery, isBrief: Bool) -> KeyValueAnswer {
+    if case .by(let login, let query) = query { return answer(query, by: login, isBrief: isBrief) }
+    return users.isOpen ? answer(query, isBrief: isBrief) : answer(query, by: .anonymous, isBrief: isBrief)
+  }
+
+  /// Answers a query without checking any rights.
+  mutating func answer(_ query: KeyValueQuery, isBrief: Bool = false) -> KeyValueAnswer {
+    if case .run(let calls) = query { return answer(calls, with: nil, isBrief: isBrief) }
+    return reading { $0.look(for: query) }
+  }
+
+  /// Runs `body` with the rules and the budget of a read.
+  @inline(__always)
+  private mutating func reading(_ body: (inout Self) -> KeyValueAnswer) -> KeyValueAnswer {
+    let (rules, tally) = (keyspace.rules, keyspace.tally)
+    keyspace.meter.restart(with: settings)
+    keyspace.rules = rules.forReads
+    keyspace.touched.isWanted = settings.policy.followsUse
+    let answer = body(&self)
+    (keyspace.rules, keyspace.tally) = (rules, tally)
+    use.note(read: exchange(&keyspace.touched, with: TouchedKeys()).digests, after: keyspace.revision)
+    return answer
+  }
+
+  @inline(never)
+  private mutating func look(for query: KeyValueQuery) -> KeyValueAnswer {
+    let revision = keyspace.revision
+    switch query {
+    case .get(let namespace, let key):
+      guard let value = JSONView.value(of: key, in: namespace, &keyspace) else { return .value(nil) }
+      return value.json.map { .value($0) } ?? .notText
+    case .namespaces:
+      // One more than a client receives.
+      return .namespaces(NamespaceCounts.names(limit: AnswerLimit.namespaces + 1, in: keyspace.backend))
+    case .versions(let keys):
+      keyspace.touched.isInspecting = true
+      return .versions(
+        keys.map { key in
+          keyspace.meter = WorkMeter()
+          var version = (try? keyspace.version(of: key)) ?? 0
+          if version == 0, key.version == WatchedKey.absence { version = WatchedKey.absence | revision }
+          return WatchedKey(namespace: key.namespace, key: key.key, version: version)
+        })
+    case .clock:
+      // Ticks also remove the remains of deleted collections.
+      return .clock(now: keyspace.time, nextExpiry: keyspace.hasGarbage ? keyspace.time : keyspace.nextExpiry)
+    case .lookup(let namespace, let key):
+      return .found(KeyFinding(value: JSONView.value(of: key, in: namespace, &keyspace), time: keyspace.time))
+    case .page(let query): return .page(.read(query, from: keyspace))
+    case .namespacePage(let lower, let limit):
+      return .namespacePage(.read(from: lower, limit: limit, in: keyspace.backend))
+    case .changes(let query):
+      return keyspace.history.page(query, applied: revision).map { .changes($0) }
+        ?? .forgotten(before: keyspace.history.forgottenThrough + 1)
+    case .changed(let first):
+      return .changed(keyspace.history.events(from: first), through: revision)
+    case .messages(let first):
+      let isWhole = first > keyspace.messages.forgottenThrough
+      return .changed(isWhole ? keyspace.messages.remembered(from: first) : nil, through: revision)
+    case .position: return .position(revision)
+    case .figures: return .figures(keyspace.figures)
+    case .users: return .users(users)
+    case .backups: return .backups(backups)
+    case .run, .by: return ask(query, isBrief: false)
+    }
+  }
+
+  // MARK: - Calls
+
+  /// Runs those calls that the rights allow; all if the rights are nil.
+  mutating func answer(_ calls: [KeyValueCall], with rights: Rights?, isBrief: Bool) -> KeyValueAnswer {
+    var watched: [WatchedKey]?
+    switch RunForm(calls) {
+    // Nodes evict by themselves, without a user.
+    case .reserved(.victims(let bytesMax)): return .replies([eviction(below: bytesMax)])
+    case .reserved(.reads(let keys)): watched = keys
+    default: break
+    }
+    readContext = readContext.limited(to: rights)
+    return reading { machine in
+      if calls.count == 1, calls[0].namespace.isEmpty, calls[0] == NamespaceSize.call,
+        rights?.needsLogin != true
+      {
+        return .replies(isBrief ? [] : [NamespaceSize.reply(from: machine.keyspace)])
+      }
+      if isBrief { machine.keyspace.meter.leave(min(2 * Self.briefUnits, machine.keyspace.meter.unitsLeft)) }
+      let reserve = isBrief ? Self.briefUnits : 0
+      if let watched { return machine.answer(transaction: calls, watched: watched, leaving: reserve) }
+      return .replies(machine.replies(to: calls, leaving: reserve))
+    }
+  }
+
+  /// Runs as many calls as one answer and its budget hold. The answer also ends where allowed calls turn into denied
+  /// ones, or the other way around. The connection sends the rest again.
+  ///
+  /// - Parameter reserve: The units that must be left after a call for its reply to count.
+  private mutating func replies(to calls: [KeyValueCall], leaving reserve: Int) -> [Reply] {
+    var step = Step(calls, from: 0, in: readContext)
+    var (bytes, wasDenied) = (0, false)
+    while !step.isOver, bytes < AnswerLimit.readBytes {
+      let start = step.position
+      var isDenied = false
+      if let members = step.beginTransaction() {
+        if let refusal = read(&step, upTo: members.upperBound) { step.refuse(members, with: refusal) }
+      } else {
+        isDenied = denyNext(of: &step)
+        if !isDenied, !wasDenied { readNext(of: &step, isInTransaction: false) }
+      }
+      // After a refusal, the next batch starts with that call, and has its own budget.
+      let isLeftOver = start > 0 && (keyspace.meter.hasRefused || isDenied != wasDenied)
+      if isLeftOver || keyspace.meter.unitsLeft < reserve {
+        step.replies.removeLast(step.position - start)
+        break
+      }
+      for place in start..<step.position { bytes += step.replies[place].bytes }
+      wasDenied = isDenied
+    }
+    return step.replies
+  }
+
+  /// Answers a ``KeyValueQuery/transaction(_:watched:)``.
+  @inline(never)
+  private mutating func answer(transaction calls: [KeyValueCall], watched: [WatchedKey], leaving reserve: Int)
+    -> KeyValueAnswer
+  {
+    guard areUnchanged(watched) else { return .versions([]) }
+    var step = Step(calls, from: 1, in: readContext)
+    if let refusal = read(&step, upTo: calls.count) { step.replies = [.error(refusal.text)] }
+    return .replies(keyspace.meter.unitsLeft < reserve ? [] : step.replies)
+  }
+
+  /// Runs the calls of a transaction. If they exceed a limit, it stops, and returns that error.
+  private mutating func read(_ step: inout Step, upTo end: Int) -> CommandError? {
+    while step.position < end, !keyspace.meter.hasRefused {
+      if !denyNext(of: &step) { readNext(of: &step, isInTransaction: true) }
+    }
+    return keyspace.meter.refusal
+  }
+
+  /// Answers the next call if its user has no right to it, and returns whether that is so.
+  @inline(__always)
+  private mutating func denyNext(of step: inout Step) -> Bool {
+    guard let denial = step.context.rights?.denial(of: step.position, in: step.calls, &keyspace.meter) else {
+      return false
+    }
+    step.add(.error(denial.text))
+    return true
+  }
+
+  @inline(__always)
+  private mutating func readNext(of step: inout Step, isInTransaction: Bool) {
+    if step.executeNext(on: &keyspace, isQuery: true) { return }
+    let reply = read(other: step.calls[step.position], takesBundle: isInTransaction)
+    step.add(reply)
+  }
+
+  /// Answers a call whose name isn't that of a read, or one of a bundle.
+  @inline(never)
+  private mutating func read(other call: KeyValueCall, takesBundle: Bool) -> Reply {
+    if takesBundle, let bundle = CallBundle(call) {
+      return execute(bundle, in: readContext) { $0.read(other: $1, takesBundle: false) }
+    }
+    guard call.info?.isWrite != true else {
+      return .error("ERR a command that changes something is proposed, not asked")
+    }
+    return CommandInterpreter.execute(
+      call.arguments, namespace: call.namespace, in: readContext, on: &keyspace)
+  }
+}

@@ -1,0 +1,88 @@
+import RaftCore
+
+extension KeyValueMachine {
+  /// The calls of one command or query while they run, and their replies so far.
+  struct Step: ~Copyable {
+    let calls: [KeyValueCall]
+    let context: CommandContext
+    /// The position of the next call.
+    private(set) var position: Int
+    var replies: [Reply] = []
+    /// The results of ``checkAll(against:_:)`` by position; nil if all calls may run.
+    private var denials: [Int: Denial]?
+
+    @inline(__always)
+    init(_ calls: [KeyValueCall], from first: Int, in context: CommandContext) {
+      self.calls = calls
+      self.context = context
+      position = first
+      replies.reserveCapacity(calls.count - first)
+    }
+
+    var isOver: Bool { position == calls.count }
+
+    /// Answers the next call.
+    @inline(__always)
+    mutating func add(_ reply: consuming Reply) {
+      replies.append(reply)
+      position &+= 1
+    }
+
+    /// Runs and answers the next call. Returns false if it names no command, or if a query must not run it.
+    @inline(__always)
+    mutating func executeNext(on keyspace: inout Keyspace, isQuery: Bool) -> Bool {
+      keyspace.backend.store.warm(calls, at: position)
+      guard let info = calls[position].info, !(isQuery && info.isWrite) else { return false }
+      let isFlat = isQuery ? calls[position].takesFlatReply : false
+      let call = CommandCall(
+        arguments: calls[position].arguments, namespace: calls[position].namespace, info: info,
+        context: context,
+        rules: keyspace.rules, takesFlatReply: isFlat)
+      add(CommandInterpreter.execute(call, on: &keyspace))
+      return true
+    }
+
+    /// Whether the latest call is a blocking command that has found nothing.
+    var hasToWait: Bool {
+      guard let info = calls[position - 1].info, info.isBlocking, let reply = replies.last else {
+        return false
+      }
+      return info.keys == .behindStreams ? reply.isWaiting : reply == .null || reply == .nullArray
+    }
+
+    // MARK: - Rights
+
+    /// Finds the calls that must not run.
+    @inline(__always)
+    mutating func checkAll(against rights: Rights, _ meter: inout WorkMeter) {
+      for place in position..<calls.count {
+        guard let denial = rights.denial(of: place, in: calls, &meter) else { continue }
+        if denials == nil { denials = [:] }
+        denials?[place] = denial
+      }
+    }
+
+    /// The reply to the next call if it's one of those.
+    @inline(__always)
+    var denial: Reply? { denials?[position].map { .error($0.text) } }
+
+    // MARK: - Transactions among other calls
+
+    /// Answers the next call if it's the mark of a transaction, and returns the positions of the calls to run.
+    @inline(__always)
+    mutating func beginTransaction() -> Range<Int>? {
+      guard let count = calls[position].transactionCount else { return nil }
+      add(.ok)
+      guard count > calls.count - position else { return position..<position + count }
+      refuse(position..<calls.count, with: .incompleteTransaction)
+      return position..<position
+    }
+
+    /// Answers the calls of the current transaction, and its mark, with an error.
+    mutating func refuse(_ members: Range<Int>, with error: CommandError) {
+      replies.removeLast(position - members.lowerBound + 1)
+      replies += repeatElement(.error(error.text), count: members.count + 1)
+      position = members.upperBound
+    }
+  }
+}
