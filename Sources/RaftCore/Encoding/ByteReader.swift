@@ -17,10 +17,11 @@ public struct MalformedBytes: Error, Hashable, Sendable, CustomStringConvertible
 /// A reader for bytes from a ``ByteWriter``. It checks every read against the end of the buffer. Malicious
 /// bytes cause an error, never a trap or an allocation larger than the bytes present.
 public struct ByteReader: Sendable {
-  private let bytes: Bytes
-  private let end: Int
+  @usableFromInline let bytes: Bytes
+  @usableFromInline let end: Int
+  @usableFromInline var place: Int
   /// The offset of the next read from the start of the buffer.
-  public private(set) var offset: Int
+  @inlinable public var offset: Int { place }
 
   /// Creates a reader for all of `bytes`.
   public init(_ bytes: Bytes) { self.init(bytes, in: 0..<bytes.count) }
@@ -29,24 +30,24 @@ public struct ByteReader: Sendable {
   public init(_ bytes: Bytes, in range: Range<Int>) {
     precondition(range.lowerBound >= 0 && range.upperBound <= bytes.count, "the range lies within the bytes")
     self.bytes = bytes
-    offset = range.lowerBound
+    place = range.lowerBound
     end = range.upperBound
   }
 
   /// The number of bytes left.
-  public var remaining: Int { end - offset }
+  @inlinable public var remaining: Int { end &- place }
 
   /// Reads one byte.
-  public mutating func readUInt8() throws(MalformedBytes) -> UInt8 { try readInteger() }
+  @inlinable public mutating func readUInt8() throws(MalformedBytes) -> UInt8 { try readInteger() }
 
   /// Reads two bytes.
-  public mutating func readUInt16() throws(MalformedBytes) -> UInt16 { try readInteger() }
+  @inlinable public mutating func readUInt16() throws(MalformedBytes) -> UInt16 { try readInteger() }
 
   /// Reads four bytes.
-  public mutating func readUInt32() throws(MalformedBytes) -> UInt32 { try readInteger() }
+  @inlinable public mutating func readUInt32() throws(MalformedBytes) -> UInt32 { try readInteger() }
 
   /// Reads eight bytes.
-  public mutating func readUInt64() throws(MalformedBytes) -> UInt64 { try readInteger() }
+  @inlinable public mutating func readUInt64() throws(MalformedBytes) -> UInt64 { try readInteger() }
 
   /// Reads one byte that must be 0 or 1.
   public mutating func readBool() throws(MalformedBytes) -> Bool {
@@ -62,7 +63,7 @@ public struct ByteReader: Sendable {
     guard count >= 0, count <= remaining else {
       throw MalformedBytes("\(count) bytes announced, \(remaining) left", offset: offset)
     }
-    defer { offset += count }
+    defer { place += count }
     return Bytes(bytes[offset..<(offset + count)])
   }
 
@@ -74,25 +75,33 @@ public struct ByteReader: Sendable {
   /// Reads a length, and returns a reader for that many bytes without copying them.
   public mutating func readPart() throws(MalformedBytes) -> ByteReader {
     let count = try readCount(elementBytes: 1)
-    defer { offset += count }
+    defer { place += count }
     return ByteReader(bytes, in: offset..<(offset + count))
   }
 
   /// Reads `count` byte strings, each preceded by its length, and returns them in encoded form without
   /// copying them.
-  public mutating func readParts(_ count: Int) throws(MalformedBytes) -> ArraySlice<UInt8> {
+  @inlinable public mutating func readParts(_ count: Int) throws(MalformedBytes) -> ArraySlice<UInt8> {
     let start = offset
-    for _ in 0..<count { offset += try readCount(elementBytes: 1) }
+    for _ in 0..<count {
+      let length = try readCount(elementBytes: 1)
+      place &+= length
+    }
     return bytes[start..<offset]
   }
 
   /// Reads a length and that many bytes, which are nearly always the same. If they equal `usual`, returns
   /// `usual`, so that the results share its memory.
-  public mutating func readBytes(usually usual: Bytes) throws(MalformedBytes) -> Bytes {
+  @inlinable public mutating func readBytes(usually usual: Bytes) throws(MalformedBytes) -> Bytes {
     let count = try readCount(elementBytes: 1)
     guard count == usual.count else { return try readRaw(count) }
-    for place in 0..<count where bytes[offset &+ place] != usual[place] { return try readRaw(count) }
-    offset += count
+    let start = place
+    let isUsual = bytes.withUnsafeBytes { bytes in
+      for index in 0..<count where bytes[start &+ index] != usual[index] { return false }
+      return true
+    }
+    guard isUsual else { return try readRaw(count) }
+    place += count
     return usual
   }
 
@@ -108,7 +117,7 @@ public struct ByteReader: Sendable {
   /// Reads the number of elements in a list, and checks that the remaining bytes can hold that many of at
   /// least `elementBytes` each.
   @inline(__always)
-  public mutating func readCount(elementBytes: Int) throws(MalformedBytes) -> Int {
+  @inlinable public mutating func readCount(elementBytes: Int) throws(MalformedBytes) -> Int {
     let count = Int(try readInteger() as UInt32)
     let (size, isTooLarge) = count.multipliedReportingOverflow(by: max(elementBytes, 1))
     guard !isTooLarge, size <= remaining else { throw fault(announcing: count) }
@@ -116,12 +125,12 @@ public struct ByteReader: Sendable {
   }
 
   @inline(never)
-  private func fault(announcing count: Int) -> MalformedBytes {
+  @usableFromInline func fault(announcing count: Int) -> MalformedBytes {
     MalformedBytes("\(count) elements announced in \(remaining) bytes", offset: offset - 4)
   }
 
   @inline(never)
-  private func fault(expecting size: Int) -> MalformedBytes {
+  @usableFromInline func fault(expecting size: Int) -> MalformedBytes {
     MalformedBytes("\(size) bytes expected, \(remaining) left", offset: offset)
   }
 
@@ -131,17 +140,14 @@ public struct ByteReader: Sendable {
   }
 
   @inline(__always)
-  private mutating func readInteger<Value: FixedWidthInteger & UnsignedInteger>() throws(MalformedBytes)
+  @inlinable mutating func readInteger<Value: FixedWidthInteger & BitwiseCopyable>() throws(MalformedBytes)
     -> Value
   {
     let size = MemoryLayout<Value>.size
     guard size <= remaining else { throw fault(expecting: size) }
-    var (value, place): (UInt64, Int) = (0, size)
-    while place > 0 {
-      place &-= 1
-      value = value &<< 8 | UInt64(bytes[offset &+ place])
-    }
-    offset += size
-    return Value(truncatingIfNeeded: value)
+    let start = place
+    place &+= size
+    return Value(
+      littleEndian: bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: start, as: Value.self) })
   }
 }

@@ -30,11 +30,3 @@ final class CommandContext: Sendable {
     return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks)
   }
 }
-
-extension Keyspace {
-  /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: the scripts of two clients
-  /// share it, and draw the same token.
-  mutating func nextScriptSeed() -> UInt64 {
-    revision ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
-  }
-}

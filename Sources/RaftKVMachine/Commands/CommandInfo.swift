@@ -39,7 +39,7 @@ public final class CommandInfo: Sendable {
   let isInspecting: Bool
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
-  /// What else in a request the rights of a user depend on.
+  /// The further things in a request that a user needs the rights to.
   let reach: Rights.Reach
   /// Whether the connection layer runs the command.
   public let isConnection: Bool

@@ -100,6 +100,12 @@ package struct Keyspace: Sendable {
     history.record(change, key: stored, content: record)
   }
 
+  /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: the scripts of two clients
+  /// share it, and draw the same token.
+  mutating func nextScriptSeed() -> UInt64 {
+    revision ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
+  }
+
   /// Returns a number that differs for each random choice in a log entry.
   mutating func nextDraw() -> UInt64 {
     tally.draws += 1

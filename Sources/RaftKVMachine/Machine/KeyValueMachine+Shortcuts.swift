@@ -42,6 +42,14 @@ package final class KeyValueShortcuts: MachineShortcuts {
     (figures, backups) = (.figures(machine.keyspace.figures), .backups(machine.backups))
   }
 
+  package func isSurelyReadable(_ command: KeyValueCommand) -> Bool {
+    switch command {
+    case .put, .delete, .run, .tick, .change: true
+    case .users, .backup, .by(_, .by): false
+    case .by(_, let command): isSurelyReadable(command)
+    }
+  }
+
   package func recall(_ query: KeyValueQuery) -> KeyValueAnswer? {
     switch query {
     case .users: return .users(latestUsers)

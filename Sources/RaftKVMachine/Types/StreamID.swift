@@ -15,6 +15,16 @@ struct StreamID: Hashable, Comparable {
 
   var text: String { "\(time)-\(number)" }
 
+  /// The same text as a reply.
+  var reply: Reply {
+    let text = Bytes(upTo: 41) {
+      $0.append(decimal: time)
+      $0.append(UInt8(ascii: "-"))
+      $0.append(decimal: number)
+    }
+    return .bulk(text)
+  }
+
   /// The next ID; nil if this is the last one.
   var next: StreamID? {
     if number < .max { return StreamID(time: time, number: number + 1) }
@@ -57,10 +67,10 @@ struct StreamID: Hashable, Comparable {
   }
 
   private static func parsed(_ text: ArraySlice<UInt8>, missing: UInt64) -> StreamID? {
-    let parts = text.split(separator: UInt8(ascii: "-"), maxSplits: 1, omittingEmptySubsequences: false)
-    guard let first = parts.first, let time = whole(first) else { return nil }
-    guard parts.count == 2 else { return StreamID(time: time, number: missing) }
-    return whole(parts[1]).map { StreamID(time: time, number: $0) }
+    let dash = text.firstIndex(of: UInt8(ascii: "-"))
+    guard let time = whole(text[..<(dash ?? text.endIndex)]) else { return nil }
+    guard let dash else { return StreamID(time: time, number: missing) }
+    return whole(text[(dash + 1)...]).map { StreamID(time: time, number: $0) }
   }
 
   static func whole(_ digits: ArraySlice<UInt8>) -> UInt64? {
@@ -126,6 +136,11 @@ enum StreamEntry {
     return writer.bytes
   }
 
+  /// Returns the entry with the last words of a request, which already have its format.
+  static func encoded(_ request: Words, from index: Int) -> Bytes {
+    request.bytes.dropFirst(request.place(of: index)).array
+  }
+
   static func words(_ value: Bytes) -> [Bytes] {
     var (reader, words) = (ByteReader(value), [Bytes]())
     while reader.remaining > 0, let word = try? reader.readBytes() { words.append(word) }
@@ -149,7 +164,7 @@ enum StreamEntry {
     let words = Self.words(record.value)
     // Reading the entry pays for a few words only. An empty word takes far more work than its four bytes.
     try meter.charge(max(words.count - 16, 0) * 2 * WorkMeter.wordUnits)
-    return .array([.bulk(StreamID(record.place).text), .array(words.map { .bulk($0) })])
+    return .array([StreamID(record.place).reply, .array(words.map { .bulk($0) })])
   }
 
   /// Returns stream entries in the format of clients.

@@ -68,6 +68,13 @@ struct TransactionMarkTests {
     #expect(log.run("GET a") == .null)
   }
 
+  @Test("the scripts of a step draw their own random numbers from level 8 on", arguments: [7, 8] as [UInt8])
+  func seeds(_ level: UInt8) {
+    var log = MachineLog(level: level)
+    let replies = log.run(Array(repeating: "EVAL return_math.random(1000000000) 0", count: 20))
+    #expect(Set(replies).count == (level == 8 ? 20 : 1))
+  }
+
   @Test("an answer never ends inside a transaction")
   func queries() {
     var log = MachineLog()

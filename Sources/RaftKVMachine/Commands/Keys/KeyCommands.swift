@@ -37,21 +37,28 @@ enum KeyCommands {
 
   private static func delete(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     // A key that is named twice counts only once.
-    var removed: Set<Bytes> = []
+    var removed: Set<ArraySlice<UInt8>> = []
     // While a change is pending, the store also removes absent keys. Counter-example to leaving it at that: BullMQ names
     // six keys for each job, of which one exists, and exceeds the limit on work when it cleans 50,000 jobs.
     let removesAtOnce = store.rules.skipsAbsentKeys && store.backend.undoLog.isOpen
-    for key in call.arguments.dropFirst() where !removed.contains(key) {
-      if try store.remove(namespace: call.namespace, key: key) { removed.insert(key) }
+    var count: Int64 = 0
+    for index in 1..<call.count {
+      let key = call.arguments.slice(index)
+      guard !removed.contains(key) else { continue }
+      if try store.remove(namespace: call.namespace, key: key) {
+        count += 1
+        if index + 1 < call.count { removed.insert(key) }
+      }
       if removesAtOnce { store.makeChanges() }
     }
-    return .integer(Int64(removed.count))
+    return .integer(count)
   }
 
   private static func countPresent(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     var count: Int64 = 0
-    for key in call.arguments.dropFirst() where try store.contains(namespace: call.namespace, key: key) {
+    for index in 1..<call.count
+    where try store.contains(namespace: call.namespace, key: call.arguments.slice(index)) {
       count += 1
     }
     return .integer(count)

@@ -17,7 +17,7 @@ package final class Rights: Sendable {
   /// The rights of a connection that has to log in first.
   package static let beforeLogin = Rights(User(name: []), needsLogin: true)
 
-  /// What a command can reach besides the keys at its positions, in its own database.
+  /// The things that a command can reach besides the keys at its positions, in its own database.
   enum Reach {
     case nothing
     /// The old value, with an option of SET.

@@ -115,7 +115,7 @@ final class ScriptHost {
     let spare = context.scripts.spareRun
     let run = spare.take(
       ScriptLibrary.shared(by: keyspace.rules), units: keyspace.meter.unitsLeft,
-      seed: keyspace.revision ^ keyspace.time,
+      seed: keyspace.nextScriptSeed(),
       host: self)
     defer { spare.keep(run) }
     run.bytesLeft = keyspace.meter.memoryBytesLeft

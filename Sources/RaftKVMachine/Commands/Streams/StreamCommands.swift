@@ -49,8 +49,8 @@ enum StreamCommands {
         throw CommandError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
       }
       index += 1
-      if index + 1 < call.count, ["~", "="].contains(call.option(index)) {
-        isLoose = call.option(index) == "~"
+      if index + 1 < call.count, case let sign = call.option(index), sign == "~" || sign == "=" {
+        isLoose = sign == "~"
         index += 1
       }
       if word == "MAXLEN" {
@@ -121,10 +121,10 @@ enum StreamCommands {
     guard found != nil || makesStream else { return .null }
     var stream = try found.orNew(call.key, in: call.namespace, &store)
     let id = try request.id(after: stream.state.last, at: store.time)
-    try stream.append(StreamEntry.encoded(call.arguments[(index + 1)...]), as: id, &store)
+    try stream.append(StreamEntry.encoded(call.arguments, from: index + 1), as: id, &store)
     if try trim(&stream, trimming, &store) > 0 { store.command = "xadd|xtrim" }
     try stream.save(&store)
-    return .bulk(id.text)
+    return id.reply
   }
 
   /// The ID that a client requests for an entry. It's either complete, or only a time, or generated.

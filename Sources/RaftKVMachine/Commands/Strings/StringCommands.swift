@@ -49,7 +49,12 @@ enum StringCommands {
   // MARK: - Reading
 
   private static func get(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    try StoredString.find(call.key, in: call.namespace, &store).map { .bulk($0.payload) } ?? .null
+    var payload: Bytes = []
+    guard let found = try store.find(call.namespace, call.key, upTo: .max, { payload = $1.array }) else {
+      return .null
+    }
+    guard found.header.kind.isString else { throw .wrongType }
+    return .bulk(payload)
   }
 
   private static func getMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
