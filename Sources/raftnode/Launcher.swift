@@ -44,10 +44,9 @@ struct Launcher {
       tellOfStore()
       warnOfFewFiles()
       if security == nil { DispatchQueue.global().async { warnOfStrangers() } }
-      let returning = Task { await returnMemory(of: replica) }
       let seeding = Task { await settings.firstSettings.follow(replica, logger) }
-      let noting = Task { await StatusNotes.follow(replica, logger) }
-      defer { for task in [returning, seeding, noting] { task.cancel() } }
+      let looks = replica.loop.run { [MemoryReturn.follow(replica), StatusNotes.follow(replica, logger)] }
+      defer { withExtendedLifetime(looks) { seeding.cancel() } }
       return await ReplicaService(
         replica, leavesOnStop: settings.leavesOnStop, security: security, logger
       ).run(at: place, until: signals)
@@ -63,13 +62,6 @@ struct Launcher {
     if let refusal { throw UsageError(refusal) }
     guard let files = settings.security else { return }
     _ = try SecurityWatch(files, of: plan.address, listeningAt: plan.listen, logger) { TransportSecurity($0) }
-  }
-
-  private func returnMemory(of replica: Replica<KeyValueMachine>) async {
-    await MemoryReturn.follow {
-      let status = await replica.status()
-      return (settings.store == .memory ? status.dataBytes : 0, status.appliedIndex.rawValue)
-    }
   }
 
   private func warnOfFewFiles() {

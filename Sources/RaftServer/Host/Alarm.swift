@@ -3,11 +3,14 @@ import RaftTransport
 /// A timer that is replaced only if something is due earlier, because creating a timer costs more than a flush.
 final class Alarm {
   var action: () -> Void = {}
+  /// The time to which earlier deadlines are put off.
+  var earliest: UInt64 = 0
   private var timer: LoopTimer?
   private var due = UInt64.max
 
   /// Runs the action no later than at a time of the loop.
   func fire(by deadline: UInt64, on loop: EventLoop) {
+    let deadline = max(deadline, earliest)
     guard deadline < due else { return }
     timer?.cancel()
     due = deadline

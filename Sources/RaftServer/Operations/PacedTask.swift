@@ -11,24 +11,25 @@ package protocol FollowedReplica: AnyObject, Sendable {
 ///
 /// Counter-example to a plain timer: an idle node wakes seventy times a second to find that nothing has changed.
 ///
-/// Confined to the replica's loop.
-package final class PacedTask {
+/// `@unchecked Sendable`: confined to the replica's loop, but any thread may release it.
+package final class PacedTask: @unchecked Sendable {
   private static var idleMilliseconds: UInt64 { 1_000 }
 
   private let loop: EventLoop
   private let period: UInt64
   private let work: () -> Void
   private let alarm = Alarm()
-  /// The earliest time of the next run, in milliseconds.
-  private var earliest: UInt64 = 0
 
   /// Schedules the first run. The work runs for as long as this object exists.
   ///
-  /// - Parameter period: The minimum time between two runs, in milliseconds.
+  /// - Parameter period: The length of a period in milliseconds. Periods begin at its multiples.
   package init(following replica: any FollowedReplica, period: UInt64, _ work: @escaping () -> Void) {
     (loop, self.period, self.work) = (replica.loop, period, work)
-    alarm.action = { [weak self] in self?.fire() }
-    replica.alsoWhenApplied { [weak self] in self?.runSoon() }
+    alarm.action = { [weak self, weak alarm] in
+      if let self { fire() } else { alarm?.stop() }
+    }
+    // This runs in nearly every turn, for which a weak reference is too slow.
+    replica.alsoWhenApplied { [alarm, loop] in alarm.fire(by: 0, on: loop) }
     runSoon()
   }
 
@@ -36,13 +37,13 @@ package final class PacedTask {
   package func runSoon() { run(by: 0) }
 
   /// Runs the work no later than at a time of the loop, if the period allows.
-  package func run(by deadline: UInt64) { alarm.fire(by: max(deadline, earliest), on: loop) }
+  package func run(by deadline: UInt64) { alarm.fire(by: deadline, on: loop) }
 
   private func fire() {
     let now = loop.milliseconds
-    earliest = now + period
-    work()
     // At round times, all tasks share one wake-up.
+    alarm.earliest = (now / period + 1) * period
+    work()
     run(by: (now / Self.idleMilliseconds + 1) * Self.idleMilliseconds)
   }
 }

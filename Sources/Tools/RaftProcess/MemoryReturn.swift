@@ -1,11 +1,16 @@
+import Dispatch
+import RaftCore
 import RaftKV
+import RaftKVMachine
+import RaftServer
 import RaftSystem
+import Synchronization
 
 /// Decides when a node returns freed memory to the system. The allocator keeps it by itself, as long as one
 /// block above it is in use.
 ///
 /// Returning it holds up other threads, so it happens only if there may be much, or if the node is idle.
-package struct MemoryReturn {
+package struct MemoryReturn: Sendable {
   /// The least memory besides the data since the last return.
   private var lowestRest = 0
   private var progress: UInt64?
@@ -35,16 +40,19 @@ package struct MemoryReturn {
 
   mutating func didReturn(resident: Int, data: Int) { lowestRest = resident - data }
 
-  /// Looks every two seconds, until the task is cancelled.
-  package static func follow(_ usage: () async -> (data: Int, progress: UInt64)) async {
-    var rule = MemoryReturn()
-    while (try? await Task.sleep(for: .seconds(2))) != nil {
-      let (data, progress) = await usage()
-      guard rule.isDue(resident: SystemUsage.residentBytes, data: data, progress: progress) else {
-        continue
+  /// Looks every two seconds, until the task is released. Call this on the replica's loop.
+  package static func follow(_ replica: KeyValueReplica) -> PacedTask {
+    let rule = Mutex(MemoryReturn())
+    let queue = DispatchQueue(label: "raftnode.memory")
+    return PacedTask(following: replica, period: 2_000) {
+      let (status, resident) = (replica.currentStatus, SystemUsage.residentBytes)
+      let (data, progress) = (status.store == .memory ? status.dataBytes : 0, status.appliedIndex.rawValue)
+      guard rule.withLock({ $0.isDue(resident: resident, data: data, progress: progress) }) else { return }
+      queue.async {
+        SystemMemory.returnFreed()
+        let resident = SystemUsage.residentBytes
+        rule.withLock { $0.didReturn(resident: resident, data: data) }
       }
-      SystemMemory.returnFreed()
-      rule.didReturn(resident: SystemUsage.residentBytes, data: data)
     }
   }
 }

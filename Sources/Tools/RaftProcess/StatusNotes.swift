@@ -1,3 +1,4 @@
+import Dispatch
 import Logging
 import RaftCore
 import RaftKV
@@ -68,15 +69,17 @@ package struct StatusNotes {
       ? "--data-bytes-max" : "its share of the disks; the rest is for the log and for compactions"
   }
 
-  /// Looks every second, until the task is cancelled.
-  package static func follow(_ replica: KeyValueReplica, _ logger: Logger) async {
+  /// Looks every second, until the task is released. Call this on the replica's loop.
+  package static func follow(_ replica: KeyValueReplica, _ logger: Logger) -> PacedTask {
     var notes = StatusNotes()
-    repeat {
-      let status = await replica.status()
+    // Writing a line can block.
+    let queue = DispatchQueue(label: "raftnode.notes")
+    return PacedTask(following: replica, period: 1_000) {
+      let status = replica.currentStatus
       let source = source(of: status.dataBytesMax, in: replica)
       for line in notes.lines(for: status, limitedBy: source, isCutOff: replica.isCutOff) {
-        logger.log(level: line.level, "\(line.text)")
+        queue.async { logger.log(level: line.level, "\(line.text)") }
       }
-    } while (try? await Task.sleep(for: .seconds(1))) != nil
+    }
   }
 }
