@@ -5,7 +5,7 @@ import RaftTransport
 import Synchronization
 
 /// A replica's store and the queue on which it runs. A store that waits for a device has its own queue, so
-/// that the loop never blocks. Any other store runs on the loop itself.
+/// that a slow device doesn't hold up the loop. Any other store runs on the loop itself.
 ///
 /// It is `@unchecked Sendable` because the store is used only on that queue, or only on the loop.
 final class DiskQueue: @unchecked Sendable {
@@ -19,7 +19,7 @@ final class DiskQueue: @unchecked Sendable {
   /// The store, or an empty one once it is closed. An optional would have to be moved out and back for each task.
   private var store: Store
   private var isClosed = false
-  private let queue: DispatchQueue
+  private let queue = SerialWorker(label: "raftnode.disk")
   /// The queue for long-running tasks.
   private let bulkQueue = DispatchQueue(label: "raftnode.bulk", qos: .utility)
   /// The queue for writing state changes. It is separate so that no longer task delays them, because they
@@ -34,6 +34,11 @@ final class DiskQueue: @unchecked Sendable {
   private var whenIdle: (() -> Void)?
   /// The time that it took to make entries durable.
   let syncDurations = Mutex(DurationHistogram())
+  /// A moving average of the time from the beginning of a short write to its end. The disk counts as slow at first.
+  private var usualNanoseconds = 2 * DiskQueue.brief.nanoseconds
+
+  /// The limits of a write for which an otherwise idle loop may wait.
+  private static var brief: (bytes: Int, nanoseconds: UInt64) { (16 << 10, 1_000_000) }
 
   /// Takes ownership of a store.
   init(_ store: Store, isDetached: Bool, loop: EventLoop, checks: StateCheckOptions?) {
@@ -42,10 +47,6 @@ final class DiskQueue: @unchecked Sendable {
     self.isDetached = isDetached
     isLogSynced = store.isSynced
     self.loop = loop
-    // On a shared queue, a sync could wait for unrelated work. The queue doesn't have a higher quality of
-    // service because ordinary users can't raise thread priorities, and libdispatch would print warnings to
-    // standard error.
-    queue = DispatchQueue(label: "raftnode.disk")
   }
 
   /// Performs a task on the loop.
@@ -63,19 +64,30 @@ final class DiskQueue: @unchecked Sendable {
     then handler: @escaping @Sendable (consuming Result<DiskResult, StoreError>) -> Void
   ) {
     let isSync = isLogSynced && task.onlyPersists
-    let task = Parcel(task)
-    run(on: queue) { [self] () -> Parcel<Result<DiskResult, StoreError>>? in
-      guard let task = task.open() else { return nil }
-      let begin = loop.nanoseconds
-      do throws(StoreError) {
-        let result = try carryOut(task)
-        if isSync { syncDurations.withLock { $0.record(loop.nanoseconds &- begin) } }
-        return Parcel(.success(result))
-      } catch {
-        return Parcel(.failure(error))
+    let isShort = task.onlyPersists && task.entries.reduce(0) { $0 + Int($1.bytes) } <= Self.brief.bytes
+    let (task, begin) = (Parcel(task), loop.nanoseconds)
+    pendingCount += 1
+    loop.offload(to: queue, isBrief: isShort && usualNanoseconds < Self.brief.nanoseconds) { [self] in
+      guard let task = task.open() else { preconditionFailure("a job runs once") }
+      let parcel = Parcel(result(of: task, isSync: isSync))
+      let taken = loop.nanoseconds &- begin
+      loop.async { [self] in
+        // One long pause, as for a new segment, says little about the next write.
+        if isShort { usualNanoseconds = (7 * usualNanoseconds + min(taken, 4 * Self.brief.nanoseconds)) / 8 }
+        if let result = parcel.open() { handler(result) }
+        didHandleTask()
       }
-    } then: { parcel in
-      if let result = parcel?.open() { handler(result) }
+    }
+  }
+
+  private func result(of task: consuming DiskTask, isSync: Bool) -> Result<DiskResult, StoreError> {
+    let begin = loop.nanoseconds
+    do throws(StoreError) {
+      let result = try carryOut(task)
+      if isSync { syncDurations.withLock { $0.record(loop.nanoseconds &- begin) } }
+      return .success(result)
+    } catch {
+      return .failure(error)
     }
   }
 
@@ -86,14 +98,19 @@ final class DiskQueue: @unchecked Sendable {
   ) {
     loop.preconditionOnLoop()
     pendingCount += 1
-    loop.offload(to: queue) { [self] in
-      let value = work()
-      loop.async { [self] in
-        handler(value)
-        pendingCount -= 1
-        if pendingCount == 0 { whenIdle.take()?() }
-      }
+    loop.offload(to: queue) { [self] in pass(work(), to: handler) }
+  }
+
+  private func pass<Value: Sendable>(_ value: Value, to handler: @escaping @Sendable (Value) -> Void) {
+    loop.async { [self] in
+      handler(value)
+      didHandleTask()
     }
+  }
+
+  private func didHandleTask() {
+    pendingCount -= 1
+    if pendingCount == 0 { whenIdle.take()?() }
   }
 
   private func carryOut(_ task: consuming DiskTask) throws(StoreError) -> DiskResult {
@@ -171,7 +188,8 @@ final class DiskQueue: @unchecked Sendable {
     then handler: @escaping @Sendable (Result<Value, StoreError>) -> Void
   ) {
     if !isDetached { return handler(result(of: body)) }
-    run(on: queue, { [self] in result(of: body) }, then: handler)
+    pendingCount += 1
+    loop.offload(to: queue) { [self] in pass(result(of: body), to: handler) }
   }
 
   /// Writes a copy of the state in the background and makes the store hold it. Calls the handler on the loop.
@@ -224,7 +242,7 @@ final class DiskQueue: @unchecked Sendable {
   /// this on `stateQueue`.
   private func syncLog() -> Result<Void, StoreError> {
     guard isDetached, !isLogSynced else { return .success(()) }
-    return queue.sync { result { store throws(StoreError) in try store.sync() } }
+    return queue.run { [self] in result { store throws(StoreError) in try store.sync() } }
   }
 
   /// Closes the store after all pending work, and calls the handler on the loop. First writes the remaining

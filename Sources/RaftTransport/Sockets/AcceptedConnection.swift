@@ -162,6 +162,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     timer?.cancel()
     connection.unreadMillisecondsMax = owner.options.unreadMillisecondsMax
     connection.handler = handler
+    connection.isClient = true
     if let security = owner.security, !connection.isEncrypted,
       !security.allowsPlainClient(from: connection.remoteAddress)
     {
@@ -230,6 +231,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
       owner?.heardFrom(peer.address)
       delegate?.inboundUp(peer, class: trafficClass)
     case .frame(let frame):
+      loop.demand.note(frame)
       delegate?.received(frame, from: frame.header.sender)
     case .misdirected(let target):
       let meant = target.map { "node \($0)" } ?? "nobody"

@@ -2,34 +2,6 @@ import Dispatch
 import RaftCore
 import RaftSystem
 
-/// A task that one thread runs on another and waits for.
-///
-/// `@unchecked Sendable` because the semaphore orders the two threads' access.
-private final class Errand<Value, Failure: Error>: @unchecked Sendable {
-  private var body: (() throws(Failure) -> Value)?
-  private var result: Result<Value, Failure>?
-  private let isDone = DispatchSemaphore(value: 0)
-
-  init(_ body: @escaping () throws(Failure) -> Value) { self.body = body }
-
-  func run() {
-    result = takeResult()
-    isDone.signal()
-  }
-
-  /// Releases the body, which must no longer be held when the other thread continues.
-  private func takeResult() -> Result<Value, Failure>? {
-    guard let body = body.take() else { return nil }
-    return Result { () throws(Failure) in try body() }
-  }
-
-  func wait() throws(Failure) -> Value {
-    isDone.wait()
-    guard let result else { preconditionFailure("whoever signals has left a result") }
-    return try result.get()
-  }
-}
-
 /// The single thread that runs everything in a node's shell, such as sockets, timers and posted work.
 ///
 /// It waits in one system call for the next event, which is arriving data, a deadline or posted work (see
@@ -104,6 +76,23 @@ public final class EventLoop: @unchecked Sendable {
   /// Runs `body` on a serial queue that works for this loop. Any thread may call this.
   package func offload(to queue: DispatchQueue, _ body: @escaping @Sendable () -> Void) {
     if let world { world.offload(to: queue.label, body) } else { queue.async(execute: body) }
+  }
+
+  /// Runs `body` after the worker's earlier jobs. Any thread may call this.
+  ///
+  /// - Parameter isBrief: Whether the job should take less than a millisecond. If the loop has nothing else to do, its own
+  ///   thread then runs the job after this turn, which saves waking two threads. If the job takes more than a few
+  ///   milliseconds after all, another thread takes the loop over.
+  package func offload(to worker: SerialWorker, isBrief: Bool = false, _ body: @escaping @Sendable () -> Void)
+  {
+    if let world { return world.offload(to: worker.label, body) }
+    guard worker.add(body) else { return }
+    if isCurrent { thread.start(worker, isBrief: isBrief) } else { worker.wake() }
+  }
+
+  var demand: LoopDemand {
+    get { thread.demand }
+    set { thread.demand = newValue }
   }
 
   /// Runs work that may take long and touches nothing of the loop. If it takes more than a few milliseconds, another

@@ -1,4 +1,3 @@
-import Dispatch
 import RaftSystem
 import Synchronization
 
@@ -21,6 +20,8 @@ final class LoopThread: @unchecked Sendable {
     /// wake it.
     var isAwake = true
     var hasEnded = false
+    /// The number of posts from other threads since the last turn.
+    var foreignPosts = 0
   }
 
   private let label: String
@@ -39,6 +40,11 @@ final class LoopThread: @unchecked Sendable {
   private var mayStepAside = false
   /// The action with which the stand-in begins.
   var whenStandingIn: (() -> Void)?
+  var demand = LoopDemand()
+  /// The worker whose first job waits for the end of this turn.
+  private var helped: SerialWorker?
+  /// Whether the own thread runs such a job.
+  private var isHelping = false
 
   /// The maximum time between checks of the timers, in milliseconds. Timers run on a clock that includes time
   /// asleep, but waiting does not.
@@ -48,12 +54,7 @@ final class LoopThread: @unchecked Sendable {
   init(label: String, world: (any LoopWorld)? = nil) {
     (self.label, self.world) = (label, world)
     poller = SocketPoller(world ?? Readinesses.makeQueue())
-    if world == nil { start() }
-  }
-
-  private func start() {
-    // If the system has no thread left, one of libdispatch's existing threads may become free.
-    if !SystemThread.start({ self.run() }) { DispatchQueue(label: label).async { self.run() } }
+    if world == nil { SystemThread.startOrBorrow(label: label) { self.run() } }
   }
 
   var isCurrent: Bool { name.load(ordering: .relaxed) == SystemThread.current }
@@ -63,13 +64,15 @@ final class LoopThread: @unchecked Sendable {
 
   /// Runs `body` on the thread, after everything posted before.
   func post(_ body: @escaping @Sendable () -> Void) {
+    let isForeign = !isCurrent
     let mustWake = mailbox.withLock { mailbox in
       mailbox.posted.append(body)
+      if isForeign { mailbox.foreignPosts += 1 }
       defer { mailbox.isAwake = true }
       return !mailbox.isAwake
     }
     // The thread itself checks the mailbox before it waits again, even if a socket or timer made it post.
-    if mustWake, !isCurrent { poller.wake() }
+    if mustWake, isForeign { poller.wake() }
   }
 
   /// Ends the thread after everything posted before.
@@ -81,7 +84,11 @@ final class LoopThread: @unchecked Sendable {
   private func run() {
     name.store(SystemThread.current, ordering: .relaxed)
     SystemThread.name(label)
-    while turn() {}
+    SystemThread.surviveFileSizeLimit()
+    while turn() {
+      if let worker = helped.take(), !help(worker) { return }
+    }
+    helped.take()?.wake()
     standIn?.end()
   }
 
@@ -94,6 +101,7 @@ final class LoopThread: @unchecked Sendable {
     let hasEnded = mailbox.withLock { mailbox in
       mailbox.isAwake = true
       swap(&taken, &mailbox.posted)
+      demand.posts += exchange(&mailbox.foreignPosts, with: 0)
       return mailbox.hasEnded
     }
     if hasEnded, taken.isEmpty { return false }
@@ -119,6 +127,39 @@ final class LoopThread: @unchecked Sendable {
     takenPosition = 0
   }
 
+  // MARK: - Jobs of a worker
+
+  /// Chooses the thread for the job of an idle worker; see ``EventLoop/offload(to:isBrief:_:)``.
+  func start(_ worker: SerialWorker, isBrief: Bool) {
+    let isSingle = exchange(&demand, with: LoopDemand()).isSingle
+    if isBrief, isSingle, !isStandingIn, helped == nil { helped = worker } else { worker.wake() }
+  }
+
+  /// Runs a worker's job between two turns, unless the next one has work already. Returns false if the calling thread
+  /// has lost the loop.
+  private func help(_ worker: SerialWorker) -> Bool {
+    guard mailbox.withLock({ $0.posted.isEmpty }) else {
+      worker.wake()
+      return true
+    }
+    isHelping = true
+    name.store(0, ordering: .relaxed)
+    let standIn = offerLoop()
+    worker.runFirst()
+    guard standIn.endWorkUnlessTaken() else { return false }
+    name.store(SystemThread.current, ordering: .relaxed)
+    isHelping = false
+    return true
+  }
+
+  /// Makes the stand-in's thread the loop's own for good, which is possible because no turn is under way. Counter-example
+  /// to only standing in: the disk hangs, a command is slow as well, and no third thread sends the heartbeats.
+  private func succeed() {
+    isHelping = false
+    standIn.take()?.end()
+    run()
+  }
+
   // MARK: - Long work
 
   /// Runs `work` off the loop, but on the calling thread; see ``EventLoop/stepAside(for:)``.
@@ -134,11 +175,16 @@ final class LoopThread: @unchecked Sendable {
       }
       return endStandingIn()
     }
-    let standIn = standIn ?? StandIn(label: label) { self.serve(as: $0) }
-    self.standIn = standIn
-    standIn.beginWork()
+    let standIn = offerLoop()
     work()
     standIn.endWork(waking: poller)
+  }
+
+  private func offerLoop() -> StandIn {
+    let watching = standIn ?? StandIn(label: label) { self.serve(as: $0) }
+    if standIn == nil { standIn = watching }
+    watching.beginWork()
+    return watching
   }
 
   /// Waits until the work for which the loop's own thread has stepped aside has ended.
@@ -150,6 +196,8 @@ final class LoopThread: @unchecked Sendable {
   /// Runs the loop on the stand-in's thread. It begins with the rest of the interrupted turn. Counter-example to
   /// beginning a new one: work that was posted earlier waits for the long work, and runs out of order.
   private func serve(as standIn: StandIn) {
+    guard !isHelping else { return succeed() }
+    helped.take()?.wake()
     beginStandingIn()
     while !standIn.isWanted, turn() {}
     endStandingIn()

@@ -11,8 +11,6 @@ import Synchronization
 /// `@unchecked Sendable` because each of the plain properties belongs to one of the two threads.
 final class StandIn: @unchecked Sendable {
   private static let lookMilliseconds = 5
-  /// The number of looks without any work after which the stand-in sleeps until there is some.
-  private static let idleLooksMax = 1
   private static let taken = UInt64.max - 1
 
   /// An odd number during work and an even one otherwise, or `taken` while the stand-in runs the loop.
@@ -30,7 +28,7 @@ final class StandIn: @unchecked Sendable {
 
   /// Starts the thread. If the system has none left, long work holds up the loop.
   ///
-  /// - Parameter serve: Runs turns of the loop until ``isWanted``.
+  /// - Parameter serve: Runs turns of the loop until ``isWanted``, or calls ``end()`` and keeps the loop.
   init(label: String, serve: @escaping @Sendable (StandIn) -> Void) {
     _ = SystemThread.start { [self] in
       SystemThread.name(label)
@@ -47,14 +45,16 @@ final class StandIn: @unchecked Sendable {
     if isAsleep.load(ordering: .sequentiallyConsistent) { wake() }
   }
 
+  /// Withdraws the offer. Returns false if the stand-in has taken the loop.
+  func endWorkUnlessTaken() -> Bool {
+    number += 1
+    return state.compareExchange(expected: number - 1, desired: number, ordering: .acquiringAndReleasing)
+      .exchanged
+  }
+
   /// Takes the loop back.
   func endWork(waking poller: SocketPoller) {
-    number += 1
-    if state.compareExchange(expected: number - 1, desired: number, ordering: .acquiringAndReleasing)
-      .exchanged
-    {
-      return
-    }
+    if endWorkUnlessTaken() { return }
     isLoopWanted.store(true, ordering: .releasing)
     workEnded.signal()
     poller.wake()
@@ -84,19 +84,19 @@ final class StandIn: @unchecked Sendable {
   }
 
   private func watch(_ serve: (StandIn) -> Void) {
-    var (seen, idleLooks): (UInt64, Int) = (0, 0)
+    var seen: UInt64 = 0
     while !hasEnded.load(ordering: .sequentiallyConsistent) {
       _ = alarm.wait(timeout: .now() + .milliseconds(Self.lookMilliseconds))
       let current = state.load(ordering: .acquiring)
-      idleLooks = current == seen ? idleLooks + 1 : 0
-      seen = current
+      guard current == exchange(&seen, with: current) else { continue }
       if current % 2 == 0 {
-        if idleLooks >= Self.idleLooksMax { sleep(while: current) }
-      } else if idleLooks > 0,
-        state.compareExchange(expected: current, desired: Self.taken, ordering: .acquiringAndReleasing)
-          .exchanged
-      {
+        sleep(while: current)
+      } else if state.compareExchange(
+        expected: current, desired: Self.taken, ordering: .acquiringAndReleasing
+      )
+      .exchanged {
         serve(self)
+        if hasEnded.load(ordering: .sequentiallyConsistent) { return }
         awaitWork()
         hasSeenEnd = false
         isLoopWanted.store(false, ordering: .relaxed)

@@ -32,6 +32,8 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// The maximum time for which the other side may accept none of the waiting data, in milliseconds, or nil
   /// for no limit. After that, the connection is closed.
   var unreadMillisecondsMax: UInt64?
+  /// Whether the other side is known to be a client.
+  var isClient = false
   /// The handler of the connection. It is retained until ``StreamHandler/closed(_:reason:)``.
   public var handler: (any StreamHandler)?
   /// Called when the connection is closed, before the handler is notified.
@@ -221,6 +223,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
       switch Socket.receive(into: loop.scratch, on: descriptor, of: loop) {
       case .moved(let count):
         lastInput = loop.turns
+        if isClient { loop.demand.requests += 1 }
         if phase == .open {
           take(UnsafeRawBufferPointer(rebasing: loop.scratch[..<count]))
         } else {

@@ -1,0 +1,78 @@
+import Dispatch
+import RaftSystem
+import Synchronization
+
+/// Runs jobs one after the other, on a thread of its own. Unlike with a queue of libdispatch, the caller that finds it
+/// idle may run the job itself, and keeps the order all the same.
+package final class SerialWorker: Sendable {
+  package typealias Job = @Sendable () -> Void
+
+  private struct Jobs {
+    var waiting: [Job] = []
+    /// Whether a thread runs the jobs, or has promised to.
+    var isClaimed = false
+    var hasThread = false
+  }
+
+  let label: String
+  private let jobs = Mutex(Jobs())
+  private let alarm = DispatchSemaphore(value: 0)
+
+  /// Creates a worker whose thread starts when it is needed, and appears as `label` in a debugger.
+  package init(label: String) { self.label = label }
+
+  deinit { alarm.signal() }
+
+  /// Runs `body` after all earlier jobs, and waits for its result.
+  package func run<Value>(_ body: @escaping () -> Value) -> Value {
+    let errand = Errand<Value, Never>(body)
+    if add({ errand.run() }) { runFirst() }
+    return errand.wait()
+  }
+
+  /// Adds a job, which keeps the worker alive. If that was idle, this returns true, and the caller must then call
+  /// ``wake()`` or ``runFirst()``.
+  func add(_ job: @escaping Job) -> Bool {
+    jobs.withLock { jobs in
+      jobs.waiting.append { withExtendedLifetime(self, job) }
+      return !exchange(&jobs.isClaimed, with: true)
+    }
+  }
+
+  /// Runs the first job on the calling thread, and leaves any others to the worker's.
+  func runFirst() {
+    if runNext() { wake() }
+  }
+
+  /// Leaves the jobs to the worker's thread.
+  func wake() {
+    alarm.signal()
+    if jobs.withLock({ exchange(&$0.hasThread, with: true) }) { return }
+    SystemThread.startOrBorrow(label: label) { [weak self, alarm, label] in
+      SystemThread.name(label)
+      SystemThread.surviveFileSizeLimit()
+      while true {
+        alarm.wait()
+        guard let self else { return }
+        while runNext() {}
+      }
+    }
+  }
+
+  /// Runs one job. Returns whether there are more; if not, the worker is idle.
+  private func runNext() -> Bool {
+    let job = jobs.withLock { $0.waiting.removeFirst() }
+    job()
+    return jobs.withLock { jobs in
+      jobs.isClaimed = !jobs.waiting.isEmpty
+      return jobs.isClaimed
+    }
+  }
+}
+
+extension SystemThread {
+  /// Runs `body` on a new thread. If the system has none left, one of libdispatch's existing threads may become free.
+  static func startOrBorrow(label: String, _ body: @escaping @Sendable () -> Void) {
+    if !start(body) { DispatchQueue(label: label).async(execute: body) }
+  }
+}
