@@ -15,13 +15,13 @@ struct RESPTarget: FuzzTarget {
   mutating func take(_ pieces: [Bytes]) throws(FuzzFailure) {
     var options = RESPOptions()
     options.valueBytesMax = 1 << 20
-    var connection = RESPConnection(id: 7, options: options)
+    let connection = RESPConnection(id: 7, options: options)
     var arrived = 0
     var steps = 0
     for piece in pieces {
       arrived += piece.count
       connection.received(piece, at: UInt64(arrived))
-      try pump(&connection, &steps)
+      try pump(connection, &steps)
       // A one-byte word takes 7 bytes on the wire and 57 in memory. Each command of a transaction also stores
       // the name of its namespace.
       guard connection.heldBytes <= 32 * arrived + 2 * connection.options.requestBytesMax else {
@@ -29,11 +29,11 @@ struct RESPTarget: FuzzTarget {
       }
     }
     connection.inputEnded()
-    try pump(&connection, &steps)
+    try pump(connection, &steps)
     guard connection.isFinished else { throw FuzzFailure(reason: "the connection does not end") }
   }
 
-  private mutating func pump(_ connection: inout RESPConnection, _ steps: inout Int) throws(FuzzFailure) {
+  private mutating func pump(_ connection: RESPConnection, _ steps: inout Int) throws(FuzzFailure) {
     while true {
       let step = connection.next { ServerInfo() }
       let output = connection.takeOutput()
@@ -41,14 +41,14 @@ struct RESPTarget: FuzzTarget {
       if let step {
         steps += 1
         guard steps < stepsMax else { throw FuzzFailure(reason: "it takes steps for ever") }
-        carryOut(step, on: &connection)
+        carryOut(step, on: connection)
       } else if output.isEmpty, !connection.hasMore {
         return
       }
     }
   }
 
-  private mutating func carryOut(_ step: RESPConnection.Step, on connection: inout RESPConnection) {
+  private mutating func carryOut(_ step: RESPConnection.Step, on connection: RESPConnection) {
     index += 1
     let context = ApplyContext(revision: index, time: 1_700_000_000_000 + index)
     switch step {
@@ -60,6 +60,8 @@ struct RESPTarget: FuzzTarget {
     case .read(let calls):
       guard case .replies(let replies) = machine.read(.run(calls)) else { return }
       connection.answer(.success(.replies(replies)))
+    case .readTransaction(let calls, let watched):
+      connection.answer(.success(machine.read(.transaction(calls, watched: watched)).outcome))
     case .watch(let keys):
       guard case .versions(let versions) = machine.read(.versions(keys)) else { return }
       connection.answer(versions: .success(versions))

@@ -47,14 +47,14 @@ struct DataLimitTests {
   func redis() {
     var client = Client()
     #expect(client.send("MSET a 1 b 2 c 3\n") == "+OK|")
-    client.connection.isDataFull = true
+    client.connection.state.isDataFull = true
     #expect(client.send("SET d 1\nDEL a\nAPPEND b x\nGET b\n") == "\(Self.refusal):1|\(Self.refusal)$1|2|")
     #expect(
       client.send("EXPIRE b 100\nPERSIST b\nRENAME b e\nSETBIT b\n").hasPrefix(":1|:1|+OK|-ERR wrong number"))
     #expect(
       client.send("BF.RESERVE f 0.01 100\nPFADD h x\nCOPY c d\nFLUSHALL\n")
         == "\(Self.refusal)\(Self.refusal)\(Self.refusal)+OK|")
-    client.connection.isDataFull = false
+    client.connection.state.isDataFull = false
     #expect(client.send("SET d 1\n") == "+OK|")
   }
 
@@ -63,7 +63,7 @@ struct DataLimitTests {
   func transactions() {
     var client = Client()
     #expect(client.send("SET a 1\nMULTI\nDEL a\nSET b 1\n") == "+OK|+OK|+QUEUED|+QUEUED|")
-    client.connection.isDataFull = true
+    client.connection.state.isDataFull = true
     #expect(
       client.send("EXEC\nEXISTS a b\n")
         == "-EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.|:1|"

@@ -18,19 +18,19 @@ struct WriteQuotaTests {
   @Test("writes from one origin wait for each other, in order, and for no others")
   func turns() {
     let (shares, log) = (WriteQuota(bytesMax: 100, countMax: 3), Log())
-    for number in 0..<6 { shares.begin(40, from: 1, until: 1_000, log.write(number)) }
+    for number in 0..<6 { shares.begin(40, from: shares.join(1), until: 1_000, log.write(number)) }
     #expect(log.begun == [0, 1])
-    shares.begin(10, from: 1, until: 1_000, log.write(6))
-    shares.begin(90, from: 2, until: 1_000, log.write(7))
+    shares.begin(10, from: shares.join(1), until: 1_000, log.write(6))
+    shares.begin(90, from: shares.join(2), until: 1_000, log.write(7))
     #expect(log.begun == [0, 1, 7], "a small one does not overtake those that wait")
-    shares.end(40, from: 1, at: 0)
+    shares.end(40, from: shares.join(1), at: 0)
     #expect(log.begun == [0, 1, 7, 2])
-    shares.end(40, from: 1, at: 2_000)
+    shares.end(40, from: shares.join(1), at: 2_000)
     #expect(log.refused == [3, 4, 5, 6])
-    shares.end(40, from: 1, at: 2_000)
-    shares.begin(500, from: 1, until: 1_000, log.write(8))
+    shares.end(40, from: shares.join(1), at: 2_000)
+    shares.begin(500, from: shares.join(1), until: 1_000, log.write(8))
     #expect(log.begun.last == 8, "one by itself may be larger than the share")
-    for number in 9..<14 { shares.begin(100, from: 1, until: 1_000, log.write(number)) }
+    for number in 9..<14 { shares.begin(100, from: shares.join(1), until: 1_000, log.write(number)) }
     #expect(log.refused.last == 13, "not everything may wait")
   }
 
@@ -38,14 +38,14 @@ struct WriteQuotaTests {
   func failures() {
     let shares = WriteQuota(bytesMax: 1 << 20, countMax: 1)
     var count = 0
-    shares.begin(1, from: 1, until: 1_000) { _ in }
+    shares.begin(1, from: shares.join(1), until: 1_000) { _ in }
     for _ in 0..<200_000 {
-      shares.begin(1, from: 1, until: 1_000) { _ in
+      shares.begin(1, from: shares.join(1), until: 1_000) { _ in
         count += 1
-        shares.end(1, from: 1, at: 0)
+        shares.end(1, from: shares.join(1), at: 0)
       }
     }
-    shares.end(1, from: 1, at: 0)
+    shares.end(1, from: shares.join(1), at: 0)
     #expect(count == 200_000)
   }
 }

@@ -14,6 +14,9 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   let timeout: UInt64
   private let language: ClientProtocol
   private let turn: TurnRequests
+  private let quota: WriteQuota.Origin
+  /// The part of that quota which the client's calls in a shared step take, in bytes.
+  private var sharedBytes: Int?
   private var account: ClientMemory.Account?
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
@@ -36,6 +39,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   ) {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
+    quota = context.writes.join(connection.origin)
     (connectedAt, activity) = (connection.loop.milliseconds, replica.recentActivity)
     context.statistics.connect(language, to: replica)
     context.access.attach(to: replica)
@@ -58,6 +62,10 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func inputEnded(on connection: StreamConnection) {}
   /// Starts all operations that can start, and sends the answers that are ready.
   func pump() {}
+  /// Handles the result of ``write(_:as:mayShare:)`` or ``read(_:as:mayShare:)``. A read may have fewer replies than calls.
+  ///
+  /// - Parameter start: The position of the client's first reply, if the step also had the calls of other clients.
+  func answered(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil) {}
   /// Handles the deadline passed to ``settle(wantsReading:deadline:)``.
   func deadlinePassed() {}
   /// Releases everything held for the client, because it's no longer served.
@@ -82,6 +90,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func closed(_ connection: StreamConnection, reason: String) {
     stop()
     context.statistics.disconnect(language)
+    context.writes.leave(quota)
     context.census.retire(self)
     forget()
     if let account { context.memory.close(account) }
@@ -161,14 +170,30 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   }
 
   /// Runs commands that only read. If `mayShare`, they may be in one step with those of other clients.
-  func read(
-    _ calls: [KeyValueCall], as login: Login, mayShare: Bool, then handler: @escaping TurnRequests.Handler
-  ) {
-    guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader)), false) }
-    turn.read(calls, as: login, mayShare: mayShare) { [self] result, isShared in
-      if case .failure = result { noteFailure() }
-      handler(result, isShared)
+  final func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
+    guard !dismissesRequest() else { return answered(.failure(.notExecuted(.noLeader))) }
+    turn.read(calls, as: login, mayShare: mayShare, for: self)
+  }
+
+  /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and no limit holds them back, they
+  /// may be in one step with those of other clients.
+  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
+    let bytes = calls.bytes
+    guard mayShare, bytes <= TurnRequests.stepBytesMax, !dismissesRequest(), context.limiter.admitsAll,
+      context.writes.admit(bytes, from: quota)
+    else { return propose(login.marking(.run(calls))) { [self] in answered($0) } }
+    sharedBytes = bytes
+    turn.write(calls, bytes: bytes, as: login, for: self)
+  }
+
+  /// Handles the result of a step of ``TurnRequests``.
+  final func stepEnded(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?) {
+    if let bytes = sharedBytes.take() {
+      if start == nil { claimOutcome() }
+      context.writes.end(bytes, from: quota, at: connection.loop.milliseconds)
     }
+    if case .failure = result { noteFailure() }
+    answered(result, sharedFrom: start)
   }
 
   /// Proposes a command when it's this client's turn. The handler stays alive until the answer arrives, which
@@ -177,49 +202,41 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     _ command: KeyValueCommand, once stamp: SessionStamp = .none,
     then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
   ) {
-    propose(command, once: stamp, mayShare: false) { result, _ in handler(result) }
-  }
-
-  /// Does the same. If `mayShare`, the command may be in one step with those of other clients.
-  func propose(
-    _ command: KeyValueCommand, once stamp: SessionStamp = .none, mayShare: Bool,
-    then handler: @escaping TurnRequests.Handler
-  ) {
-    guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader)), false) }
+    guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
     guard context.limiter.holdsBack(command) else {
-      return proposeInTurn(command, once: stamp, mayShare: mayShare, then: handler)
+      return proposeInTurn(command, once: stamp, then: handler)
     }
     context.limiter.whenRoom { [self] in
-      proposeInTurn(command, once: stamp, mayShare: mayShare, then: handler)
+      proposeInTurn(command, once: stamp, then: handler)
     }
   }
 
   private func proposeInTurn(
-    _ command: KeyValueCommand, once stamp: SessionStamp, mayShare: Bool,
-    then handler: @escaping TurnRequests.Handler
+    _ command: KeyValueCommand, once stamp: SessionStamp,
+    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
   ) {
-    let (writes, origin) = (context.writes, connection.origin)
+    let (writes, origin) = (context.writes, quota)
     // The replica has a budget of its own for larger writes, and small ones must pass them.
     let bytes = min(command.payloadBytes, writes.bytesMax / 4)
     let loop = connection.loop
     let deadline = loop.milliseconds &+ timeout
     writes.begin(bytes, from: origin, until: deadline) { [self] refusal in
-      if let refusal { return handler(.failure(.notExecuted(refusal)), false) }
+      if let refusal { return handler(.failure(.notExecuted(refusal))) }
       guard !isOver else { return writes.end(bytes, from: origin, at: loop.milliseconds) }
       // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
       // copy may have run.
       let isFull = context.limiter.isFull && stamp == .none && command.mayGrowData
       guard let command = isFull ? command.whileFull : command else {
         writes.end(bytes, from: origin, at: loop.milliseconds)
-        return handler(.failure(.notExecuted(.dataFull)), false)
+        return handler(.failure(.notExecuted(.dataFull)))
       }
-      turn.propose(command, once: stamp, mayShare: mayShare) { [self] result, isShared in
-        if !isShared { claimOutcome() }
+      replica.propose(command, once: stamp, within: nil) { [self] result in
+        claimOutcome()
         writes.end(bytes, from: origin, at: loop.milliseconds)
         if case .failure = result { noteFailure() }
         // Below feature level 6, a full node runs no scripts.
         let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
-        handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result, isShared)
+        handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result)
       }
     }
   }

@@ -44,47 +44,13 @@ package final class ClientStatistics: @unchecked Sendable {
 
   func countCommand() { commands &+= 1 }
 
-  /// Counts the calls of a Redis client that have ended together.
-  ///
-  /// - Parameters:
-  ///   - isTransaction: Whether they are one request.
-  ///   - isRepeated: Whether the call has run before, and then waited. It counts as a command only the first time.
-  ///   - nanoseconds: The time since they arrived.
-  func count(
-    _ calls: ArraySlice<KeyValueCall>, _ result: Result<KeyValueOutcome, ReplicaError>, isTransaction: Bool,
-    isRepeated: Bool, nanoseconds: UInt64
-  ) {
-    var replies: [Reply]?
-    if case .success(.replies(let found)) = result { replies = found }
-    let (outcome, reads) = (
-      RequestOutcome(result), isTransaction ? 0 : countReads(among: calls, replies ?? [])
-    )
-    requests.note(.resp, .read, outcome, times: reads, nanoseconds: nanoseconds)
-    requests.note(
-      .resp, .write, outcome, times: isTransaction ? 1 : calls.count - reads, nanoseconds: nanoseconds)
-    // A transaction whose watched keys have changed has run no command.
-    if !isRepeated, replies != nil || outcome != .ok {
-      byCommand.note(calls, replies, nanoseconds: nanoseconds)
+  func count(_ step: StepTally) {
+    if step.writes > 0 {
+      requests.note(.resp, .write, step.outcome, times: step.writes, nanoseconds: step.nanoseconds)
     }
-  }
-
-  /// Counts the values that reads have found and missed, and returns the number of reads.
-  private func countReads(among calls: ArraySlice<KeyValueCall>, _ replies: [Reply]) -> Int {
-    var (reads, found, missed) = (0, 0, 0)
-    for position in calls.indices where calls[position].info?.isWrite == false {
-      reads += 1
-      guard position < replies.count else { continue }
-      switch replies[position] {
-      case .bulk: found += 1
-      case .null: missed += 1
-      case .array(let values) where calls[position].info?.name == "mget":
-        let absent = values.count { $0 == .null }
-        (found, missed) = (found + values.count - absent, missed + absent)
-      default: break
-      }
-    }
-    if reads > 0 { (hits, misses) = (hits &+ UInt64(found), misses &+ UInt64(missed)) }
-    return reads
+    guard step.reads > 0 else { return }
+    requests.note(.resp, .read, step.outcome, times: step.reads, nanoseconds: step.nanoseconds)
+    (hits, misses) = (hits &+ UInt64(step.hits), misses &+ UInt64(step.misses))
   }
 
   /// Resets the counts, except for the number of connected clients.
@@ -105,6 +71,32 @@ package final class ClientStatistics: @unchecked Sendable {
   }
 }
 
+/// The requests of a Redis client that have ended together. A transaction is one request.
+struct StepTally {
+  let outcome: RequestOutcome
+  /// The time since they arrived.
+  let nanoseconds: UInt64
+  var reads = 0
+  var writes = 0
+  var hits = 0
+  var misses = 0
+
+  mutating func note(isWrite: Bool) { if isWrite { writes += 1 } else { reads += 1 } }
+
+  /// Counts the values that a read has found and missed.
+  @inline(__always)
+  mutating func noteValues(in reply: Reply, of info: @autoclosure () -> CommandInfo?) {
+    switch reply {
+    case .bulk: hits += 1
+    case .null: misses += 1
+    case .array(let values) where info()?.name == "mget":
+      let absent = values.count { if case .null = $0 { true } else { false } }
+      (hits, misses) = (hits + values.count - absent, misses + absent)
+    default: break
+    }
+  }
+}
+
 /// The growth rate of a count over the last second. It combines the current calendar second with the matching
 /// share of the previous one.
 struct CommandRate: Hashable, Sendable {
@@ -117,7 +109,7 @@ struct CommandRate: Hashable, Sendable {
 
   mutating func note(_ count: UInt64, at milliseconds: UInt64) {
     let now = milliseconds / 1_000
-    if now != second {
+    if now > second {
       before = now == second + 1 ? latest - first : 0
       first = latest
       second = now

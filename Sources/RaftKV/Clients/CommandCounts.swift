@@ -34,8 +34,13 @@ final class CommandCounts: @unchecked Sendable {
     (errorCount, errors, receivedBytes, sentBytes) = (0, [:], 0, 0)
   }
 
+  @inline(__always)
   private func place(of info: CommandInfo) -> Int {
-    if info.number < places.count, let place = places[info.number] { return place }
+    let number = info.number
+    return (number < places.count ? places[number] : nil) ?? add(info)
+  }
+
+  private func add(_ info: CommandInfo) -> Int {
     places += repeatElement(nil, count: max(0, info.number + 1 - places.count))
     places[info.number] = commands.count
     commands.append(Command(name: info.name))
@@ -61,36 +66,37 @@ final class CommandCounts: @unchecked Sendable {
 
   /// Counts commands that ran together. A run of the same command is recorded at once, so a pipeline costs little.
   ///
-  /// - Parameter replies: Their replies, at the same positions; nil if all of them failed.
-  func note(_ calls: ArraySlice<KeyValueCall>, _ replies: [Reply]?, nanoseconds: UInt64) {
-    var (current, count, failed) = (CommandInfo?.none, UInt64(0), UInt64(0))
-    func record() {
-      if let current { note(current, calls: count, failed: failed, nanoseconds: nanoseconds) }
-      (count, failed) = (0, 0)
-    }
-    func add(_ info: CommandInfo?, _ reply: Reply?) {
-      if info !== current {
-        record()
-        current = info
-      }
-      count += 1
-      switch reply {
-      case nil: failed += 1
-      case .error? where reply?.isWaiting == false: failed += 1
-      default: break
-      }
-    }
-    for index in 0..<min(calls.count, replies?.count ?? .max) {
-      let reply = replies?[index]
-      if let info = calls[index].info {
-        add(info.subcommands.isEmpty ? info : info.part(for: calls[index].arguments), reply)
+  /// - Parameter replies: Their replies, from the position `first` on; nil if all of them failed.
+  func note(
+    _ calls: [KeyValueCall], in range: Range<Int>, _ replies: [Reply]?, from first: Int = 0,
+    nanoseconds: UInt64
+  ) {
+    var (count, failed) = (UInt64(0), UInt64(0))
+    for index in range {
+      let place = first + index - range.lowerBound
+      guard let info = calls[index].info else {
+        if calls[index].transactionCount == nil, let bundle = CallBundle(calls[index]) {
+          note(bundle, replies?[place], nanoseconds: nanoseconds)
+        }
         continue
       }
-      guard let bundle = CallBundle(calls[index]) else { continue }
-      var rest = reply.map { CallBundle.replies(in: $0, count: bundle.count)[...] }
-      for info in bundle.commands { add(info, rest?.popFirst()) }
+      count += 1
+      if replies?[place].isFailure ?? true { failed += 1 }
+      let isWhole = info.subcommands.isEmpty
+      if isWhole, index + 1 < range.upperBound, calls[index + 1].info === info { continue }
+      note(
+        isWhole ? info : info.part(for: calls[index].arguments), calls: count, failed: failed,
+        nanoseconds: nanoseconds)
+      (count, failed) = (0, 0)
     }
-    record()
+  }
+
+  private func note(_ bundle: CallBundle, _ reply: Reply?, nanoseconds: UInt64) {
+    var rest = reply.map { CallBundle.replies(in: $0, count: bundle.count)[...] }
+    for info in bundle.commands {
+      let hasFailed = rest?.popFirst()?.isFailure ?? true
+      if let info { note(info, calls: 1, failed: hasFailed ? 1 : 0, nanoseconds: nanoseconds) }
+    }
   }
 
   /// Counts an error reply. A first word that isn't a code counts as `ERR`.
@@ -101,4 +107,8 @@ final class CommandCounts: @unchecked Sendable {
     let code = isCode ? String(decoding: word, as: UTF8.self) : "ERR"
     errors[errors[code] != nil || errors.count < Self.codesMax ? code : "ERR", default: 0] &+= 1
   }
+}
+
+extension Reply {
+  @inline(__always) fileprivate var isFailure: Bool { if case .error = self { !isWaiting } else { false } }
 }

@@ -43,9 +43,11 @@ final class DataLimiter: @unchecked Sendable {
 
   /// Whether writes that may add data are rejected.
   var isFull: Bool {
-    guard evictor.settings.policy == .noEviction || evictor.isStuck else { return false }
-    return evictor.excess != nil
+    evictor.excess != nil && (evictor.settings.policy == .noEviction || evictor.isStuck)
   }
+
+  /// Whether any write may be proposed now, whatever it does.
+  var admitsAll: Bool { waiting.isEmpty && (evictor.excess == nil || !isFull && !evictor.isFarOver) }
 
   /// Whether the limit on the data is that of the disks.
   var isLimitedByDisks: Bool {

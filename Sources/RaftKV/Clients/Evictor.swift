@@ -10,7 +10,11 @@ import RaftTransport
 /// `@unchecked Sendable`: confined to the node's loop.
 final class Evictor: @unchecked Sendable {
   /// The settings that this node had applied at the last ``refresh()``.
-  private(set) var settings = ClusterSettings()
+  private(set) var settings = ClusterSettings() {
+    didSet { bytesMax = settings.dataBytesMax(own: nil) ?? .max }
+  }
+  /// The limit on the data in those settings, which each request needs.
+  private var bytesMax = Int.max
   /// Whether an eviction is being chosen or proposed.
   private(set) var isRunning = false
   /// Whether the policy found no key to evict the last time.
@@ -36,13 +40,14 @@ final class Evictor: @unchecked Sendable {
 
   /// The limit on the data, and the bytes beyond it; nil if the data is within any limit.
   var excess: (limit: Int, bytes: Int)? {
-    guard let size, let limit = settings.dataBytesMax(own: size.limit), size.bytes > limit else { return nil }
-    return (limit, size.bytes - limit)
+    guard let size else { return nil }
+    let (limit, bytes) = (min(bytesMax, size.limit ?? .max), size.bytes)
+    return bytes > limit ? (limit, bytes - limit) : nil
   }
 
   /// Whether the data exceeds the limit by a twentieth, although keys can be evicted.
   var isFarOver: Bool {
-    guard settings.policy != .noEviction, !isStuck, let excess else { return false }
+    guard let excess, settings.policy != .noEviction, !isStuck else { return false }
     return excess.bytes > excess.limit / 20
   }
 

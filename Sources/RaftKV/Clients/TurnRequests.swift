@@ -9,70 +9,63 @@ import RaftServer
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class TurnRequests: @unchecked Sendable {
-  /// Receives a client's part of the result, and whether its step had other members. For a read, there may be fewer
-  /// replies than calls.
-  typealias Handler = (Result<KeyValueOutcome, ReplicaError>, _ isShared: Bool) -> Void
-
   /// The calls of the clients with one login.
-  private struct Step {
+  private final class Step {
     var login = Login.anonymous
     var calls: [KeyValueCall] = []
     var bytes = 0
-    /// Each client's place in ``calls``.
-    var members: [(range: Range<Int>, handler: Handler)] = []
+    /// The clients, each with the position of its first call.
+    var members: [(client: ClientHandler, start: Int)] = []
+
+    func takes(_ login: Login) -> Bool {
+      members.isEmpty || bytes < stepBytesMax && calls.count < stepCallsMax && self.login == login
+    }
+
+    func add(_ more: [KeyValueCall], bytes: Int, of login: Login, for client: ClientHandler) {
+      if members.isEmpty { self.login = login }
+      members.append((client, calls.count))
+      for place in more.indices { calls.append(more[place]) }
+      self.bytes += bytes
+    }
   }
 
   /// The size in bytes, and the number of calls, from which a step takes no more clients.
-  private static var stepBytesMax: Int { 32 << 10 }
+  static var stepBytesMax: Int { 32 << 10 }
   private static var stepCallsMax: Int { 512 }
+  private static var spareCountMax: Int { 8 }
 
   private unowned let replica: KeyValueReplica
   private var claims = KeyClaims()
   /// The steps that take clients in this turn.
   private var reads = Step()
   private var writes = Step()
+  /// Steps that have ended, whose memory serves the next ones.
+  private var spare: [Step] = []
 
   init(of replica: KeyValueReplica) {
     self.replica = replica
     replica.whenTurnEnds { [weak self] in self?.endTurn() }
   }
 
-  /// Proposes a command, together with those of other clients if `mayShare` and the command allow it.
-  func propose(
-    _ command: KeyValueCommand, once stamp: SessionStamp, mayShare: Bool, then handler: @escaping Handler
-  ) {
-    guard mayShare, stamp == .none, let (calls, login) = command.pipeline,
-      let bytes = Self.sharedBytes(of: calls)
-    else {
-      return replica.propose(command, once: stamp, within: nil) { handler($0, false) }
-    }
+  /// Proposes short calls together with those of other clients.
+  func write(_ calls: [KeyValueCall], bytes: Int, as login: Login, for client: ClientHandler) {
     // Submitting can fail at once, and its clients may then fill the next step.
-    while !Self.takes(writes, login) || !claimKeys(of: calls) { submitWrites() }
-    add(calls, bytes: bytes, of: login, to: &writes, handler)
+    while !writes.takes(login) || !claimKeys(of: calls) { submitWrites() }
+    writes.add(calls, bytes: bytes, of: login, for: client)
+    if writes.members.count == 1 { replica.didGather() }
   }
 
-  /// Runs commands that only read, together with those of other clients if `mayShare` and the commands allow it.
-  func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, then handler: @escaping Handler) {
-    guard mayShare, let bytes = Self.sharedBytes(of: calls) else {
-      return submit(reads: Step(login: login, calls: calls, members: [(calls.indices, handler)]))
+  /// Runs commands that only read, together with those of other clients if `mayShare` and their size allow it.
+  func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, for client: ClientHandler) {
+    let bytes = calls.bytes
+    guard mayShare, bytes <= Self.stepBytesMax else {
+      let step = newStep()
+      step.add(calls, bytes: bytes, of: login, for: client)
+      return submit(reads: step)
     }
-    while !Self.takes(reads, login) { submit(reads: exchange(&reads, with: Step())) }
-    add(calls, bytes: bytes, of: login, to: &reads, handler)
-  }
-
-  /// Returns the size of calls that may share a step, and nil for others.
-  private static func sharedBytes(of calls: [KeyValueCall]) -> Int? {
-    var bytes = 0
-    for position in calls.indices {
-      guard calls[position].info?.mayShareStep == true else { return nil }
-      bytes += calls[position].bytes
-    }
-    return bytes <= stepBytesMax ? bytes : nil
-  }
-
-  private static func takes(_ step: borrowing Step, _ login: Login) -> Bool {
-    step.members.isEmpty
-      || step.bytes < stepBytesMax && step.calls.count < stepCallsMax && step.login == login
+    while !reads.takes(login) { submitReads() }
+    reads.add(calls, bytes: bytes, of: login, for: client)
+    if reads.members.count == 1 { replica.didGather() }
   }
 
   /// Returns whether no other member of the open step of writes names a key of these calls.
@@ -86,71 +79,60 @@ final class TurnRequests: @unchecked Sendable {
     return !claims.hasConflict
   }
 
-  private func add(
-    _ calls: [KeyValueCall], bytes: Int, of login: Login, to step: inout Step, _ handler: @escaping Handler
-  ) {
-    step.members.append((step.calls.count..<step.calls.count + calls.count, handler))
-    step.bytes += bytes
-    guard step.members.count == 1 else {
-      if step.members.count == 2 { step.calls.reserveCapacity(min(16 * calls.count, Self.stepCallsMax)) }
-      step.calls += calls
-      return
-    }
-    (step.login, step.calls) = (login, calls)
-    replica.didGather()
-  }
-
   private func endTurn() {
     // The clients of a step that fails at once may add their next requests.
     while !writes.members.isEmpty || !reads.members.isEmpty {
       if !writes.members.isEmpty { submitWrites() }
-      if !reads.members.isEmpty { submit(reads: exchange(&reads, with: Step())) }
+      if !reads.members.isEmpty { submitReads() }
     }
+  }
+
+  private func newStep() -> Step { spare.popLast() ?? Step() }
+
+  /// Takes the calls of a step, which the replica may hold until after its end.
+  private func takeCalls(of step: Step) -> [KeyValueCall] {
+    let calls = exchange(&step.calls, with: [])
+    step.calls.reserveCapacity(min(calls.count, Self.stepCallsMax))
+    return calls
   }
 
   private func submitWrites() {
-    let step = exchange(&writes, with: Step())
-    let (members, count) = (step.members, step.calls.count)
-    replica.propose(step.login.marking(.run(step.calls)), once: .none, for: members.count, within: nil) {
-      result in
-      if case .success(.replies(let replies)) = result, replies.count != count {
-        return Self.divide(.failure(.unknown(.unreadable)), among: members)
-      }
-      Self.divide(result, among: members)
+    let step = exchange(&writes, with: newStep())
+    replica.propose(
+      step.login.marking(.run(takeCalls(of: step))), once: .none, for: step.members.count, within: nil
+    ) {
+      [self] in end(step, with: $0)
     }
   }
+
+  private func submitReads() { submit(reads: exchange(&reads, with: newStep())) }
 
   private func submit(reads step: Step) {
-    replica.read(step.login.marking(.run(step.calls)), for: step.members.count) {
-      [members = step.members] answer in
-      switch answer {
-      case .success(.replies(let replies)): Self.divide(.success(.replies(replies)), among: members)
-      case .success: Self.divide(.success(.done), among: members)
-      case .failure(let error): Self.divide(.failure(error), among: members)
+    replica.read(step.login.marking(.run(takeCalls(of: step))), for: step.members.count) { [self] result in
+      switch result {
+      case .success(let answer): end(step, with: .success(answer.outcome))
+      case .failure(let error): end(step, with: .failure(error))
       }
     }
   }
 
-  private static func divide(
-    _ result: Result<KeyValueOutcome, ReplicaError>, among members: [(range: Range<Int>, handler: Handler)]
-  ) {
-    guard members.count > 1, case .success(.replies(let replies)) = result else {
-      for member in members { member.handler(result, members.count > 1) }
-      return
-    }
-    for (range, handler) in members {
-      handler(.success(.replies(Array(replies[range.clamped(to: replies.indices)]))), true)
-    }
+  private func end(_ step: Step, with result: Result<KeyValueOutcome, ReplicaError>) {
+    let isShared = step.members.count > 1
+    for (client, start) in step.members { client.stepEnded(result, sharedFrom: isShared ? start : nil) }
+    guard spare.count < Self.spareCountMax else { return }
+    step.members.removeAll(keepingCapacity: true)
+    step.bytes = 0
+    spare.append(step)
   }
 }
 
-extension KeyValueCommand {
-  /// The calls and their user, if the command runs calls without watching keys.
-  fileprivate var pipeline: (calls: [KeyValueCall], login: Login)? {
+extension KeyValueAnswer {
+  /// The outcome that the calls of the query would have had in the log.
+  package var outcome: KeyValueOutcome {
     switch self {
-    case .run(let calls, let watched): watched.isEmpty ? (calls, .anonymous) : nil
-    case .by(let login, .run(let calls, let watched)): watched.isEmpty ? (calls, login) : nil
-    default: nil
+    case .replies(let replies): .replies(replies)
+    case .versions: .changed
+    default: .done
     }
   }
 }

@@ -10,16 +10,18 @@ import RaftServer
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class WriteQuota: @unchecked Sendable {
-  private final class Origin {
-    var bytes = 0
-    var count = 0
-    var waiting: Deque<Waiting> = []
-    var waitingBytes = 0
+  /// The writes of one origin.
+  final class Origin {
+    fileprivate var clientCount = 0
+    fileprivate var bytes = 0
+    fileprivate var count = 0
+    fileprivate var waiting: Deque<Waiting> = []
+    fileprivate var waitingBytes = 0
     /// Whether waiting writes are being started.
-    var isBeginning = false
+    fileprivate var isBeginning = false
   }
 
-  private struct Waiting {
+  fileprivate struct Waiting {
     let bytes: Int
     let deadline: UInt64
     let write: (_ refusal: ReplicaError.Reason?) -> Void
@@ -39,18 +41,30 @@ final class WriteQuota: @unchecked Sendable {
     (self.bytesMax, self.countMax) = (bytesMax, countMax)
   }
 
+  /// Returns the origin of a new client, which must ``leave(_:)`` it in the end.
+  func join(_ id: UInt64) -> Origin {
+    let origin = origins[id] ?? newOrigin(id)
+    origin.clientCount += 1
+    return origin
+  }
+
+  func leave(_ origin: Origin) { origin.clientCount -= 1 }
+
+  /// Returns whether a write may begin at once. If so, the caller must call ``end(_:from:at:)`` afterwards.
+  func admit(_ bytes: Int, from origin: Origin) -> Bool {
+    guard origin.waiting.isEmpty, hasRoom(origin, for: bytes) else { return false }
+    origin.bytes += bytes
+    origin.count += 1
+    return true
+  }
+
   /// Runs `write`, now or later, in the order of the calls for that origin. If `write` receives no error, the
   /// caller must call ``end(_:from:at:)`` afterwards.
   func begin(
-    _ bytes: Int, from id: UInt64, until deadline: UInt64,
+    _ bytes: Int, from origin: Origin, until deadline: UInt64,
     _ write: @escaping (_ refusal: ReplicaError.Reason?) -> Void
   ) {
-    let origin = origins[id] ?? newOrigin(id)
-    if origin.waiting.isEmpty, hasRoom(origin, for: bytes) {
-      origin.bytes += bytes
-      origin.count += 1
-      return write(nil)
-    }
+    if admit(bytes, from: origin) { return write(nil) }
     // The clients of waiting writes may have disconnected, and may send more writes on new connections.
     guard origin.waitingBytes + bytes <= Self.waitingShares * bytesMax else { return write(.busy) }
     origin.waitingBytes += bytes
@@ -58,13 +72,12 @@ final class WriteQuota: @unchecked Sendable {
   }
 
   /// Records the end of a write, and starts the writes that have waited for it.
-  func end(_ bytes: Int, from id: UInt64, at now: @autoclosure () -> UInt64) {
-    guard let origin = origins[id] else { return }
+  func end(_ bytes: Int, from origin: Origin, at now: @autoclosure () -> UInt64) {
     origin.bytes -= bytes
     origin.count -= 1
     // A write that fails at once ends while this loop starts the next ones. Without this check, thousands of
     // calls would nest.
-    guard !origin.isBeginning else { return }
+    guard !origin.waiting.isEmpty, !origin.isBeginning else { return }
     origin.isBeginning = true
     defer { origin.isBeginning = false }
     while let next = origin.waiting.first {
@@ -80,10 +93,10 @@ final class WriteQuota: @unchecked Sendable {
     }
   }
 
-  /// Origins without writes are kept for a while, because most of them write again.
+  /// Origins without clients and writes are kept for a while, because most of them come again.
   private func newOrigin(_ id: UInt64) -> Origin {
     if origins.count >= sweepCount {
-      origins = origins.filter { $0.value.count > 0 || $0.value.isBeginning }
+      origins = origins.filter { $0.value.clientCount > 0 || $0.value.count > 0 || $0.value.isBeginning }
       sweepCount = max(64, 2 * origins.count)
     }
     let origin = Origin()

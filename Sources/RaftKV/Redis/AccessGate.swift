@@ -1,15 +1,17 @@
 import RaftCore
 
 /// Logs a client in, and checks its rights to commands that touch no data. The state machine checks access to data.
-struct AccessGate: Sendable {
+final class AccessGate {
   let statistics: ClientStatistics
   /// The users, if requests need checks.
   var users: UserTable? {
     didSet { rights = users?.rights(of: login) }
   }
   var login = Login.anonymous {
-    didSet { rights = users?.rights(of: login) }
+    didSet { (rights, edition) = (users?.rights(of: login), nil) }
   }
+  /// The ``AccessControl/edition`` of ``users``; nil if they weren't set for this login.
+  var edition: Int?
   /// The rights of the login, if requests need checks.
   private var rights: Rights?
   /// Whether the node knows the latest users; nil until it has tried to find out for the current request.
@@ -22,10 +24,14 @@ struct AccessGate: Sendable {
   /// Whether the client belongs to a user, as far as this node knows.
   var isLoggedIn: Bool { rights?.needsLogin != true }
 
+  /// Whether the user may send a command, whatever its words are.
+  @inline(__always)
+  func allowsAnyRequest(for info: CommandInfo) -> Bool { rights?.allowsAnyRequest(for: info) ?? true }
+
   /// Returns the reason why the user has no right to send a request. Returns nil if it's allowed, as far as
   /// this node knows.
   func denial(of request: Words, _ info: CommandInfo, in namespace: Bytes) -> Denial? {
-    guard rights?.allowsAnyRequest(for: info) == false, let rights, !info.needsNoLogin,
+    guard let rights, !info.needsNoLogin,
       info.accepts(argumentCount: request.count)
     else { return nil }
     let denial = rights.denial(of: request, info, in: namespace)
@@ -109,7 +115,7 @@ struct AccessGate: Sendable {
   /// Handles the result of a step, and answers the request.
   ///
   /// - Returns: The request, or the rest of it, if it needs another look.
-  mutating func take(
+  func take(
     _ answer: AccessAnswer, to request: Words, _ session: inout RESPSession, _ writer: inout RESPWriter
   ) -> Words? {
     switch answer {
@@ -143,7 +149,7 @@ struct AccessGate: Sendable {
     return nil
   }
 
-  private mutating func noteLogin(_ request: Words, _ refusal: LoginRefusal) {
+  private func noteLogin(_ request: Words, _ refusal: LoginRefusal) {
     guard refusal.isFailedAttempt, let note = loginNote.take() else { return }
     let name = String(decoding: request[0], as: UTF8.self)
     let user =

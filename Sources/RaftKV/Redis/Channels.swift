@@ -39,11 +39,12 @@ package final class Channels: @unchecked Sendable {
 
   /// The budget for matching patterns in one turn of a client.
   private var budget = WorkMeter()
+  private var isBudgetUsed = false
 
   package init() {}
 
   /// Ends a client's turn.
-  func renewBudget() { budget = WorkMeter() }
+  func renewBudget() { if exchange(&isBudgetUsed, with: false) { budget = WorkMeter() } }
 
   var isEmpty: Bool { clients.isEmpty && patterns.isEmpty }
   var patternCount: Int { patterns.count }
@@ -95,7 +96,8 @@ package final class Channels: @unchecked Sendable {
 
   /// Returns the names of channels with subscribers, in the order of their bytes.
   func names(_ kind: Channel.Kind, like pattern: GlobPattern?) -> [Bytes] {
-    clients.keys.filter { $0.kind == kind }.map(\.name).filter { name in
+    isBudgetUsed = true
+    return clients.keys.filter { $0.kind == kind }.map(\.name).filter { name in
       guard let pattern else { return true }
       return (try? pattern.matches(name, charging: &budget)) ?? false
     }.sorted { $0.lexicographicallyPrecedes($1) }
@@ -103,7 +105,8 @@ package final class Channels: @unchecked Sendable {
 
   /// Returns the number of times that a message on a channel is delivered.
   func receiverCount(of channel: Channel) -> Int {
-    matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.clients.count }
+    isBudgetUsed = true
+    return matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.clients.count }
   }
 
   /// Returns the patterns that match a channel. They share one budget, and the ones beyond it don't match.

@@ -22,7 +22,6 @@ struct ClientCommand {
     case ("list", _): return list(request)
     case ("no-evict", 3), ("no-touch", 3):
       return ["on", "off"].contains(request[2].lowered) ? .ok : .error("ERR syntax error")
-    case ("reply", 3): return session.setReplyMode(request)
     case ("kill", 3...): return kill(request, &session)
     case ("getredir", 2): return .integer(session.tracking.redirectNumber)
     case ("tracking", 3...):
@@ -30,13 +29,12 @@ struct ClientCommand {
         return .error(error.text)
       }
       return .ok
-    case ("caching", 3): return session.tracking.mark(request[2].lowered)
     case ("trackinginfo", 2):
       return session.tracking.description(isRedirectBroken: user(of: session.tracking.redirect ?? id) == nil)
     case ("unblock", 3...4): return unblock(request)
     case ("id", _), ("getname", _), ("setname", _), ("setinfo", _), ("info", _), ("no-evict", _),
-      ("no-touch", _), ("reply", _), ("kill", _), ("getredir", _), ("unblock", _), ("tracking", _),
-      ("caching", _), ("trackinginfo", _):
+      ("no-touch", _), ("kill", _), ("getredir", _), ("unblock", _), ("tracking", _),
+      ("trackinginfo", _):
       return .error("ERR wrong number of arguments for 'client|\(word)' command")
     default: return .unknownSubcommand(request)
     }

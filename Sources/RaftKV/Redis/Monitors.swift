@@ -30,6 +30,7 @@ struct Monitors {
   private(set) var clients: [UInt64] = []
   private var entries: [Entry] = []
 
+  var isWatching: Bool { !clients.isEmpty }
   var hasEntries: Bool { !entries.isEmpty }
 
   /// Adds a monitor, or returns false if there are too many.
@@ -43,15 +44,9 @@ struct Monitors {
 
   mutating func takeEntries() -> [Entry] { exchange(&entries, with: []) }
 
-  /// Notes commands on data that the node has accepted.
-  mutating func note(_ calls: [KeyValueCall]) {
-    guard !clients.isEmpty else { return }
-    for call in calls { if let info = call.info { note(call.arguments, info, in: call.namespace) } }
-  }
-
   /// Notes a request that the node has accepted. As in Redis, commands for administrators aren't shown.
   mutating func note(_ request: Words, _ info: CommandInfo, in namespace: Bytes) {
-    guard !clients.isEmpty, !info.part(for: request).flags.contains("admin") else { return }
+    guard !info.part(for: request).flags.contains("admin") else { return }
     // Even a misspelled form of these may contain a password.
     let isSecret = ["auth", "hello", "acl", "config"].contains(info.name)
     var (words, left) = (Bytes(), Self.shownBytesMax)

@@ -26,7 +26,6 @@ extension RESPHandler {
     facts.isDurable = status.store == .durable
     (facts.isSynced, facts.isEncrypted) = (replica.isLogSynced, connection.isEncrypted)
     facts.id = status.id.description
-    facts.level = status.level
     facts.term = status.term.rawValue
     facts.applied = status.appliedIndex.rawValue
     facts.usage = { [self] in usage() }
@@ -36,7 +35,7 @@ extension RESPHandler {
     let table = clients.tracking.table
     facts.tracked = (table.clientCount, table.keyCount, table.prefixCount)
     facts.userOfClient = { [self] id in
-      clients[id].flatMap { $0 === self || $0.isOver ? nil : $0.client.session.login.user }
+      clients[id].flatMap { $0 === self || $0.isOver ? nil : $0.client.state.session.login.user }
     }
     facts.others = { [self] in
       clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }

@@ -1,6 +1,7 @@
 import Dispatch
 import RaftCore
 import RaftServer
+import RaftSystem
 import RaftTransport
 
 /// Serves a client that uses the Redis protocol. This is the shell around a ``RESPConnection``.
@@ -8,10 +9,12 @@ import RaftTransport
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
 final class RESPHandler: ClientHandler, @unchecked Sendable {
   let clients: RedisClients
-  private(set) var client: RESPConnection
+  let client: RESPConnection
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
+  /// The feature level by which the replies of the step in progress are read.
+  private var stepLevel = FeatureLevel.highest
   private var isPumping = false
   private var transfer: RDBTransfer?
   private var waiter: WaitingClients.Waiter?
@@ -36,14 +39,16 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       id: clients.nextID(on: connection.loop), options: clients.options, statistics: context.statistics,
       channels: clients.channels, settings: clients.settings)
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
-    client.session.login = login ?? context.access.login(of: connection)
+    client.state.session.login = login ?? context.access.login(of: connection)
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
   }
 
-  override var heldBytes: Int { client.inspect { $0.heldBytes } + connection.pendingBytes }
+  override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
   override var isIdle: Bool { client.isIdle }
-  override var names: (user: Bytes, client: Bytes) { (client.session.login.user, client.session.name) }
+  override var names: (user: Bytes, client: Bytes) {
+    (client.state.session.login.user, client.state.session.name)
+  }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
@@ -76,11 +81,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override func text(of refusal: ClientRefusal) -> Bytes { RESPWriter.encoded(closing: refusal) }
 
   override func forget() {
-    client.unsubscribeAll()
+    client.removeAll()
     endAsking()
-    (client.waiting, isServed) = (nil, false)
+    isServed = false
     noteWaiting()
-    client = RESPConnection(id: client.id)
     updateTracking()
   }
 
@@ -108,22 +112,22 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
       if let event, !rights.maySee(event) { return }
     }
-    let bytes = message.encoded(for: pattern, version: client.session.version)
+    let bytes = message.encoded(for: pattern, version: client.state.session.version)
     if hasMessages { messages += bytes } else { messages = bytes }
     if messages.count >= Self.messageBytesMax { sendMessages() }
   }
 
   /// The current rights of the client; nil if it has all.
   var limitedRights: Rights? {
-    let login = client.session.login
-    let rights = context.access.users(for: login, at: connection.loop.milliseconds)?.rights(of: login)
+    let login = client.state.session.login
+    let rights = context.access.users(for: login)?.rights(of: login)
     return rights?.isUnrestricted == true ? nil : rights
   }
 
   var hasMessages: Bool { !messages.isEmpty }
 
   /// Whether the client is subscribed to channels, or blocked until a key changes.
-  var awaitsChanges: Bool { client.subscriptions.count > 0 || waiter != nil }
+  var awaitsChanges: Bool { client.state.subscriptions.count > 0 || waiter != nil }
 
   /// Closes the connection of a client that awaits changes. A blocked client gets the error with which Redis ends a wait.
   func dismiss(because reason: String) {
@@ -145,11 +149,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// Sends the lines of commands to a monitor.
   func show(commands lines: Bytes) {
     guard !isOver else { return }
-    let (login, request): (Login, Words) = (client.session.login, [Bytes("monitor".utf8)])
+    let (login, request): (Login, Words) = (client.state.session.login, [Bytes("monitor".utf8)])
     // The user may have changed since the client sent MONITOR.
-    if let users = context.access.users(for: login, at: connection.loop.milliseconds) {
+    if let users = context.access.users(for: login) {
       guard let info = CommandTable.command(of: request),
-        users.rights(of: login).denial(of: request, info, in: client.session.namespace) == nil
+        users.rights(of: login).denial(of: request, info, in: client.state.session.namespace) == nil
       else { return end(telling: [], "its user has lost the right to MONITOR") }
     }
     guard connection.pendingBytes < Monitors.unreadBytesMax else {
@@ -163,6 +167,18 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     guard !bytes.isEmpty else { return }
     context.statistics.byCommand.sentBytes &+= UInt64(bytes.count)
     connection.write(bytes)
+  }
+
+  /// Sends the next piece of the answers, and returns whether there was one.
+  @discardableResult
+  private func sendOutput() -> Bool {
+    let state = client.state
+    guard !state.writer.bytes.isEmpty || state.writer.hasRest else { return false }
+    let count = state.writer.bytes.count
+    context.statistics.byCommand.sentBytes &+= UInt64(count)
+    connection.write(state.writer.bytes)
+    state.writer.removePiece()
+    return count > 0
   }
 
   /// Starts, continues, or ends the wait for an element, depending on the client's state.
@@ -199,14 +215,14 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if client.state.writer.hasRest {
       if !isYielding { yield() }
     } else {
-      send(client.takeOutput())
+      sendOutput()
     }
     countMemory()
   }
 
   private func updateTracking() {
     guard tracking.isOn || client.state.session.tracking.isOn else { return }
-    tracking = client.session.tracking
+    tracking = client.state.session.tracking
     clients.tracking.update(self)
   }
 
@@ -231,15 +247,17 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, !client.isWaiting { noteWaiting() }
       if isDismissed { client.dismiss(because: Outage.reason) }
-      if client.hasRequests { updateConditions() }
+      if client.hasRequests, !client.isUnderway { updateConditions() }
       let counted = context.statistics.commands
-      let step = client.next(facts)
+      let hadOutput = client.hasOutput
+      let step = client.next { facts() }
       // CONFIG RESETSTAT lowers the count.
       commandCount &+= max(context.statistics.commands, counted) - counted
       updateTracking()
-      if let job = client.lendOutput() { encode(job) }
-      let output = client.takeOutput()
-      send(output)
+      if client.state.writer.hasRest, let job = client.lendOutput() { encode(job) }
+      // The replies to MULTI and its commands leave with that to EXEC, unless a message could overtake them.
+      let isHeld = !hadOutput && client.isExecuting && !client.state.subscriptions.isListening
+      let hasSent = !isHeld && sendOutput()
       if clients.channels.monitors.hasEntries {
         clients.tellMonitors(of: connection.remoteAddress, at: context.wallMicroseconds())
         // Counting the memory of a monitor can end any client.
@@ -254,7 +272,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
           break
         }
         // If there was output, the client only stopped to have it sent, and can continue.
-        if output.isEmpty || !client.hasRequests && !client.hasOutput { break }
+        if !hasSent || !client.hasRequests && !client.hasOutput { break }
         continue
       }
       carryOut(step)
@@ -270,10 +288,14 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Tells the connection what it needs to know about the node to check requests.
   private func updateConditions() {
-    let isFull = context.limiter.isFull
-    (client.isDataFull, client.isCutOff) = (isFull, context.outage.isOn)
-    if isFull { client.areDisksFull = context.limiter.isLimitedByDisks }
-    client.users = context.access.users(for: client.session.login, at: client.arrival)
+    let state = client.state
+    (state.isDataFull, state.isCutOff, state.level) = (
+      context.limiter.isFull, context.outage.isOn, replica.committedLevel
+    )
+    if state.isDataFull { state.areDisksFull = context.limiter.isLimitedByDisks }
+    let edition = context.access.edition
+    guard state.gate.edition != edition else { return }
+    (state.gate.users, state.gate.edition) = (context.access.users(for: state.session.login), edition)
   }
 
   private func encode(_ job: RESPWriter.EncodingJob) {
@@ -300,27 +322,27 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Runs a step. The handler stays alive until the answer arrives, which always happens.
   private func carryOut(_ step: RESPConnection.Step) {
-    if tracking.isOn, !client.calls.isEmpty {
-      clients.tracking.beginStep(of: client.id, caching: client.state.cachesReplies ? client.calls : [])
+    if tracking.isOn, let calls = client.cachedCalls {
+      clients.tracking.beginStep(of: client.id, caching: calls)
     }
-    let login = client.session.login
+    let login = client.state.session.login
     switch step {
     case .write(let calls):
-      if client.mayHaveToWait {
+      if client.step.work.mayWait {
         clients.waiting.askingCount += 1
         clients.follow(replica)
         isAsking = true
       }
-      let level = replica.committedLevel
+      stepLevel = client.state.level
       // NOLOOP recognizes the client's changes by their revision, which all members of a step share.
-      propose(login.marking(.run(calls)), mayShare: client.mayShare && !tracking.isNoLoop) { [self] in
-        answered($0, proposedAt: level, isShared: $1)
-      }
-    case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
+      write(calls, as: login, mayShare: client.step.work.mayShare && !tracking.isNoLoop)
     case .read(let calls):
-      read(calls, as: login, mayShare: client.mayShare) { [self] in
-        answered($0, proposedAt: FeatureLevel.highest, isShared: $1)
-      }
+      stepLevel = FeatureLevel.highest
+      read(calls, as: login, mayShare: client.step.work.mayShare)
+    case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
+    case .readTransaction(let calls, let watched):
+      stepLevel = FeatureLevel.highest
+      read(login.marking(.transaction(calls, watched: watched))) { [self] in answered($0.map(\.outcome)) }
     case .watch(var keys):
       if replica.currentStatus.level >= FeatureLevel.ofAbsentKeys {
         for index in keys.indices { keys[index].version = WatchedKey.absence }
@@ -341,7 +363,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         claimOutcome()
         guard !isOver else { return }
         if case .loggedIn(.success(let login)) = answer {
-          client.users = context.access.users(for: login, at: connection.loop.milliseconds)
+          client.state.gate.users = context.access.users(for: login)
         }
         client.answer(access: answer)
         pump()
@@ -351,20 +373,18 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
   private func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
+    stepLevel = FeatureLevel.ofReservedCalls
     propose(login.marking(.run(calls, watched: watched, marks: .transaction))) { [self] result in
       // A pipeline would run only the calls outside of bundles.
       guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
-        return answered(result, proposedAt: FeatureLevel.ofReservedCalls)
+        return answered(result)
       }
-      propose(login.marking(.run(calls, watched: watched))) { [self] in
-        answered($0, proposedAt: FeatureLevel.lowest)
-      }
+      stepLevel = FeatureLevel.lowest
+      propose(login.marking(.run(calls, watched: watched))) { [self] in answered($0) }
     }
   }
 
-  private func answered(
-    _ result: Result<KeyValueOutcome, ReplicaError>, proposedAt level: UInt8, isShared: Bool = false
-  ) {
+  override func answered(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil) {
     var revision: UInt64?
     if clients.tracking.isFollowing, case .success = result {
       if tracking.isNoLoop { revision = replica.revisionOfOutcome }
@@ -376,11 +396,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(microseconds: nanoseconds / 1_000)
     // A CONFIG SET must apply to the client's next command.
-    if !client.mayShare, client.calls.contains(where: \.isReserved) { context.limiter.currentSettings() }
+    if !client.step.work.mayShare { context.limiter.currentSettings() }
     client.answerTime = now / 1_000_000
     isServed = false
     if case .failure(.notExecuted(.dataFull)) = result {
-      client.areDisksFull = context.limiter.isLimitedByDisks
+      client.state.areDisksFull = context.limiter.isLimitedByDisks
     }
     if waiter != nil, case .success(.replies(let replies)) = result {
       switch replies.first {
@@ -390,7 +410,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
     }
     endAsking()
-    client.answer(result, proposedAt: level, isShared: isShared, nanoseconds: nanoseconds)
+    client.answer(result, proposedAt: stepLevel, sharedFrom: start, nanoseconds: nanoseconds)
     guard tracking.isOn || client.state.session.tracking.isOn else { return pump() }
     endTrackedStep(at: revision)
     pump()
@@ -403,27 +423,26 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     let settings = clients.settings
     guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
       !client.isWaiting,
-      let latest = client.calls.first(where: { !$0.isReserved && !$0.isBundle })?.arguments
+      let latest = client.calls?.first(where: { !$0.isReserved && !$0.isBundle })?.arguments
     else { return }
     settings.slow.note(
       latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
       by: connection.remoteAddress,
-      client.session.shortName, max: settings.slowCountMax)
+      client.state.session.shortName, max: settings.slowCountMax)
   }
 
   private func settle() {
     countMemory()
     guard !isOver else { return }
-    noteWaiting()
-    if client.subscriptions.count > 0 { clients.follow(replica) }
-    context.statistics.note(connection.loop.milliseconds)
+    if waiter != nil || client.isWaiting { noteWaiting() }
+    if client.state.subscriptions.count > 0 { clients.follow(replica) }
+    context.statistics.note(max(client.arrival, client.answerTime))
     let isBlocked = connection.pendingBytes >= client.options.outputBytesMax
-    let (isFinished, wantsReading, deadline) = client.inspect {
-      ($0.isFinished, $0.wantsReading(isBlocked: isBlocked), $0.nextDeadline)
+    guard client.isFinished else {
+      return settle(wantsReading: client.wantsReading(isBlocked: isBlocked), deadline: client.nextDeadline)
     }
-    guard isFinished else { return settle(wantsReading: wantsReading, deadline: deadline) }
     guard client.state.wantsFile else { return finish(client.takeOutput()) }
-    transfer = transfer ?? RDBTransfer(for: self, as: client.session.login)
+    transfer = transfer ?? RDBTransfer(for: self, as: client.state.session.login)
     transfer?.pump()
   }
 

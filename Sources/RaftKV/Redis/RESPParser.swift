@@ -30,8 +30,8 @@ struct RESPParser: Sendable {
   static let requestOverheadBytes = 96
   /// The maximum size of a request whose buffer is reused, in bytes.
   private static let bytesReused = 4 << 10
-  /// The maximum size of the buffer that an idle client keeps.
-  private static let bytesKept = 256
+  /// The maximum size of each buffer that an idle client keeps.
+  private static let bytesKept = 512
   /// The maximum size of a line in bytes.
   private static let lineBytesMax = 64 << 10
   /// The maximum number of parsed bytes that stay in the buffer while more arrive.
@@ -48,10 +48,11 @@ struct RESPParser: Sendable {
 
   /// The maximum size of a word in bytes.
   private let wordBytesMax: Int
-  /// The whole requests before the buffer, from a position on. Each has the number of its words and their size (4 bytes
+  /// The whole requests before the buffer, between two positions. Each has the number of its words and their size (4 bytes
   /// each), and then its ``Words``.
   private var whole: Bytes = []
   private var wholeStart = 0
+  private var wholeEnd = 0
   private var buffer: Bytes = []
   private var start = 0
   /// The bytes that follow the buffer, and their number.
@@ -72,10 +73,12 @@ struct RESPParser: Sendable {
   init(wordBytesMax: Int) { self.wordBytesMax = wordBytesMax }
 
   /// The memory use in bytes.
-  var heldBytes: Int { whole.count - wholeStart + buffer.count + laterBytes + words.count }
+  @inline(__always) var heldBytes: Int { wholeEnd - wholeStart + buffer.count + laterBytes + words.count }
 
   /// Whether a part of a request has arrived.
-  var isInRequest: Bool { missing != nil || !whole.isEmpty || start < buffer.count || laterBytes > 0 }
+  @inline(__always) var isInRequest: Bool {
+    missing != nil || wholeStart < wholeEnd || start < buffer.count || laterBytes > 0
+  }
 
   mutating func append(_ bytes: Bytes) {
     guard laterBytes > 0 || buffer.count - start >= Self.unparsedBytesMax else { return extend(by: bytes) }
@@ -102,7 +105,9 @@ struct RESPParser: Sendable {
   /// Returns the next complete request, or nil if there is none. A request has at least one word, and may share its
   /// memory with its neighbors.
   @inline(__always)
-  mutating func next() throws(RESPProtocolError) -> Words? { whole.isEmpty ? try parse() : takeWhole() }
+  mutating func next() throws(RESPProtocolError) -> Words? {
+    wholeStart < wholeEnd ? takeWhole() : try parse()
+  }
 
   private mutating func parse() throws(RESPProtocolError) -> Words? {
     if let request = try read() { return request }
@@ -111,10 +116,10 @@ struct RESPParser: Sendable {
       extend(by: bytes)
       if let request = try read() { return request }
     }
-    // Idle clients hold no memory.
+    // Idle clients hold little memory.
+    if whole.count > Self.bytesKept { whole = [] }
     if start == buffer.count {
-      buffer = []
-      start = 0
+      if start > 0 { (buffer, start) = ([], 0) }
       if missing == nil, words.bytes.capacity > Self.bytesKept { words = ByteWriter() }
     }
     return nil
@@ -145,30 +150,45 @@ struct RESPParser: Sendable {
     return nil
   }
 
-  /// Moves the ordinary requests that have arrived whole to ``whole``, with a single copy and a single allocation.
+  /// Moves the ordinary requests that have arrived whole to ``whole``, with a single copy and at most one allocation.
   /// Returns false if the next request isn't one of them.
   private mutating func readWhole() -> Bool {
-    let (start, wordBytesMax) = (start, wordBytesMax)
-    let read: (requests: Bytes, bytes: Int)? = buffer.withUnsafeBytes { buffer in
+    let (start, wordBytesMax, arrived) = (start, wordBytesMax, buffer.count - start)
+    // If earlier requests still use this memory, writing to it makes a copy.
+    var (requests, end) = (exchange(&whole, with: []), 0)
+    let read = buffer.withUnsafeBytes { buffer in
       var scanner = WordScanner(
         UnsafeRawBufferPointer(rebasing: buffer[start...]), wordBytesMax: wordBytesMax)
-      guard var next = scanner.measureRequest(), next.size <= Self.requestBytesMax else { return nil }
-      let capacity = 8 + max(next.size, min(buffer.count - start, Self.sharedBytesMax))
-      let requests = Bytes(upTo: capacity) { requests in
-        while 8 + next.size <= requests.room {
-          requests.append(littleEndian: UInt32(next.count))
-          requests.append(littleEndian: UInt32(next.size))
-          scanner.copyRequest(to: &requests)
-          guard let following = scanner.measureRequest() else { return }
-          next = following
-        }
+      var size = arrived
+      if size > Self.sharedBytesMax {
+        guard let first = scanner.measureRequest(), first <= Self.requestBytesMax else { return 0 }
+        size = max(first, Self.sharedBytesMax)
       }
-      return (requests, scanner.place)
+      if requests.count < size + 8 { requests = Bytes(repeatElement(0, count: size + 32)) }
+      end = requests.withUnsafeMutableBytes { Self.copyRequests(from: &scanner, to: $0) }
+      return scanner.place
     }
-    guard let read else { return false }
-    (whole, self.start) = (read.requests, start + read.bytes)
-    if self.start == buffer.count { (buffer, self.start) = ([], 0) }
-    return true
+    (whole, wholeStart, wholeEnd, self.start) = (requests, 0, end, start + read)
+    if read == arrived { (buffer, self.start) = ([], 0) }
+    return read > 0
+  }
+
+  /// Copies as many requests as fit, in the layout of ``whole``, and returns their size.
+  @inline(__always)
+  private static func copyRequests(from scanner: inout WordScanner, to memory: UnsafeMutableRawBufferPointer)
+    -> Int
+  {
+    var start = 0
+    while start + 8 < memory.count {
+      var count: Int?
+      let end = ByteFiller.fill(memory, from: start + 8) { count = scanner.copyRequest(to: &$0) }
+      guard let count else { break }
+      _ = ByteFiller.fill(memory, from: start) {
+        $0.append(littleEndian: UInt64(end - start - 8) << 32 | UInt64(count))
+      }
+      start = end
+    }
+    return start
   }
 
   @inline(__always)
@@ -179,7 +199,7 @@ struct RESPParser: Sendable {
     }
     wholeStart = first + Int(head >> 32)
     let request = Words(whole[first..<wholeStart], count: Int(head & 0xFFFF_FFFF))
-    if wholeStart == whole.count { (whole, wholeStart) = ([], 0) }
+    if wholeStart == wholeEnd, whole.count > Self.bytesKept { whole = [] }
     return request
   }
 

@@ -2,42 +2,29 @@ import RaftCore
 
 /// An operation that a ``RESPConnection`` needs from the replica.
 package enum RESPStep: Hashable, Sendable {
-  /// Commands that change data, each with its own answer.
+  /// Commands and transactions, the first of which changes data.
   case write([KeyValueCall])
-  /// Read-only commands.
+  /// Commands and transactions that only read.
   case read([KeyValueCall])
   /// Commands that run atomically if no watched key has changed.
   case transaction([KeyValueCall], watched: [WatchedKey])
+  /// The same for commands that only read.
+  case readTransaction([KeyValueCall], watched: [WatchedKey])
   /// Gets the versions of keys.
   case watch([WatchedKey])
   /// Gets the names of all namespaces.
   case namespaces
   /// A step that needs the list of users.
-  case access(AccessStep)
-
-  /// The commands on data that it runs.
-  var calls: [KeyValueCall] {
-    switch self {
-    case .write(let calls), .read(let calls), .transaction(let calls, _): calls
-    case .watch, .namespaces, .access: []
-    }
-  }
+  indirect case access(AccessStep)
 }
 
 /// The step in progress.
-enum UnderwayStep: Hashable, Sendable {
-  case group(isWrite: Bool)
-  /// A transaction. If it runs, the session has these settings afterwards.
-  case transaction([Transaction.Queued], RESPSession)
+enum UnderwayStep {
+  /// The first slots of the ``Pipeline``.
+  case slots
   case watch
   case namespaces
   /// A step on behalf of this request, which is then answered or checked again.
-  case access(Words)
-  case config(ConfigChange)
-
-  /// The memory use in addition to the request itself, in bytes.
-  var bytes: Int {
-    guard case .transaction(let items, _) = self else { return 0 }
-    return items.reduce(0) { if case .answered(let bytes, _) = $1 { $0 + bytes.count + 64 } else { $0 + 64 } }
-  }
+  indirect case access(Words)
+  indirect case config(ConfigChange)
 }

@@ -43,6 +43,8 @@ package struct RESPWriter: Sendable {
   static let longCount = 2_048
   /// The size of the pieces after the first. Other clients may have to wait for one of them.
   private static let laterPieceBytes = 32 << 10
+  /// The maximum size of the buffer that an idle client keeps.
+  private static let keptBytes = 512
 
   /// The next piece of the output, which isn't empty if more follows.
   private(set) var bytes = ByteBuffer()
@@ -69,18 +71,33 @@ package struct RESPWriter: Sendable {
   private var uncounted: [String] = []
 
   /// The memory use in bytes.
-  var heldBytes: Int { bytes.count + restBytes }
+  @inline(__always) var heldBytes: Int { bytes.count + restBytes }
   /// Whether ``heldBytes`` lacks an answer until the next piece is encoded.
-  var hasUnmeasured: Bool { !unmeasured.isEmpty }
+  @inline(__always) var hasUnmeasured: Bool { !unmeasured.isEmpty }
   /// Whether more output follows the next piece.
-  var hasRest: Bool { isLent || !rest.isEmpty }
-  private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
+  @inline(__always) var hasRest: Bool { isLent || !rest.isEmpty }
+  @inline(__always) private var isFull: Bool { bytes.count >= pieceBytes || hasRest }
 
   /// Returns the next piece of the output.
   mutating func take() -> Bytes {
     let piece = bytes.take()
     if !rest.isEmpty, !isLent { encodeRest() }
     return piece
+  }
+
+  /// Removes the next piece of the output, which was sent. The memory of a short one is kept for the next.
+  mutating func removePiece() {
+    if bytes.capacity <= Self.keptBytes { bytes.removeAll() } else { bytes = ByteBuffer() }
+    if !rest.isEmpty, !isLent { encodeRest() }
+  }
+
+  mutating func set(_ mode: RESPSession.ReplyMode) {
+    switch mode {
+    case .on: (isSilent, skipCount) = (false, 0)
+    case .off: isSilent = true
+    // Skip the answer to this command, and the next one.
+    case .skip: if !isSilent { skipCount = 2 }
+    }
   }
 
   /// Hands out the further output if it has a long list. It continues after ``takeBack(_:)``.
@@ -130,6 +147,15 @@ package struct RESPWriter: Sendable {
     append(raw: Bytes("*\(queued.reduce(0) { $0 + $1.count })\r\n".utf8)[...])
     begin(.transaction(queued[...], replies[...]))
     if hasRest { measure(.array(replies)) }
+  }
+
+  /// Writes the answer to a short transaction whose commands were all on data.
+  mutating func write(transaction replies: ArraySlice<Reply>) {
+    guard !isFull else { return write(.array(replies.map(\.withoutWaiting))) }
+    guard isExpected else { return }
+    writeLine("*", Int64(replies.count))
+    for place in replies.indices { append(replies[place].isWaiting ? .nullArray : replies[place]) }
+    if hasRest { measure(.array(Array(replies))) }
   }
 
   /// Counts the memory of an answer that isn't encoded whole. For a long list, the next piece does that.

@@ -8,6 +8,13 @@ extension Reply {
   static let disksFullText =
     "OOM command not allowed when the data has reached its share of the disks; see raftnode status"
 
+  static var unreadable: Reply { .error("ERR the answer cannot be read") }
+
+  /// Returns the reply to an EXEC that had no effect because of an error.
+  static func discarded(because text: String) -> Reply {
+    .error("EXECABORT Transaction discarded because of: \(CommandError(text).message)")
+  }
+
   /// Returns an error that programs can act on. `TRYAGAIN` guarantees that nothing was done, and `UNKNOWN`
   /// means that the outcome is unknown.
   static func failure(_ error: ReplicaError) -> Reply { .error(text(of: error)) }

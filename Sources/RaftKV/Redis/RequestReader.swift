@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The requests that have arrived on a connection and have not started yet, and the deadline for an incomplete one.
-struct RequestReader: Sendable {
+final class RequestReader {
   private let wordBytesMax: Int
   private let timeout: UInt64
   private var parser: RESPParser
@@ -33,7 +33,7 @@ struct RequestReader: Sendable {
   /// The error for the latest request, if a part of it was discarded.
   var refusal: String? { parser.refusal }
 
-  mutating func append(_ bytes: Bytes, at now: UInt64) {
+  func append(_ bytes: Bytes, at now: UInt64) {
     isDrained = false
     arrival = now
     parser.append(bytes)
@@ -41,19 +41,19 @@ struct RequestReader: Sendable {
 
   /// Returns the request that was put back, if there is one.
   @inline(__always)
-  mutating func takeHeld() -> Words? {
+  func takeHeld() -> Words? {
     guard heldRequestBytes > 0 else { return nil }
     heldRequestBytes = 0
     return held.take()
   }
 
-  mutating func putBack(_ request: Words) {
+  func putBack(_ request: Words) {
     (held, heldRequestBytes, isDrained) = (request, request.memoryBytes, false)
   }
 
   /// Parses the next request, or returns nil if none is complete.
   @inline(__always)
-  mutating func parse() throws(RESPProtocolError) -> Words? {
+  func parse() throws(RESPProtocolError) -> Words? {
     guard let request = try parser.next() else {
       (isDrained, deadline) = (
         true, parser.isInRequest ? deadline ?? max(arrival, notReading) &+ timeout : nil
@@ -66,7 +66,7 @@ struct RequestReader: Sendable {
 
   /// Returns whether a request has taken too long to arrive. Time in which the node itself did not read doesn't count,
   /// so the deadline then moves.
-  mutating func checkOverdue(at now: UInt64, isReading: Bool) -> Bool {
+  func checkOverdue(at now: UInt64, isReading: Bool) -> Bool {
     guard let deadline, now >= deadline else { return false }
     guard isReading, isDrained else {
       self.deadline = now &+ timeout
@@ -81,10 +81,10 @@ struct RequestReader: Sendable {
 
   /// Notes that the node isn't reading. Counter-example to counting from the last arrival: the node needs ten seconds
   /// for the requests that it holds, and then finds that the incomplete one after them is overdue.
-  mutating func noteNotReading(at now: UInt64) { notReading = now }
+  func noteNotReading(at now: UInt64) { notReading = now }
 
   /// Discards the bytes that aren't parsed yet.
-  mutating func discard() {
+  func discard() {
     parser = RESPParser(wordBytesMax: wordBytesMax)
     deadline = nil
   }
@@ -93,10 +93,13 @@ struct RequestReader: Sendable {
 extension Words {
   /// The memory use of the request in bytes.
   var memoryBytes: Int { bytes.count + 4 * count + RESPParser.requestOverheadBytes }
+}
 
-  /// The channel on which the request publishes a message; nil if it doesn't.
+extension KeyValueCall {
+  /// The channel on which the call publishes a message; nil if it doesn't.
   var publishedChannel: Channel? {
-    count == 3 && (7...8).contains(length(of: 0)) ? Channel(self[1], publishedBy: self[0].lowered) : nil
+    guard let info, CommandRole(info) == .publishing else { return nil }
+    return Channel(arguments[1], publishedBy: info.name)
   }
 }
 

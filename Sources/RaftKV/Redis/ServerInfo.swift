@@ -36,8 +36,6 @@ package struct ServerInfo: Sendable {
   var isEncrypted = false
   /// The node's id.
   package var id = ""
-  /// The cluster's feature level.
-  var level = FeatureLevel.highest
   /// The node's term.
   package var term: UInt64 = 0
   /// The index of the last applied log entry.

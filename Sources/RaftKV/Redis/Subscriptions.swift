@@ -30,6 +30,9 @@ struct Subscriptions: Sendable {
 
   init(of id: UInt64, in registry: Channels) { (self.id, self.registry) = (id, registry) }
 
+  /// Whether the client gets messages, or the commands of other clients.
+  var isListening: Bool { count > 0 || isMonitor }
+
   func count(of kind: Kind) -> Int { numbers[kind]?.count ?? 0 }
 
   /// Returns the memory for a name. Each byte of a pattern takes up to 100 bytes once it's parsed.

@@ -1,7 +1,8 @@
 import RaftCore
+import RaftServer
 
-/// A client's preparations for EXEC: the watched keys, and the commands since MULTI.
-struct Transaction: Sendable {
+/// A client's commands since MULTI.
+final class Transaction {
   /// A part of the answer to a running transaction.
   enum Queued: Hashable, Sendable {
     /// A command on data. If it publishes a message, `channel` is set, because the state machine doesn't know
@@ -16,50 +17,64 @@ struct Transaction: Sendable {
     var count: Int { if case .bundle(let count) = self { count } else { 1 } }
   }
 
-  /// A queued command or bundle, and its part of the answer.
-  struct Part: Sendable {
-    let arguments: Words
-    /// Nil for a command that doesn't just access data. Counter-example to looking each command up again: EXEC of a
-    /// million holds up the loop for longer than an election timeout.
-    let item: Queued?
+  /// The additions to the replies of the calls, for a transaction that isn't plain.
+  final class Details {
+    let items: [Queued]
+    /// The settings after the transaction, if it runs and changes them.
+    let session: RESPSession?
+
+    init(_ items: [Queued], ending session: RESPSession?) { (self.items, self.session) = (items, session) }
+
+    /// The memory use in bytes.
+    var bytes: Int {
+      items.reduce(0) { if case .answered(let bytes, _) = $1 { $0 + bytes.count + 64 } else { $0 + 64 } }
+    }
   }
 
   /// The number of commands after which short ones go into bundles. The answer then counts as a long list.
-  private static let looseCount = RESPWriter.longCount
+  private static var looseCount: Int { RESPWriter.longCount }
+  /// The maximum number of calls whose memory an idle client keeps.
+  private static var keptCount: Int { 6 }
 
+  private let countMax: Int
   /// The number of commands since MULTI; nil before that.
   private(set) var count: Int?
-  private var parts: [Part] = []
-  /// The commands after those parts.
+  /// The commands and bundles, and the number of commands in each bundle.
+  private(set) var calls: [KeyValueCall] = []
+  private(set) var bundleCounts: [Int] = []
+  /// The number of calls that have memory of their own.
+  private var detachedCount = 0
+  /// The commands after those calls.
   private var packer = CallBundle.Packer()
   /// Whether the cluster can run bundles.
   private var usesBundles = false
+  private(set) var work = Pipeline.Work()
+  /// Whether the answer is a short list of the state machine's replies.
+  private(set) var isPlain = true
+  /// Whether all commands have a light ``CommandRole``.
+  private(set) var isLight = true
   /// Whether any of the commands, other than a script, may make the data grow.
   private(set) var mayGrowData = false
   private var queuedBytes = 0
   /// The approximate size of the commands in the log.
-  private var encodedBytes = 0
+  private(set) var encodedBytes = 0
   /// Whether a command was rejected, so that EXEC fails.
   private(set) var isAborted = false
-  var watched = WatchedKeys()
+
+  init(_ options: RESPOptions) { countMax = options.transactionCountMax }
 
   /// Whether the client has sent MULTI.
   var isOpen: Bool { count != nil }
 
   /// The memory use in bytes.
-  var bytes: Int { queuedBytes + packer.bytes + watched.bytes }
+  var bytes: Int { queuedBytes + (usesBundles ? packer.bytes : 0) }
 
-  /// Whether a command is answered at once, even in a transaction.
-  static func isImmediate(_ name: String) -> Bool {
-    ["exec", "discard", "multi", "watch", "quit", "reset"].contains(name) || name.hasSuffix("subscribe")
-  }
-
-  mutating func open() { count = 0 }
+  func open() { count = 0 }
 
   /// Returns the error if the limits don't allow another command.
-  func fault(adding request: Words, _ options: RESPOptions) -> String? {
-    if (count ?? 0) >= options.transactionCountMax {
-      return "ERR the transaction is too large (the limit is \(options.transactionCountMax) commands)"
+  func fault(adding request: Words) -> String? {
+    if (count ?? 0) >= countMax {
+      return "ERR the transaction is too large (the limit is \(countMax) commands)"
     }
     guard encodedBytes + request.bytes.count > RESPParser.requestBytesMax else { return nil }
     return "ERR the transaction is too large (the limit is \(RESPParser.requestBytesMax) bytes)"
@@ -67,40 +82,59 @@ struct Transaction: Sendable {
 
   /// Queues a command.
   ///
-  /// - Parameter level: Returns the cluster's feature level.
-  mutating func append(_ request: Words, _ info: CommandInfo, level: () -> UInt8) {
-    if count == Self.looseCount { usesBundles = level() >= FeatureLevel.ofReservedCalls }
+  /// - Parameter level: The cluster's feature level.
+  func append(_ call: KeyValueCall, _ info: CommandInfo, _ role: CommandRole, at level: UInt8) {
+    if count == Self.looseCount { usesBundles = level >= FeatureLevel.ofReservedCalls }
     count = (count ?? 0) + 1
-    mayGrowData = mayGrowData || info.addsData(with: request)
-    encodedBytes += request.bytes.count + 15
-    let isUsual = !info.isConnection && request.publishedChannel == nil
-    guard usesBundles, isUsual, info.mayBeBundled, CallBundle.Packer.takes(request) else {
+    if count == Self.looseCount { (isPlain, work.isAlone) = (false, true) }
+    if role != .data { (isPlain, isLight) = (false, isLight && role.isLight) }
+    mayGrowData = mayGrowData || info.addsData(with: call.arguments)
+    work.isWrite = work.isWrite || info.isWrite
+    work.mayShare = work.mayShare && (info.isConnection || info.sharesStep(call.arguments, at: level))
+    encodedBytes += call.arguments.bytes.count + 15
+    guard usesBundles, role == .data, info.mayBeBundled, CallBundle.Packer.takes(call.arguments) else {
       closeBundle()
-      return add(Part(arguments: request, item: isUsual ? .call(channel: nil) : nil))
+      return add(call)
     }
-    packer.append(request)
+    packer.append(call.arguments)
     if packer.isFull { closeBundle() }
   }
 
-  private mutating func closeBundle() {
-    guard packer.count > 0 else { return }
-    add(Part(arguments: packer.arguments, item: .bundle(count: packer.count)))
-    packer = CallBundle.Packer()
+  private func closeBundle() {
+    guard usesBundles, packer.count > 0 else { return }
+    detach()
+    add(KeyValueCall(namespace: Databases.first, arguments: packer.arguments))
+    bundleCounts.append(packer.count)
+    (packer, detachedCount) = (CallBundle.Packer(), calls.count)
   }
 
-  private mutating func add(_ part: Part) {
-    queuedBytes += part.arguments.memoryBytes
-    parts.append(part)
+  private func add(_ call: KeyValueCall) {
+    queuedBytes += call.arguments.memoryBytes
+    calls.append(call)
   }
 
-  /// Returns everything that was queued.
-  consuming func finished() -> [Part] {
+  /// Gives the latest calls memory of their own, because EXEC may be long in coming.
+  func detach() {
+    for place in detachedCount..<calls.count { calls[place].arguments = calls[place].arguments.detached }
+    detachedCount = calls.count
+  }
+
+  /// Completes ``calls``, and takes no more commands.
+  func finish() {
     closeBundle()
-    return parts
+    count = nil
+  }
+
+  /// Forgets everything since MULTI.
+  func close() {
+    calls.removeAll(keepingCapacity: calls.capacity <= Self.keptCount)
+    if usesBundles { (packer, bundleCounts, usesBundles) = (CallBundle.Packer(), [], false) }
+    (count, detachedCount, queuedBytes, encodedBytes, work) = (nil, 0, 0, 0, Pipeline.Work())
+    (isPlain, isLight, mayGrowData, isAborted) = (true, true, false, false)
   }
 
   /// Makes EXEC fail, if the client has sent MULTI.
-  mutating func abort() { if isOpen { isAborted = true } }
+  func abort() { if isOpen { isAborted = true } }
 }
 
 extension CommandInfo {

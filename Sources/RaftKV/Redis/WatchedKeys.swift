@@ -11,6 +11,8 @@ struct WatchedKeys: Sendable {
 
   var count: Int { keys.count }
 
+  mutating func removeAll() { self = WatchedKeys() }
+
   /// Adds keys. If a key is already watched, it keeps its first version.
   mutating func add(_ seen: [WatchedKey]) {
     for key in seen {

@@ -11,28 +11,30 @@ struct WordScanner {
     (self.bytes, self.wordBytesMax) = (bytes, wordBytesMax)
   }
 
-  /// Returns the number of words in the next request, and their size as ``Words``. Returns nil if the request hasn't
-  /// arrived whole, or has an unusual form.
-  @inline(__always)
-  func measureRequest() -> (count: Int, size: Int)? {
+  /// Returns the size of the next request as ``Words``. Returns nil if it hasn't arrived whole, or has an unusual form.
+  func measureRequest() -> Int? {
     var (ahead, size) = (self, 0)
     guard let count = ahead.number(after: "*"), count > 0 else { return nil }
     for _ in 0..<count {
-      guard let word = ahead.bulk(), word.count <= wordBytesMax else { return nil }
+      guard let word = ahead.bulk() else { return nil }
       size += word.count + 4
     }
-    return (count, size)
+    return size
   }
 
-  /// Reads a request that was measured, and writes its ``Words``.
+  /// Reads a request, writes its ``Words``, and returns their number. Returns nil, and stays before the request, if that
+  /// can't be measured or doesn't fit.
   @inline(__always)
-  mutating func copyRequest(to words: inout ByteFiller) {
-    var count = number(after: "*") ?? 0
-    while count > 0, let word = bulk() {
+  mutating func copyRequest(to words: inout ByteFiller) -> Int? {
+    var ahead = self
+    guard let count = ahead.number(after: "*"), count > 0 else { return nil }
+    for _ in 0..<count {
+      guard let word = ahead.bulk(), word.count &+ 4 <= words.room else { return nil }
       words.append(littleEndian: UInt32(truncatingIfNeeded: word.count))
       words.append(raw: word)
-      count -= 1
     }
+    place = ahead.place
+    return count
   }
 
   /// Reads a line with a mark and up to five digits, without leading zeros. Returns nil for anything else.
@@ -53,7 +55,9 @@ struct WordScanner {
   /// Reads a bulk string. Returns nil if it hasn't arrived whole, or has an unusual form.
   @inline(__always)
   private mutating func bulk() -> UnsafeRawBufferPointer? {
-    guard let length = number(after: "$"), hasLineBreak(at: place + length) else { return nil }
+    guard let length = number(after: "$"), length <= wordBytesMax, hasLineBreak(at: place + length) else {
+      return nil
+    }
     defer { place += length + 2 }
     return UnsafeRawBufferPointer(rebasing: bytes[place..<place + length])
   }

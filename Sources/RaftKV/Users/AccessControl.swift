@@ -126,6 +126,15 @@ final class AccessControl: @unchecked Sendable {
     return users.isOpen && login.isAnonymous ? nil : users
   }
 
+  /// Returns the users if the client's requests need checks, or nil if everything is allowed.
+  func users(for login: Login) -> UserTable? {
+    guard let users = summary?.users else { return nil }
+    return users.isOpen && login.isAnonymous ? nil : users
+  }
+
+  /// A number that changes whenever the users that the node knows do.
+  var edition: Int { summary?.usersEdition ?? 0 }
+
   /// The users that the node knows, whether or not requests need checks.
   var knownUsers: UserTable { source?.users() ?? UserTable() }
 

@@ -169,7 +169,7 @@ struct HostileCommandTests {
 
   /// Returns a connection whose first step is in progress.
   private func started(_ text: String) -> RESPConnection {
-    var connection = RESPConnection(id: 1)
+    let connection = RESPConnection(id: 1)
     connection.received(Bytes(text.utf8), at: 0)
     _ = connection.next { ServerInfo() }
     return connection
@@ -177,7 +177,7 @@ struct HostileCommandTests {
 
   @Test("A woken move has no deadline once it's late, and reports a destination of the wrong type")
   func wokenMove() {
-    var connection = started("BLMOVE a b LEFT LEFT 1\r\n")
+    let connection = started("BLMOVE a b LEFT LEFT 1\r\n")
     connection.answer(.success(.replies([.null])))
     connection.wake()
     _ = connection.next { ServerInfo() }
@@ -203,7 +203,7 @@ struct HostileCommandTests {
 
   @Test("A wait in a pipeline gets its full time, and its memory counts")
   func lateWait() {
-    var connection = started("BLPOP \(times(2_000, "a")) 1\r\n")
+    let connection = started("BLPOP \(times(2_000, "a")) 1\r\n")
     connection.answerTime = 5_000
     connection.answer(.success(.replies([.nullArray])))
     #expect(connection.nextDeadline == 6_000)
@@ -212,7 +212,7 @@ struct HostileCommandTests {
 
   @Test("BITFIELD can't create a value beyond the limit")
   func longBitField() {
-    var connection = started("BITFIELD k SET u8 #70000000 1\r\n")
+    let connection = started("BITFIELD k SET u8 #70000000 1\r\n")
     let output = String(decoding: connection.takeOutput(), as: UTF8.self)
     #expect(output.hasPrefix("-ERR bit offset"))
   }
@@ -222,21 +222,21 @@ struct HostileCommandTests {
     let connection = started("PSUBSCRIBE a b c\r\nPUNSUBSCRIBE a c x\r\n")
     let counts: [Int] = split("a b c").map { connection.channels.receiverCount(of: Channel($0)) }
     #expect(counts == [0, 1, 0])
-    #expect(connection.subscriptions.bytes == 292)
+    #expect(connection.state.subscriptions.bytes == 292)
   }
 
   @Test("A transaction describes the node only so often")
   func describingTransaction() {
-    var connection = started("MULTI\r\n" + times(513, "SLOWLOG LEN\r\n") + "EXEC\r\n")
+    let connection = started("MULTI\r\n" + times(513, "SLOWLOG LEN\r\n") + "EXEC\r\n")
     while connection.hasMore { _ = connection.next { ServerInfo() } }
-    connection.answer(.success(.replies([])))
+    connection.answer(.success(.replies([.ok])))
     let output = String(decoding: connection.takeOutput(), as: UTF8.self)
     #expect(output.hasSuffix(":0\r\n-\(CommandError.tooMuchWork.text)\r\n"))
   }
 
   @Test("A client that has left doesn't start to wait")
   func departedClient() {
-    var connection = started("BLPOP a 0\r\n")
+    let connection = started("BLPOP a 0\r\n")
     connection.inputEnded()
     connection.answer(.success(.replies([.nullArray])))
     #expect(connection.isFinished)
@@ -245,7 +245,7 @@ struct HostileCommandTests {
 
   @Test("A write after reads with large answers still goes through the log")
   func writeAfterLargeReads() {
-    var connection = started("SET a 1\r\nGET a\r\nGET a\r\nSET b 1\r\n")
+    let connection = started("SET a 1\r\nGET a\r\nGET a\r\nSET b 1\r\n")
     let refusal = Reply.error(CommandError.answersTooLong.text)
     connection.answer(.success(.replies([.ok, refusal, refusal, refusal])))
     for _ in 0..<2 {
@@ -271,7 +271,7 @@ struct HostileCommandTests {
 
   @Test("Many reads after a failed write still run")
   func readsAfterFailure() {
-    var connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))
+    let connection = started("SET a 1\r\n" + times(20, "GET a\r\n"))
     connection.answer(.failure(.notExecuted(.noLeader)))
     let step = connection.next { ServerInfo() }
     var count = 0

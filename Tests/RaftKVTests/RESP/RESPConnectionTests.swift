@@ -11,7 +11,7 @@ private func bytes(_ text: String) -> Bytes { Bytes(text.utf8) }
 @Suite("A Redis client's connection")
 struct RESPConnectionTests {
   /// A connection to a state machine that responds when told to.
-  private struct Client {
+  struct Client {
     var connection: RESPConnection
     var machine = TestMachine()
     var index: UInt64 = 0
@@ -36,7 +36,8 @@ struct RESPConnectionTests {
       connection.received(bytes(text.replacing("\n", with: "\r\n")), at: now)
       var output: Bytes = []
       while true {
-        connection.users = machine.users.isOpen && connection.session.login.isAnonymous ? nil : machine.users
+        connection.state.gate.users =
+          machine.users.isOpen && connection.state.session.login.isAnonymous ? nil : machine.users
         let step = connection.next { [facts] in facts }
         let piece = connection.takeOutput()
         largestPiece = max(largestPiece, piece.count)
@@ -44,7 +45,7 @@ struct RESPConnectionTests {
         if let step {
           steps.append(step)
           answer(step)
-        } else if piece.isEmpty {
+        } else if piece.isEmpty, !connection.hasMore {
           return String(decoding: output, as: UTF8.self).replacing("\r\n", with: "|")
         }
       }
@@ -53,7 +54,7 @@ struct RESPConnectionTests {
     private mutating func answer(_ step: RESPConnection.Step) {
       index += 1
       let context = ApplyContext(revision: index, time: 1_000)
-      let login = connection.session.login
+      let login = connection.state.session.login
       switch step {
       case .write(let calls):
         connection.answer(
@@ -65,6 +66,9 @@ struct RESPConnectionTests {
       case .read(let calls):
         guard case .replies(let replies) = machine.read(login.marking(.run(calls))) else { return }
         connection.answer(.success(.replies(replies)))
+      case .readTransaction(let calls, let watched):
+        connection.answer(
+          .success(machine.read(login.marking(.transaction(calls, watched: watched))).outcome))
       case .watch(let keys):
         guard case .versions(let versions) = machine.read(.versions(keys)) else { return }
         connection.answer(versions: .success(versions))
@@ -77,7 +81,7 @@ struct RESPConnectionTests {
 
     /// Logs in without checking passwords. Those of existing users are always accepted.
     private mutating func carryOut(_ step: AccessStep, at context: ApplyContext) -> AccessAnswer {
-      let login = connection.session.login
+      let login = connection.state.session.login
       switch step {
       case .confirm: return knowsUsers ? .confirmed : .unconfirmed
       case .users: return .users(.success(machine.users))
@@ -130,7 +134,7 @@ struct RESPConnectionTests {
       default: "?"
       }
     }
-    #expect(sizes == ["w4", "w1", "r1"])
+    #expect(sizes == ["w6"])
   }
 
   @Test("reads between writes see the writes before them and no others, in one step")
@@ -193,7 +197,7 @@ struct RESPConnectionTests {
     let text = "MULTI\n" + mixed.joined() + unusual + String(repeating: "SET n 1\n", count: 3_000)
     let results = [5, 6].map { (level: UInt8) in
       var client = Client()
-      (client.facts.level, client.machine.settings) = (level, ClusterSettings())
+      (client.connection.state.level, client.machine.settings) = (level, ClusterSettings())
       _ = client.send(text)
       let heldBytes = client.connection.heldBytes
       let replies = client.send("EXEC\nDBSIZE\nSELECT 0\nDBSIZE\n")
@@ -205,7 +209,7 @@ struct RESPConnectionTests {
       if case .replies(let replies) = machine.apply(
         .run(calls, marks: .transaction), at: ApplyContext(revision: 1, time: 1))
       {
-        counts.note(calls[...], replies, nanoseconds: 1)
+        counts.note(calls, in: calls.indices, replies, nanoseconds: 1)
       }
       return (
         replies, heldBytes, calls.contains(where: \.isBundle),
@@ -300,9 +304,9 @@ struct RESPConnectionTests {
       #expect(client.send("") == "+OK|")
     }
     #expect(client.send("WATCH one more\n").hasPrefix("-ERR too many keys are watched"))
-    #expect(client.connection.state.transaction.watched.count == 100_000)
+    #expect(client.connection.pipeline.watched.count == 100_000)
     #expect(client.send("SET k100000 1\nUNWATCH\nWATCH a a\nWATCH a b\n") == "+OK|+OK|+OK|+OK|")
-    #expect(client.connection.state.transaction.watched.keys.map(\.key) == [bytes("a"), bytes("b")])
+    #expect(client.connection.pipeline.watched.keys.map(\.key) == [bytes("a"), bytes("b")])
   }
 
   @Test("a few bytes cannot create a long value")
@@ -339,7 +343,7 @@ struct RESPConnectionTests {
 
   @Test("cluster errors say whether a command may have run")
   func failures() {
-    var client = Client()
+    let client = Client()
     client.connection.received(bytes("SET a 1\r\nSET b 1\r\nGET a\r\n"), at: 0)
     #expect(client.connection.next { ServerInfo() } != nil)
     client.connection.answer(.failure(.unknown(.snapshot)))
@@ -398,7 +402,7 @@ struct RESPConnectionTests {
   @Test(
     "a client with many commands lets others take turns", arguments: ["", "CLIENT REPLY OFF\r\n"])
   func turns(_ first: String) {
-    var connection = RESPConnection(id: 7)
+    let connection = RESPConnection(id: 7)
     connection.received(Bytes((first + String(repeating: "PING\r\n", count: 1_000)).utf8), at: 0)
     var (turns, answers) = (0, 0)
     repeat {

@@ -40,8 +40,11 @@ struct RequestBufferTests {
       }
       let words: Words? = bytes.withUnsafeBytes {
         var scanner = WordScanner($0, wordBytesMax: 1_000)
-        guard let (count, size) = scanner.measureRequest() else { return nil }
-        return Words(Bytes(upTo: size) { scanner.copyRequest(to: &$0) }[...], count: count)
+        let size = scanner.measureRequest()
+        var count: Int?
+        let copy = Bytes(upTo: 100) { count = scanner.copyRequest(to: &$0) }
+        #expect(size == count.map { _ in copy.count })
+        return count.map { Words(copy[...], count: $0) }
       }
       guard let words else { continue }
       // A request that arrives byte by byte doesn't reach the scanner.

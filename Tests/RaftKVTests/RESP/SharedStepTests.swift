@@ -122,6 +122,19 @@ struct SharedStepTests {
     await stage.stop()
   }
 
+  @Test("short transactions and scripts share a step from level 8 on", arguments: [7, 8] as [UInt8])
+  func transactions(level: UInt8) async throws {
+    let stage = try await Stage(clients: 3, heldLevel: level)
+    let replies = stage.ask([
+      0: ["MULTI", "INCR a", "EXEC"], 1: ["MULTI", "INCRBY b 2", "EXEC"],
+      2: ["EVAL return(redis.call('incr',KEYS[1])) 1 c"],
+    ])
+    let queued = "+OK\r\n+QUEUED\r\n*1\r\n"
+    #expect(replies == [0: queued + ":1\r\n", 1: queued + ":2\r\n", 2: ":1\r\n"])
+    #expect(Set(try await stage.revisions()).count == (level == 8 ? 1 : 3))
+    await stage.stop()
+  }
+
   @Test(
     "a script can't make a connection repeat commands, or call a transaction discarded",
     arguments: [false, true])

@@ -61,14 +61,14 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
       let redirect = owner.tracking.redirect
       // Either of them may have logged in anew, and the names are only for the owner's user.
       guard let target = clients?[redirect ?? invalidation.client], !target.isOver,
-        target.client.session.login.user == owner.client.session.login.user
+        target.client.state.session.login.user == owner.client.state.session.login.user
       else {
         tellOfBrokenRedirect(owner)
         continue
       }
-      if target.client.session.version == 3 {
+      if target.client.state.session.version == 3 {
         push([.bulk("invalidate"), keys], to: target)
-      } else if redirect != nil, target.client.subscriptions.count > 0 {
+      } else if redirect != nil, target.client.state.subscriptions.count > 0 {
         push([.bulk("message"), .bulk("__redis__:invalidate"), keys], to: target)
       }
     }
@@ -76,7 +76,7 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
 
   /// RESP2 has no message for this, so the client loses its connection instead of trusting its cache.
   private func tellOfBrokenRedirect(_ owner: RESPHandler) {
-    guard owner.client.session.version == 3 else {
+    guard owner.client.state.session.version == 3 else {
       return owner.replica.loop.async {
         owner.end(telling: [], "the client that gets its invalidations is gone")
       }

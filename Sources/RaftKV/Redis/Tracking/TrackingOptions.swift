@@ -109,7 +109,8 @@ struct TrackingOptions: Hashable, Sendable {
         "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
       )
     }
-    guard let needed = ["yes": Mode.optIn, "no": .optOut][word] else { return .error("ERR syntax error") }
+    guard word == "yes" || word == "no" else { return .error("ERR syntax error") }
+    let needed: Mode = word == "yes" ? .optIn : .optOut
     guard mode == needed else {
       return .error(
         "ERR CLIENT CACHING \(word.uppercased()) is only valid when tracking is enabled in \(needed.rawValue.uppercased()) mode."

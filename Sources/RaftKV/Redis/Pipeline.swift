@@ -1,0 +1,285 @@
+import RaftCore
+import RaftServer
+
+/// The requests that a connection has accepted and not answered yet, and their division into steps.
+///
+/// Each request has a slot for its reply, and commands on data also have calls. A step runs the calls of consecutive
+/// slots. Counter-example to a step for each run of similar commands: SET PING SET PING … takes a round trip for each
+/// pair.
+final class Pipeline {
+  enum Slot {
+    /// A command on data.
+    case call(Work)
+    /// EXEC. Its first call is the mark of a transaction.
+    case transaction(Work, Transaction.Details?)
+    /// WATCH. If only reads lie between it and its EXEC, `exec` is the position of that slot. No key can change
+    /// within a step, so the versions aren't needed if both run in the same one.
+    case watch([WatchedKey], exec: Int?)
+    /// The end of all watches. It has no reply.
+    case unwatch
+    /// A reply that only waits for those before it.
+    case reply(Reply)
+    /// The choice of CLIENT REPLY, for the slots after it.
+    case replyMode(RESPSession.ReplyMode)
+  }
+
+  /// The properties of the calls of a slot or a step.
+  struct Work {
+    var callCount = 0
+    var isWrite = false
+    /// Whether a call waits if it finds nothing.
+    var mayWait = false
+    /// Whether they may be in one step with the calls of other clients.
+    var mayShare = true
+    /// Whether the client may cache the replies.
+    var isCached = false
+    /// Whether it is a transaction that needs a step of its own.
+    var isAlone = false
+  }
+
+  /// The first slots, which run together.
+  struct Step {
+    /// The position after the last slot.
+    var end = 0
+    var work = Work()
+    /// Whether calls follow one that may wait.
+    var stopsAtWait = false
+
+    fileprivate mutating func add(_ next: Work, at place: Int) {
+      (end, stopsAtWait) = (place + 1, work.mayWait)
+      work.callCount += next.callCount
+      work.mayWait = work.mayWait || next.mayWait
+      work.mayShare = work.mayShare && next.mayShare
+    }
+  }
+
+  /// The maximum number of reads after the last write that stay in its step. All replicas execute them, which is
+  /// wasteful if there are many. It's higher if the pipeline has already taken a step.
+  private static var trailingReadsMax: (first: Int, later: Int) { (16, 128) }
+  /// The memory that a slot takes besides its reply or its keys, in bytes.
+  private static var slotBytes: Int { 64 }
+  /// The maximum number of slots and calls whose memory an idle client keeps.
+  private static var keptCount: Int { 6 }
+
+  private(set) var slots: [Slot] = []
+  private(set) var calls: [KeyValueCall] = []
+  /// The positions of the first slot and the first call that aren't answered.
+  private(set) var firstSlot = 0
+  private(set) var firstCall = 0
+  /// The keys that are watched before the first slot.
+  var watched = WatchedKeys()
+  /// The number of keys in the slots of WATCH.
+  private(set) var watchingCount = 0
+  /// The positions of those slots that no EXEC or UNWATCH follows yet.
+  private var openWatches: [Int] = []
+  /// The size of the calls in the log, plus that of the other slots, in bytes.
+  private var bytes = 0
+  /// The number of calls from which a step takes no more slots; nil until calls have to run again.
+  private var portion: Int?
+  /// The number of calls that it last had, which the next requests probably have too.
+  private var usualCount = 0
+  /// Whether a request may wait for an element.
+  private(set) var mayWait = false
+  /// Whether later requests depend on the outcome of the last one.
+  private var isSealed = false
+  private let bytesMax: Int
+  private let countMax: Int
+
+  init(_ options: RESPOptions) { (bytesMax, countMax) = (options.groupBytesMax, options.groupCountMax) }
+
+  var isEmpty: Bool { slots.isEmpty }
+  /// The memory use in bytes.
+  var heldBytes: Int { bytes + calls.count * RESPParser.requestOverheadBytes + watched.bytes }
+
+  // MARK: - Adding
+
+  func hasRoom(forCalls count: Int, bytes size: Int) -> Bool {
+    isEmpty || !isSealed && calls.count + count <= countMax && bytes + size <= bytesMax
+  }
+
+  @inline(__always)
+  func append(_ call: consuming KeyValueCall, _ work: Work) {
+    if usualCount > 0 { reserve() }
+    (bytes, mayWait) = (bytes + call.bytes, mayWait || work.mayWait)
+    calls.append(call)
+    slots.append(.call(work))
+  }
+
+  private func reserve() {
+    calls.reserveCapacity(usualCount)
+    slots.reserveCapacity(exchange(&usualCount, with: 0))
+  }
+
+  func append(transaction queued: [KeyValueCall], _ work: Work, _ details: Transaction.Details?) {
+    if !openWatches.isEmpty { joinWatches(isPossible: !work.isAlone) }
+    calls.append(.transaction(of: queued.count))
+    calls += queued
+    bytes += queued.bytes + Self.slotBytes + (details?.bytes ?? 0)
+    slots.append(.transaction(work, details))
+    if let details { isSealed = details.session != nil || work.isAlone }
+  }
+
+  /// Tells the open watches of the EXEC that is about to be added, if only reads lie between.
+  private func joinWatches(isPossible: Bool) {
+    let places = exchange(&openWatches, with: [])
+    guard isPossible, slots[places[0]...].allSatisfy(\.keepsWatches) else { return }
+    for place in places {
+      if case .watch(let keys, _) = slots[place] { slots[place] = .watch(keys, exec: slots.count) }
+    }
+  }
+
+  func append(watching keys: [WatchedKey]) {
+    openWatches.append(slots.count)
+    watchingCount += keys.count
+    bytes += keys.reduce(0) { $0 + $1.key.count + Self.slotBytes }
+    slots.append(.watch(keys, exec: nil))
+  }
+
+  func append(_ reply: Reply) {
+    bytes += reply.bytes + Self.slotBytes
+    slots.append(.reply(reply))
+  }
+
+  func append(_ mode: RESPSession.ReplyMode) { slots.append(.replyMode(mode)) }
+
+  /// Ends all watches, after the slots so far.
+  func unwatch() {
+    guard !isEmpty else { return watched.removeAll() }
+    for place in exchange(&openWatches, with: []) { slots[place] = .reply(.ok) }
+    slots.append(.unwatch)
+  }
+
+  // MARK: - Steps
+
+  /// Returns the next step, or nil if the first slot is a WATCH that needs its versions.
+  ///
+  /// - Parameter level: The cluster's feature level.
+  func nextStep(at level: UInt8) -> Step? {
+    var (step, throughWrite, trailingReads) = (Step(), Step(), 0)
+    var isWatching = watched.count > 0
+    let hasMarks = level >= FeatureLevel.ofSharedSteps
+    step.work.mayShare = portion == nil
+    planning: for place in firstSlot..<slots.count {
+      var next = Work()
+      switch slots[place] {
+      case .call(let work): next = work
+      case .transaction(let work, _):
+        next = work
+        guard work.isAlone || isWatching || !hasMarks && step.work.isWrite else { break }
+        guard place == firstSlot else { break planning }
+        (next.isAlone, next.mayShare) = (true, false)
+        return Step(end: place + 1, work: next)
+      case .watch(_, let exec):
+        guard let exec, portion == nil, !isWatching else { break planning }
+        next.isWrite = slots[exec].work.isWrite
+      case .unwatch:
+        isWatching = false
+        continue
+      case .reply, .replyMode: continue
+      }
+      // Reads before the first write run as a query, which allows larger answers.
+      if place == firstSlot {
+        step.work.isWrite = next.isWrite
+      } else if next.isWrite, !step.work.isWrite {
+        break
+      }
+      step.add(next, at: place)
+      if next.isWrite { (throughWrite, trailingReads) = (step, 0) } else { trailingReads += 1 }
+      if step.work.isWrite, step.work.callCount >= portion ?? .max || next.mayWait && !hasMarks { break }
+    }
+    let readsMax = firstSlot == 0 ? Self.trailingReadsMax.first : Self.trailingReadsMax.later
+    return step.end == 0 ? nil : step.work.isWrite && trailingReads > readsMax ? throughWrite : step
+  }
+
+  /// The step that runs only the first command, which has waited.
+  var repeatedStep: Step { Step(end: firstSlot + 1, work: slots[firstSlot].work) }
+
+  /// Returns the calls of a step. A transaction that runs alone has no mark.
+  func calls(of step: Step) -> [KeyValueCall] {
+    let range = firstCall + (step.work.isAlone ? 1 : 0)..<firstCall + step.work.callCount
+    return range.count == calls.count ? calls : Array(calls[range])
+  }
+
+  /// Returns the calls of a step whose replies the client may cache.
+  func cachedCalls(of step: Step) -> [KeyValueCall] {
+    var (cached, start) = ([KeyValueCall](), firstCall)
+    for work in slots[firstSlot..<step.end].lazy.map(\.work) {
+      if work.isCached { cached += calls[start..<start + work.callCount] }
+      start += work.callCount
+    }
+    return cached
+  }
+
+  /// The positions of the first slots, up to one that may change keys or end watches.
+  private var watchingSlots: Range<Int> { slots[firstSlot...].prefix(while: \.keepsWatches).indices }
+
+  /// The keys of the first slot, and of the watches that only reads separate from it.
+  var keysToWatch: [WatchedKey] {
+    slots[watchingSlots].flatMap { slot -> [WatchedKey] in
+      if case .watch(let keys, _) = slot { keys } else { [] }
+    }
+  }
+
+  /// Gives a reply to the slots of ``keysToWatch``.
+  func answerWatches(with reply: Reply) {
+    for place in watchingSlots { if case .watch = slots[place] { slots[place] = .reply(reply) } }
+  }
+
+  // MARK: - Removing
+
+  /// Notes that calls have to run again, at most `count` writes at a time. Counter-example to proposing all remaining
+  /// ones each time: if each of a thousand writes uses the full budget of a log entry, the log would hold half a million.
+  func retry(inPortionsOf count: Int? = nil) { portion = count ?? portion ?? .max }
+
+  /// Replaces the first call by the form in which it runs again.
+  func replaceFirstCall(by call: KeyValueCall) { calls[firstCall] = call }
+
+  /// Removes the slots before a position, which have so many calls.
+  func remove(upTo end: Int, callCount: Int) {
+    (firstSlot, firstCall) = (end, firstCall + callCount)
+    if end == slots.count { removeAll() }
+  }
+
+  func removeAll() {
+    usualCount = calls.count > Self.keptCount ? min(calls.count, countMax) : 0
+    slots.removeAll(keepingCapacity: slots.capacity <= Self.keptCount)
+    calls.removeAll(keepingCapacity: calls.capacity <= Self.keptCount)
+    if watchingCount > 0 { (openWatches, watchingCount) = ([], 0) }
+    (firstSlot, firstCall, bytes, portion, mayWait, isSealed) = (0, 0, 0, nil, false, false)
+  }
+}
+
+extension Pipeline.Slot {
+  var work: Pipeline.Work {
+    switch self {
+    case .call(let work), .transaction(let work, _): work
+    case .watch, .unwatch, .reply, .replyMode: Pipeline.Work()
+    }
+  }
+
+  /// Whether it neither changes keys, nor waits, nor ends watches.
+  fileprivate var keepsWatches: Bool {
+    switch self {
+    case .call(let work): !work.isWrite && !work.mayWait
+    case .transaction, .unwatch: false
+    case .watch, .reply, .replyMode: true
+    }
+  }
+}
+
+extension CommandInfo {
+  /// Whether a request may be in one step with those of other clients, at a feature level.
+  @inline(__always)
+  func sharesStep(_ request: Words, at level: UInt8) -> Bool {
+    mayShareStep
+      || isScript && level >= FeatureLevel.ofSharedSteps && keyIndices(of: request).contains { _ in true }
+  }
+
+  /// Whether a request waits if it finds nothing. A stream that is named like the option only costs a little time.
+  @inline(__always)
+  func mayWait(_ request: Words) -> Bool {
+    isBlocking
+      && (keys != .behindStreams
+        || request.indices.contains { request.length(of: $0) == 5 && request.option($0) == "BLOCK" })
+  }
+}

@@ -1,0 +1,114 @@
+import RaftCore
+import RaftServer
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+
+@Suite("The steps of a Redis pipeline")
+struct PipelineTests {
+  private typealias Client = RESPConnectionTests.Client
+
+  private static let cachedRead = "CLIENT CACHING YES\nMULTI\nPTTL k\nGET k\nEXEC\n"
+  private static let reads = [
+    cachedRead, "SELECT 1\nGET k\nSELECT 0\n", "XREAD STREAMS s 0\n", "GET k\nPING\nNOSUCH\nCLIENT ID\n",
+    "WATCH k\nGET k\nUNWATCH\n", "WATCH k\nMULTI\nGET k\nEXEC\n", "WATCH k\nGET k\n",
+  ]
+  private static let writes = [
+    "MULTI\nINCR n\nPING\nEXEC\n", "GET k\nINCR n\nECHO e\n", "RPUSH q e\nBLPOP q 0\n",
+    "EVAL return(1) 0\nGET\n",
+    "WATCH n\nGET n\nMULTI\nINCR n\nEXEC\n", "CLIENT REPLY SKIP\nINCR n\n",
+  ]
+
+  @Test("fifty repetitions take at most two steps, and reads take no entry", arguments: reads + writes)
+  func fewSteps(lines: String) {
+    var client = Client()
+    _ = client.send("CLIENT TRACKING ON OPTIN\n" + String(repeating: lines, count: 50))
+    #expect((1...2).contains(client.steps.count))
+    #expect(client.steps.contains(where: \.isLogged) == Self.writes.contains(lines))
+  }
+
+  @Test("any pipeline has the replies of its requests one by one", arguments: [7, 8] as [UInt8], 1...4)
+  func sameAsOneByOne(level: UInt8, seed: Int) {
+    let pieces =
+      Self.reads + Self.writes + [
+        "MULTI\n", "EXEC\n", "EXEC\n", "DISCARD\n", "WATCH n\n", "UNWATCH\n", "SELECT 1\n", "SELECT 0\n",
+        "HELLO 3\n",
+        "HELLO 2\n", "GET k\n", "GETEX k\n", "MULTI\nINCR n\nGET k\nGET k\nGET k\nEXEC\n",
+      ]
+    var (random, together, single) = (RandomSource(seed: UInt64(seed)), Client(), Client())
+    together.connection.state.level = level
+    // Two replies with the value fit into a step, so steps end at all kinds of places.
+    (together.machine.settings[.replyLimit], single.machine.settings[.replyLimit]) = (1_024, 1_024)
+    var text = "SET k \(String(repeating: "v", count: 400))\n"
+    for _ in 0..<25 {
+      let expected = text.split(separator: "\n").map { single.send("\($0)\n") }.joined()
+      #expect(together.send(text) == expected, "\(text)")
+      text = (0..<10).compactMap { _ in pieces.randomElement(using: &random) }.joined()
+    }
+    #expect(together.steps.count < single.steps.count)
+  }
+
+  @Test("commands after one that waits run once, when it has its element", arguments: [7, 8] as [UInt8])
+  func waiting(level: UInt8) {
+    var (client, other) = (Client(), Client())
+    client.connection.state.level = level
+    #expect(client.send("INCR n\nBLPOP q 0\nPING\nINCR n\n") == ":1|")
+    (other.machine, other.index) = (client.machine, client.index)
+    #expect(other.send("GET n\nRPUSH q e\n") == "$1|1|:1|")
+    (client.machine, client.index) = (other.machine, other.index)
+    client.connection.wake()
+    #expect(client.send("") == "*2|$1|q|$1|e|+PONG|:2|")
+  }
+
+  @Test("if a step ends between WATCH and EXEC, the keys are watched before they are read again")
+  func interruptedWatch() {
+    var client = Client()
+    begin("WATCH k\nGET k\nMULTI\nINCR k\nEXEC\n", on: client)
+    let refusal = Reply.error(CommandError.tooMuchWork.text)
+    client.connection.answer(.success(.replies([.bulk("old"), refusal, refusal])))
+    #expect(client.send("") == "+OK|$-1|+OK|+QUEUED|*1|:1|")
+    #expect(client.steps.map(\.isLogged) == [false, false, true])
+  }
+
+  @Test("if a step fails, the replies between its calls stay in place")
+  func failure() {
+    var client = Client()
+    begin("INCR n\nPING\nGET n\nMULTI\nINCR n\nEXEC\nPING\nGET n\n", on: client)
+    client.connection.answer(.failure(.unknown(.snapshot)))
+    let codes = client.send("").split(separator: "|").map { $0.prefix(4) }.joined(separator: " ")
+    #expect(codes == "-UNK +PON -TRY +OK +QUE -UNK +PON $-1")
+  }
+
+  @Test("CLIENT CACHING marks only the next command or transaction of a step")
+  func caching() {
+    let client = Client()
+    begin("CLIENT TRACKING ON OPTIN\nEXISTS a\n" + Self.cachedRead + "TYPE b\n", on: client)
+    let names = client.connection.cachedCalls?.compactMap { $0.info?.name }
+    #expect(names == ["pttl", "get"])
+  }
+
+  @Test("one confirmation of the users serves the requests that had arrived, and no later ones")
+  func denials() {
+    var client = Client()
+    _ = client.send("ACL SETUSER guest on nopass ~* +get\nAUTH guest x\n")
+    client.steps = []
+    for _ in 0..<2 { _ = client.send(String(repeating: "DEL a\nGET a\n", count: 50)) }
+    let confirmations = client.steps.map { $0 == .access(.confirm) }
+    #expect(confirmations == [true, false, true, false])
+  }
+
+  private func begin(_ text: String, on client: Client) {
+    client.connection.received(Bytes(text.utf8), at: 0)
+    #expect(client.connection.next { ServerInfo() } != nil)
+  }
+}
+
+extension RESPStep {
+  fileprivate var isLogged: Bool {
+    switch self {
+    case .write, .transaction: true
+    case .read, .readTransaction, .watch, .namespaces, .access: false
+    }
+  }
+}
