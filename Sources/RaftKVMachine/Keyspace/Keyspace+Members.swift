@@ -66,11 +66,24 @@ extension Keyspace {
 
   /// Returns the value of a member's stored key.
   mutating func member(_ stored: some ByteString) throws(CommandError) -> Bytes? {
-    try meter.charge(WorkMeter.lookupUnits + stored.count)
-    guard let value = backend.copy(of: stored) else { return nil }
-    try meter.charge(value.count)
-    try meter.gather(value.count)
+    var value: Bytes?
+    try lendMember(stored) { value = $0.array }
     return value
+  }
+
+  /// Lends the value of a member's stored key to `read`, unless it's absent.
+  mutating func lendMember(_ stored: some ByteString, to read: (BorrowedBytes) -> Void) throws(CommandError) {
+    try meter.charge(WorkMeter.lookupUnits + stored.count)
+    var loaded: Int?
+    stored.lend { key in
+      backend.seek(key) { value, total in
+        loaded = total
+        read(value)
+      }
+    }
+    guard let loaded else { return }
+    try meter.charge(loaded)
+    try meter.gather(loaded)
   }
 
   /// Whether a member exists at a stored key.

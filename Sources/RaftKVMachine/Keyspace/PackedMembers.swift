@@ -180,6 +180,21 @@ struct PackedMembers: Hashable, Sendable {
     return member.lend { sought in read { $0.row(startingWith: PackedItem(sought), width: width) } }
   }
 
+  /// Returns what `make` reads after a member, or nil if the member is absent.
+  @inline(__always)
+  func value<Value>(
+    of member: some ByteString, _ meter: inout WorkMeter, _ make: (inout PackedReader) -> Value
+  )
+    throws(CommandError) -> Value?
+  {
+    guard let row = try find(member, &meter) else { return nil }
+    try meter.charge(WorkMeter.visitUnits)
+    return read(from: row) {
+      $0.skip(1)
+      return make(&$0)
+    }
+  }
+
   /// Returns what `make` reads from each of some rows, unless that is nil.
   @inline(__always)
   func rows<Row>(_ range: Range<Int>, _ make: (inout PackedReader) -> Row?) -> [Row] {

@@ -7,12 +7,12 @@ extension MemberTable {
   {
     let sets: [StoredCollection] = inputs.compactMap { $0 }
     guard sets.count == inputs.count, let smallest = sets.min(by: { $0.count < $1.count }) else { return 0 }
-    let others: [MemberTable] = sets.filter { $0.key != smallest.key }.map { MemberTable($0) }
+    let others = sets.filter { $0.key != smallest.key }
     var (count, cursor) = (0, UInt64(0))
     repeat {
       let page = try MemberTable(smallest).page(from: cursor, count: 32, &store)
       members: for found in page.members {
-        for other in others where try other.value(of: found.member, &store) == nil { continue members }
+        for other in others where try value(of: found.member, in: other, &store) == nil { continue members }
         count += 1
         if count == limit { return count }
       }

@@ -6,26 +6,25 @@ struct MemberTable {
 
   init(_ record: StoredCollection) { self.record = record }
 
-  /// Returns the value of a member, or nil if it's absent.
-  func value(of member: some ByteString, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
+  /// Returns the value of a member, or nil if it's absent. It takes the record, because a table would copy that.
+  static func value(of member: some ByteString, in record: StoredCollection, _ store: inout Keyspace)
+    throws(CommandError) -> Bytes?
+  {
     guard record.isPacked else { return try store.member(record.stored(member: member)) }
-    guard let row = try record.packed.find(member, &store.meter) else { return nil }
-    try store.meter.charge(WorkMeter.visitUnits)
-    return record.packed.read(from: row) {
-      $0.skip(1)
-      return value(&$0)
-    }
+    return try record.packed.value(of: member, &store.meter) { [kind = record.kind] in value(&$0, of: kind) }
   }
 
-  func contains(_ member: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
+  static func contains(_ member: ArraySlice<UInt8>, in record: StoredCollection, _ store: inout Keyspace)
+    throws(CommandError) -> Bool
+  {
     try record.isPacked
       ? record.packed.find(member, &store.meter) != nil : store.hasMember(record.stored(member: member))
   }
 
   /// Reads the value after a packed member, in the form that the member's record would have.
   @inline(__always)
-  private func value(_ row: inout PackedReader) -> Bytes {
-    switch record.kind {
+  private static func value(_ row: inout PackedReader, of kind: StoredValue.Kind) -> Bytes {
+    switch kind {
     case .set: []
     case .sortedSet: InlineBytes(littleEndian: row.next().score.bitPattern).array
     default: row.next().array
@@ -41,7 +40,7 @@ struct MemberTable {
   private func packedMembers<Member>(at time: UInt64, _ make: (Bytes, Bytes) -> Member) -> [Member] {
     let hasExpiries = record.packed.hasExpiries
     return record.packed.rows(0..<record.count) { row in
-      let member = make(record.kind == .list ? [] : row.next().array, value(&row))
+      let member = make(record.kind == .list ? [] : row.next().array, Self.value(&row, of: record.kind))
       return hasExpiries && row.next().expiry ?? .max <= time ? nil : member
     }
   }

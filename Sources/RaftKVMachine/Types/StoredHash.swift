@@ -15,11 +15,11 @@ struct StoredHash: PackableType {
 
   /// Returns the value of a field, or nil if it's absent.
   func value(of field: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
-    try store.isExpired(field: field, in: record) ? nil : MemberTable(record).value(of: field, &store)
+    try store.isExpired(field: field, in: record) ? nil : MemberTable.value(of: field, in: record, &store)
   }
 
   func contains(_ field: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    try store.isExpired(field: field, in: record) ? false : MemberTable(record).contains(field, &store)
+    try store.isExpired(field: field, in: record) ? false : MemberTable.contains(field, in: record, &store)
   }
 
   /// Returns all fields with their values.

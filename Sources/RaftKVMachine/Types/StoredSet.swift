@@ -21,7 +21,7 @@ struct StoredSet: PackableType {
   }
 
   func contains(_ member: ArraySlice<UInt8>, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    try MemberTable(record).contains(member, &store)
+    try MemberTable.contains(member, in: record, &store)
   }
 
   /// Returns all members.

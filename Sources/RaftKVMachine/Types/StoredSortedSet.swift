@@ -19,12 +19,15 @@ struct StoredSortedSet: PackableType {
   func score(
     of member: some ByteString, _ store: inout Keyspace
   ) throws(CommandError) -> Double? {
-    try MemberTable(record).value(of: member, &store).map(Self.score)
+    if record.isPacked { return try record.packed.value(of: member, &store.meter) { $0.next().score } }
+    var score: Double?
+    try store.lendMember(record.stored(member: member)) { score = Self.score($0) }
+    return score
   }
 
   /// Returns the score in the record of a member.
-  static func score(_ value: Bytes) -> Double {
-    value.count == 8 ? Double(bitPattern: value.littleEndian(at: 0)) : 0
+  static func score(_ value: some ByteString) -> Double {
+    value.count == 8 ? Double(bitPattern: value.lend { $0.littleEndian(at: 0) }) : 0
   }
 
   /// Sets the score of a member, which may already have another one.

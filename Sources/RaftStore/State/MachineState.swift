@@ -21,8 +21,7 @@ public final class MachineState: @unchecked Sendable {
   private let device: any StateDevice
   /// The device, if it is a database. That takes and lends bytes without arrays.
   private let database: RocksDatabase?
-  /// Recent changes that are not being written to the device yet. No caller's code runs during a change, so
-  /// accesses need no checks for overlap.
+  /// Recent changes that are not being written to the device yet.
   private var recent = StateChanges()
   /// The changes being written to the device.
   private var sealed = StateChanges()
@@ -95,7 +94,7 @@ public final class MachineState: @unchecked Sendable {
   /// Lends the whole value of `key` to `body`, which must not use the state. Returns false if there is none.
   package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
     let key = StateKey(.machine, key)
-    return recent.withChange(to: key) { $0?.withMemory(body) != nil } ?? withValueBelow(of: key, body)
+    return recent.lendValue(of: key, to: body) ?? withValueBelow(of: key, body)
   }
 
   /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is
@@ -105,17 +104,12 @@ public final class MachineState: @unchecked Sendable {
     if accepts: (_ former: UnsafeRawBufferPointer?) -> Bool
   ) -> Bool {
     let key = StateKey(.machine, key)
-    if let place = recent.place(of: key) {
-      guard recent.withValue(at: place, { $0?.withMemory { accepts($0) } ?? accepts(nil) }) else {
-        return false
-      }
-      recent.update(value.map { LentBytes($0) }, at: place, for: key)
-      return true
-    }
+    let value = value.map { LentBytes($0) }
+    if let isPut = recent.replace(with: value, for: key, if: accepts) { return isPut }
     var isAccepted = false
     let isNew = recent.hides(key) || !withValueBelow(of: key) { isAccepted = accepts($0) }
     guard isNew ? accepts(nil) : isAccepted else { return false }
-    if value != nil || !isNew { recent.insert(value.map { LentBytes($0) }, for: key, isNew: isNew) }
+    if value != nil || !isNew { recent.insert(value, for: key, isNew: isNew) }
     return true
   }
 
@@ -341,7 +335,8 @@ public final class MachineState: @unchecked Sendable {
 
   /// Lends the value that a key had before the recent changes. Returns false if there was none.
   private func withValueBelow(of key: StateKey, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    if let isFound = withOlderChange(to: key, { $0?.withMemory(body) != nil }) { return isFound }
+    if isSealed, let isFound = sealed.lendValue(of: key, to: body) { return isFound }
+    if let isFound = written.lendValue(of: key, to: body) { return isFound }
     guard let database else { return storedValue(of: key)?.withUnsafeBytes(body) != nil }
     return withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
       if let start = stored.baseAddress { key.copy(to: start) }

@@ -69,6 +69,14 @@ struct StateChanges: Sendable {
     return hides(key) ? .some(body(nil)) : .none
   }
 
+  /// Lends the value of a key to `body`. Returns false if the key is removed, and nil if it has no change.
+  ///
+  /// It is `mutating` so that Swift doesn't copy the changes, with all their references, for the time of `body`.
+  @inline(never)
+  mutating func lendValue(of key: StateKey, to body: (UnsafeRawBufferPointer) -> Void) -> Bool? {
+    withChange(to: key) { $0?.withMemory(body) != nil }
+  }
+
   /// Returns whether a removed range contains the key.
   @inline(__always)
   func hides(_ key: StateKey) -> Bool {
@@ -83,6 +91,21 @@ struct StateChanges: Sendable {
   mutating func set(_ value: LentBytes?, for key: StateKey, isNew: Bool = false) {
     if let place = place(of: key) { return update(value, at: place, for: key) }
     if value != nil || !hides(key) { insert(value, for: key, isNew: isNew) }
+  }
+
+  /// Replaces the change to a key if `accepts` returns true for its value. Returns whether it did, or nil if the key
+  /// has no change of its own.
+  @inline(never)
+  mutating func replace(
+    with value: LentBytes?, for key: StateKey, if accepts: (UnsafeRawBufferPointer?) -> Bool
+  ) -> Bool? {
+    guard let place = place(of: key) else { return nil }
+    let pair = pairs[place]
+    guard pair.hasValue ? arena.withMemory(at: pair.value, { accepts($0) }) : accepts(nil) else {
+      return false
+    }
+    update(value, at: place, for: key)
+    return true
   }
 
   /// Replaces the change to a key.

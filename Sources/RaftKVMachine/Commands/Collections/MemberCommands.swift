@@ -50,9 +50,12 @@ enum MemberCommands {
       return list.finish()
     }
     try store.meter.charge(record.packed.units(copying: record.count))
-    record.packed.visit(0..<record.count) { row in
-      if members { row.next().lend { list.add($0) } } else { row.skip(1) }
-      if values { row.next().lend { list.add($0) } }
+    let (count, hasValues) = (record.count, shape != .set)
+    record.packed.read { rows in
+      for _ in 0..<count {
+        if members { rows.next().lend { list.add($0) } } else { rows.skip(1) }
+        if values { rows.next().lend { list.add($0) } } else if hasValues { rows.skip(1) }
+      }
     }
     return list.finish()
   }

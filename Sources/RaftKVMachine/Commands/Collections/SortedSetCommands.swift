@@ -94,10 +94,11 @@ enum SortedSetCommands {
 
   static func addScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let options = try AddingOptions(call)
-    var scores: [Double] = []
-    for index in stride(from: options.first, to: call.count, by: 2) {
+    guard let firstScore = call.score(options.first) else { throw .notFloat }
+    var laterScores: [Double] = []
+    for index in stride(from: options.first + 2, to: call.count, by: 2) {
       guard let score = call.score(index) else { throw .notFloat }
-      scores.append(score)
+      laterScores.append(score)
     }
     guard
       var set = try StoredSortedSet.find(call.key, in: call.namespace, creates: !options.onlyPresent, &store)
@@ -105,17 +106,19 @@ enum SortedSetCommands {
       return options.increases ? .null : .integer(0)
     }
     var (added, changed, last) = (0, 0, Double?.none)
-    let isInBulk = scores.count > PackedMembers.membersMax
-    for (position, score) in scores.enumerated() {
-      var member = ScoredMember(call[options.first + 2 * position + 1], score)
-      let old = try set.score(of: member.member, &store)
+    let isInBulk = laterScores.count >= PackedMembers.membersMax
+    for position in 0...laterScores.count {
+      let member = call.arguments.slice(options.first + 2 * position + 1)
+      var score = position == 0 ? firstScore : laterScores[position - 1]
+      let old = try set.score(of: member, &store)
       if options.onlyNew, old != nil, call.rules.skipsBeforeAdding { continue }
-      if options.increases, let old { member.score += old }
-      guard !member.score.isNaN else { throw noNumber }
-      guard options.allows(member.score, insteadOf: old) else { continue }
-      last = member.score
-      if old == nil { added += 1 } else if old != member.score { changed += 1 }
-      try set.set(member, formerly: old, isInBulk: isInBulk, &store)
+      if options.increases, let old { score += old }
+      guard !score.isNaN else { throw noNumber }
+      guard options.allows(score, insteadOf: old) else { continue }
+      last = score
+      guard old != score else { continue }
+      if old == nil { added += 1 } else { changed += 1 }
+      try set.set(ScoredMember(member.array, score), formerly: old, isInBulk: isInBulk, &store)
     }
     if isInBulk { try set.endBulk(&store) }
     if options.increases { store.command = "zincrby" }

@@ -118,7 +118,9 @@ enum SortedUnionCommands {
     guard let candidates else { return try MemberTable(set).all(&store).map(scored) }
     var found: [ScoredMember] = []
     for member in candidates.map(\.member) {
-      if let value = try MemberTable(set).value(of: member, &store) { found.append(scored(member, value)) }
+      if let value = try MemberTable.value(of: member, in: set, &store) {
+        found.append(scored(member, value))
+      }
     }
     return found
   }

@@ -105,7 +105,8 @@ enum StreamCommands {
 
   private static func addEntry(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     var (trimming, index, makesStream) = (Trimming(), 2, true)
-    while index < call.count {
+    // Options begin with a letter.
+    while index < call.count, call.arguments.slice(index).first ?? 0 >= UInt8(ascii: "A") {
       if call.option(index) == "NOMKSTREAM" {
         makesStream = false
         index += 1
