@@ -7,10 +7,10 @@ import Testing
 
 extension DriverNetwork {
   /// Lets the nodes commit what they have, and lends out the machines of some before they apply it.
-  fileprivate mutating func lend(at positions: [Int]) throws -> [Int: ApplyJob<Register>] {
+  fileprivate mutating func lend(at positions: [Int]) throws -> [Int: ApplyJob] {
     for position in positions { drivers[position].beginQuery() }
     try run(ticks: 10)
-    var jobs: [Int: ApplyJob<Register>] = [:]
+    var jobs: [Int: ApplyJob] = [:]
     for position in positions {
       drivers[position].endUse()
       let hasJob = drivers[position].hasJob()
@@ -23,7 +23,7 @@ extension DriverNetwork {
   }
 
   @discardableResult
-  fileprivate mutating func finish(_ job: ApplyJob<Register>?, at position: Int) throws -> Bool {
+  fileprivate mutating func finish(_ job: ApplyJob?, at position: Int) throws -> Bool {
     var job = try #require(job)
     job.run { false }
     return drivers[position].takeBack(&job)

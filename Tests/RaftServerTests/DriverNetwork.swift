@@ -7,7 +7,7 @@ import Testing
 
 /// Drivers without sockets. Frames wait until a test delivers them.
 struct DriverNetwork {
-  var drivers: [Driver<Register>] = []
+  var drivers: [Driver] = []
   var now: UInt64 = 0
   var frames: [(from: Int, to: Int, frame: Frame)] = []
   var stores: [MemoryLogStore] = []
@@ -115,7 +115,7 @@ struct DriverNetwork {
       decoder.append(outbox.writer.bytes)
       while let frame = try decoder.next() { frames.append((position, to, frame)) }
     }
-    completions[position] += drivers[position].takeCompletions()
+    completions[position] += drivers[position].takeCompletions(of: Register.self)
     events[position] += drivers[position].effects.takeEvents()
   }
 
@@ -185,6 +185,11 @@ struct DriverNetwork {
 }
 
 extension Driver {
+  var applier: Applier<Register> {
+    get { freeApplier.typed(as: Register.self) }
+    set { freeApplier = newValue }
+  }
+
   /// Makes the state machine busy until ``endUse()``, as a slow query does.
   mutating func beginQuery() { core.machine.busySince = core.now.ticks }
 

@@ -60,7 +60,9 @@ struct FailedViewTests {
     func summarize(_ machine: borrowing Lookup) {}
     func summarizeRarely(_ machine: borrowing Lookup) {}
     func recall(_ query: Bytes) -> Bool? { nil }
-    func readBriefly(_ machine: borrowing Lookup, _ query: Bytes) -> Bool? { nil }
+    func readBriefly(_ machine: inout Lookup, _ query: Bytes, into result: inout Result<Bool, ReplicaError>)
+      -> Bool
+    { false }
     func detach(_ machine: Lookup, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
       -> Lookup
     {

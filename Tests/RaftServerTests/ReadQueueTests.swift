@@ -6,7 +6,7 @@ import Testing
 @Suite("The driver's decisions about reads")
 struct ReadQueueTests {
   private var network: DriverNetwork
-  private var driver: Driver<Register> {
+  private var driver: Driver {
     get { network.drivers[0] }
     set { network.drivers[0] = newValue }
   }

@@ -85,8 +85,12 @@ private final class SumShortcuts: MachineShortcuts {
   func summarize(_ machine: borrowing GatedSum) { value = machine.value }
   func summarizeRarely(_ machine: borrowing GatedSum) {}
   func recall(_ query: SumQuery) -> Int? { query == .summarized ? value : nil }
-  func readBriefly(_ machine: borrowing GatedSum, _ query: SumQuery) -> Int? {
-    query == .long ? nil : machine.read(query)
+  func readBriefly(_ machine: inout GatedSum, _ query: SumQuery, into result: inout Result<Int, ReplicaError>)
+    -> Bool
+  {
+    guard query != .long else { return false }
+    result = .success(machine.read(query))
+    return true
   }
   func detach(_ machine: GatedSum, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
     -> GatedSum

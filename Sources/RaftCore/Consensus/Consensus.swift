@@ -76,6 +76,10 @@ struct Consensus: Sendable {
   /// The recovery of lost entries; set while the log may lack entries that this node has acknowledged.
   var regaining: Regaining?
 
+  /// Always nil. Swift keeps a value that has such a property in place, and passes its address. Counter-example: without it,
+  /// every call of a getter from another module first copies the whole engine.
+  private let anchor: (any Sendable)? = nil
+
   /// The maximum number of quick retries after a lost connection. After that, whole timeouts apply again.
   static let hastyCampaignLimit = 5
 
@@ -110,7 +114,7 @@ struct Consensus: Sendable {
   /// The configuration in force.
   var configuration: Configuration { configurations.current.configuration }
 
-  var isLeader: Bool { role == .leader }
+  var isLeader: Bool { if case .leader = role { true } else { false } }
 
   /// The known leader, which may be this node.
   var leader: NodeID? {

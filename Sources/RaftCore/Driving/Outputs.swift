@@ -26,6 +26,10 @@ public struct Outputs: Sendable {
   /// - Parameter isTracing: Whether to collect ``events``. They cost nothing if it is false.
   public init(isTracing: Bool = false) { self.isTracing = isTracing }
 
+  package var isEmpty: Bool {
+    messages.isEmpty && reads.isEmpty && chunks.isEmpty && discardedSnapshots.isEmpty && events.isEmpty
+  }
+
   /// Removes all outputs, keeping the storage.
   public mutating func removeAll() {
     // Most of these are usually empty, and checking is cheaper than clearing.

@@ -82,6 +82,8 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   public var baseIndex: LogIndex { engine.log.base.index }
   /// The configuration in force: the latest one in the log, committed or not.
   public var configuration: Configuration { engine.configuration }
+  /// The index of that configuration.
+  package var configurationIndex: LogIndex { engine.configurations.current.index }
   /// A status summary for operators.
   public var status: RaftStatus { engine.status }
   /// The highest index that this node has applied and every member is known to hold durably. Compacting the

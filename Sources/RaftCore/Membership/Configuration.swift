@@ -113,6 +113,9 @@ public struct Configuration: Hashable, Sendable {
   /// Returns the member with this ID, if there is one.
   public func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
 
+  /// Returns whether a node is a member.
+  package func contains(_ id: NodeID) -> Bool { members.contains { $0.id == id } }
+
   /// Returns whether the two configurations are equal.
   public static func == (left: Self, right: Self) -> Bool {
     left.parts === right.parts

@@ -63,8 +63,13 @@ package final class KeyValueShortcuts: MachineShortcuts {
     }
   }
 
-  package func readBriefly(_ machine: borrowing KeyValueMachine, _ query: KeyValueQuery) -> KeyValueAnswer? {
-    machine.readBriefly(query)
+  package func readBriefly(
+    _ machine: inout KeyValueMachine, _ query: KeyValueQuery,
+    into result: inout Result<KeyValueAnswer, ReplicaError>
+  ) -> Bool {
+    guard let answer = machine.readBriefly(query) else { return false }
+    result = .success(answer)
+    return true
   }
 
   package func detach(

@@ -26,9 +26,11 @@ struct BatchSource: Hashable, Sendable {
 extension ByteWriter {
   /// Begins a batch. Its header is completed later.
   mutating func beginBatch() {
-    write(BatchLayout.format)
-    writeRaw(repeatElement(0, count: BatchLayout.headerBytes - 1))
+    writeRaw(Self.blankHeader)
   }
+
+  private static let blankHeader =
+    [BatchLayout.format] + Bytes(repeating: 0, count: BatchLayout.headerBytes - 1)
 
   /// Adds an operation to a batch, and returns the range of its command.
   @discardableResult

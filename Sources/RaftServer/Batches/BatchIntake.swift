@@ -63,9 +63,12 @@ struct BatchIntake: Sendable {
 
   init(term: Term = .zero) { self.term = term }
 
+  var hasAwaiting: Bool { !awaited.isEmpty }
+
+  func knowsConfiguration(at index: LogIndex) -> Bool { index == configuredAt && !members.isEmpty }
+
   /// Records the current members.
   mutating func note(_ configuration: IndexedConfiguration) {
-    guard configuration.index != configuredAt || members.isEmpty else { return }
     let now = configuration.configuration.members.map(\.id)
     for gone in members where !now.contains(gone) { removed.append((gone, configuration.index)) }
     (members, configuredAt) = (now, configuration.index)

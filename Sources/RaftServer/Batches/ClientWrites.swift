@@ -56,6 +56,8 @@ struct ClientWrites: Sendable {
   /// The term in which the first batches were sent.
   private(set) var term = Term.zero
   private var batches: [Batch] = []
+  /// An empty list with the storage of an earlier batch.
+  private var spareOperations: [Batch.Operation] = []
   private var sentCount = 0
   private var sentBytes = 0
   private var lastNumber: UInt64 = 0
@@ -96,7 +98,11 @@ struct ClientWrites: Sendable {
     _ kind: OperationKind, _ stamp: SessionStamp, ticket: UInt64, deadline: Deadline, bytesMax: Int,
     isReadable: (ByteReader) -> Bool, _ command: (inout ByteWriter) -> Void
   ) -> Addition {
-    if !isLastOpen { batches.append(Batch(capacity: 512)) }
+    if !isLastOpen {
+      var batch = Batch(capacity: 512)
+      swap(&batch.operations, &spareOperations)
+      batches.append(batch)
+    }
     let place = batches.count - 1
     let start = batches[place].writer.count
     let encoded = batches[place].writer.writeOperation(kind, stamp, command)
@@ -269,12 +275,14 @@ struct ClientWrites: Sendable {
   /// Removes the first batch, which was sent. Returns the tickets of its pending operations.
   @discardableResult
   mutating func removeFirst() -> [UInt64] {
-    let batch = batches.removeFirst()
+    var batch = batches.remove(at: 0)
     sentCount -= 1
     sentBytes -= batch.writer.count
     bytes -= batch.countedBytes
-    guard batch.hasOpen else { return [] }
-    let open = batch.operations.filter { !$0.isOver }.map(\.ticket)
+    var open: [UInt64] = []
+    swap(&batch.operations, &spareOperations)
+    while let operation = spareOperations.popLast() { if !operation.isOver { open.append(operation.ticket) } }
+    open.reverse()
     count -= open.count
     return open
   }

@@ -38,7 +38,27 @@ package struct Standing: Hashable, Sendable {
   var leaderAddress: String? { leader.flatMap { configuration.member($0)?.address } }
 }
 
+extension Standing {
+  /// The numbers that determine a standing. Unlike that, they are cheap enough to compare in every turn.
+  struct Mark: Equatable {
+    let term: Term
+    let leader: NodeID?
+    let last: EntryID
+    let committed: LogIndex
+    let held: LogIndex
+  }
+}
+
 extension Driver {
+  var standingMark: Standing.Mark {
+    mutating get {
+      Standing.Mark(
+        term: core.node.term, leader: core.node.leader, last: core.node.lastEntry,
+        committed: core.node.commitIndex,
+        held: core.node.compactableIndex)
+    }
+  }
+
   /// The driver's state that membership depends on. The getter changes nothing, but is `mutating` so that
   /// Swift accesses the driver in place.
   package var standing: Standing { mutating get { Standing(core.node) } }

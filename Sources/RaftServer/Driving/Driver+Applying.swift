@@ -1,3 +1,4 @@
+import DequeModule
 import RaftCore
 import RaftStore
 
@@ -60,11 +61,11 @@ extension Driver {
   /// The maximum number of entries in one job, which has its own copy of their list.
   private static var jobEntriesMax: Int { 1_024 }
 
-  /// Whether the state machine is lent out, or answers a query. Until that ends, ``applier`` must not be used.
+  /// Whether the state machine is lent out, or answers a query. Until that ends, ``freeApplier`` must not be used.
   package var isMachineBusy: Bool { mutating get { core.machine.isBusy } }
 
   /// Returns a job for ``lend(to:)``.
-  package func makeJob() -> ApplyJob<Machine> { ApplyJob(applier: blank, node: id) }
+  package func makeJob() -> ApplyJob { ApplyJob(applier: blank, work: ApplyWork(node: id)) }
 
   /// Whether there are committed entries to apply now.
   package mutating func hasJob() -> Bool {
@@ -75,17 +76,17 @@ extension Driver {
 
   /// Moves the applier and the next committed entries into a job. Call this if ``hasJob()``, then run the job, and
   /// then call ``takeBack(_:after:)``.
-  package mutating func lend(to job: inout ApplyJob<Machine>) {
+  package mutating func lend(to job: inout ApplyJob) {
     if let through = core.applyingThrough,
       let entries = core.node.entries(after: core.lastApplied.index, through: through)
     {
-      job.entries.append(contentsOf: entries.prefix(Self.jobEntriesMax))
+      for entry in entries.prefix(Self.jobEntriesMax) { job.work.entries.append(entry) }
     } else {
       // A snapshot has replaced these entries in the log, and is about to replace the state.
       core.applyingThrough = nil
     }
-    if !core.largeWrites.isEmpty { job.known = core.largeWrites.known(at: core.id) }
-    swap(&applier, &job.applier)
+    if !core.largeWrites.isEmpty { job.work.known = core.largeWrites.known(at: core.id) }
+    swap(&freeApplier, &job.applier)
     core.machine.busySince = core.now.ticks
   }
 
@@ -94,25 +95,33 @@ extension Driver {
   /// - Parameter milliseconds: The time that the job took.
   /// - Returns: False if a snapshot has replaced the state in the meantime, so that the job counts for nothing.
   @discardableResult
-  package mutating func takeBack(_ job: inout ApplyJob<Machine>, after milliseconds: Int = 0) -> Bool {
-    defer { job.reset() }
+  package mutating func takeBack(_ job: inout ApplyJob, after milliseconds: Int = 0) -> Bool {
+    defer { job.work.reset() }
     swap(&ownApplier, &job.applier)
     core.machine.hasChanged = true
     guard endUse() else { return false }
     core.disk.applyMilliseconds += milliseconds
     takeEndings()
-    settle(&job)
-    if let fault = job.fault { core.stop(at: applier.last.index.next, because: "\(fault)") }
-    core.machine.dataBytes = ownApplier.withMachine { $0.dataBytes }
+    settle(&job.work)
+    if let fault = job.work.fault { core.stop(at: job.work.last.index.next, because: "\(fault)") }
+    core.machine.dataBytes = job.work.dataBytes
     // A state machine in the middle of a long entry isn't stuck.
-    if !applier.isBetweenEntries { core.node.excuseApplier() }
-    guard job.endedCount > 0 else { return true }
-    if applier.last.index == core.applyingThrough { core.applyingThrough = nil }
-    if applier.isBetweenEntries, let state = applier.state {
-      core.disk.note(changes: state.recentBytes, parts: applier.chains.bytes)
+    if !job.work.isBetweenEntries { core.node.excuseApplier() }
+    guard job.work.endedCount > 0 else { return true }
+    if job.work.last.index == core.applyingThrough { core.applyingThrough = nil }
+    if job.work.isBetweenEntries, let (changes, parts) = job.work.unflushed {
+      core.disk.note(changes: changes, parts: parts)
     }
-    core.didApply(through: applier.last, time: applier.time)
+    core.didApply(through: job.work.last, time: job.work.time)
     return true
+  }
+
+  /// Returns whether the work that a job has made possible needs another turn. With no request left that could share that
+  /// turn, it does the work now.
+  mutating func needsFurtherTurn() -> Bool {
+    guard !hasRequests else { return true }
+    flushRequests()
+    return hasJob()
   }
 
   /// Does what had to wait for the state machine. Returns false if that has replaced it.
@@ -122,49 +131,56 @@ extension Driver {
     while let state = core.machine.flushed.popLast() { state.didFlush() }
     guard core.machine.hasReplacement, let installed = replacement.take() else { return true }
     (core.machine.hasReplacement, core.machine.hasChanged) = (false, true)
-    applier = installed
+    ownApplier = installed
     return false
   }
 
   /// Passes the job's entries and effects to the requests that wait for them.
-  private mutating func settle(_ job: inout ApplyJob<Machine>) {
-    if !core.hasCompletions { core.completedRevisions.removeAll(keepingCapacity: true) }
+  private mutating func settle(_ work: inout ApplyWork) {
     var position = 0
-    for place in 0..<job.begunCount {
-      let entry = job.entries[place]
-      if place > 0 || !job.isResumed {
+    for place in 0..<work.begunCount {
+      let entry = work.entries[place]
+      if place > 0 || !work.isResumed {
         core.disk.bytesSinceSnapshot += Int(entry.bytes)
         core.didBegin(entry)
       }
-      for _ in 0..<job.effectCounts[place] {
+      while position < work.effects.count, work.effects[position].place == place {
         if let ticket = core.ticketOfNextOperation() {
-          complete(ticket, job.effects[position])
-          core.completedRevisions.append((ticket, job.revisions[position]))
+          complete(ticket, work.effects[position].effect, at: work.effects[position].revision)
         }
         position += 1
       }
-      guard place < job.endedCount else { return }
+      guard place < work.endedCount else { return }
       core.didEndBatch()
       if entry.mayAskForCheck, case .payload(let payload) = entry.content { checkState(after: payload) }
       settleChanges(through: entry)
     }
   }
 
-  private mutating func complete(_ ticket: UInt64, _ effect: Applier<Machine>.Effect) {
-    if case .part = effect { return core.largeWrites.startOver() }
-    core.hasCompletions = true
-    completions.append(.write(ticket: ticket, effect.result))
+  private mutating func complete(_ ticket: UInt64, _ effect: AppliedEffect<AnyOutcome>, at revision: UInt64) {
+    let result: Result<WriteResult<AnyOutcome>, ReplicaError>
+    switch effect {
+    case .part: return core.largeWrites.startOver()
+    case .outcome(let outcome): result = .success(.outcome(outcome))
+    case .repeated(let bytes):
+      result = blank.outcome(from: bytes).map { .success(.outcome($0)) } ?? .failure(.unknown(.unreadable))
+    case .opened(let session): result = .success(.opened(session))
+    case .closed: result = .success(.closed)
+    case .backup: result = .success(.configured)
+    case .sessionExpired: result = .failure(.unknown(.sessionExpired))
+    case .unreadable: result = .failure(.notExecuted(.unreadable))
+    }
+    completions.append(EndedWrite(ticket: ticket, result: result, revision: revision))
   }
 
   /// Completes the membership changes up to this entry. Each caller learns whether its change was made.
   private mutating func settleChanges(through entry: Entry<Bytes>) {
     guard core.memberChanges.count > 0 else { return }
     for change in core.memberChanges.takeAll(through: entry.id.index) {
-      core.hasCompletions = true
       completions.append(
-        .write(
+        EndedWrite(
           ticket: change.ticket,
-          change.entry == entry.id ? .success(.configured) : .failure(.notExecuted(.leaderChanged))))
+          result: change.entry == entry.id ? .success(.configured) : .failure(.notExecuted(.leaderChanged))))
     }
   }
 }

@@ -24,21 +24,23 @@ extension Driver {
   }
 
   /// Changes the machine behind the back of the log, so that a simulation can test checks.
-  package mutating func tamper(_ change: (inout Machine) -> Void) { applier.withMachine(change) }
+  package mutating func tamper<Machine>(with type: Machine.Type, _ change: (inout Machine) -> Void) {
+    freeApplier.lendMachine(as: type) { machine, _ in change(&machine) }
+  }
 
   /// Starts a check if the entry that was just applied asks for one.
   mutating func checkState(after payload: Bytes) {
     guard core.checks.isOn, let request = CheckRequest(payload), let state = frozenState(),
       let configuration = core.node.configuration(at: state.last.index)?.configuration
     else { return }
-    let round = CheckRound(at: state.last, time: applier.time, among: configuration)
+    let round = CheckRound(at: state.last, time: freeApplier.time, among: configuration)
     core.carryOut(core.checks.begin(round, of: state, isKept: request.isKept, in: core.situation))
   }
 
   /// Returns the current state, which must be between two entries. Returns nil while it is being replaced, or
   /// if it can't be read.
   func frozenState() -> FrozenState? {
-    core.node.configuration(at: applier.last.index).flatMap { FrozenState(applier, $0) }
+    core.node.configuration(at: freeApplier.last.index).flatMap { freeApplier.frozenState(in: $0) }
   }
 
   /// Starts a check if this node leads, for which the members keep their states for a while.
@@ -66,13 +68,10 @@ extension Driver {
   /// Returns the state that must be set aside before `snapshot` replaces it; nil if it isn't in doubt.
   mutating func stateToSetAside(before snapshot: Snapshot) -> (state: FrozenState, shelf: any CheckShelf)? {
     guard core.isWithdrawn, let shelf = core.checks.shelf else { return nil }
-    if !applier.isBetweenEntries {
-      // No client waits for the rest of the entry.
-      while (try? applier.next()) != nil {}
-      guard applier.isBetweenEntries else { return nil }
-      applier.commit()
-    }
-    return FrozenState(applier, snapshot.configuration).map { ($0, shelf) }
+    // No client waits for the rest of the entry.
+    freeApplier.finishEntry()
+    guard freeApplier.isBetweenEntries else { return nil }
+    return freeApplier.frozenState(in: snapshot.configuration).map { ($0, shelf) }
   }
 
   /// Returns the task that copies the current state for the loan, or refuses the loan.

@@ -90,8 +90,8 @@ extension Driver {
   }
 
   /// Moves the applier into a job for a ``ReadAction/answer(_:)``, so that the driver can go on while the query runs.
-  package mutating func lend(forQuery job: inout ApplyJob<Machine>) {
-    swap(&applier, &job.applier)
+  package mutating func lend(forQuery job: inout ApplyJob) {
+    swap(&freeApplier, &job.applier)
     core.machine.busySince = core.now.ticks
   }
 
@@ -99,7 +99,7 @@ extension Driver {
   /// already, or a further action follows.
   ///
   /// - Parameter hasAnswer: False if the query exceeded the small budget.
-  package mutating func takeBack(_ job: inout ApplyJob<Machine>, hasAnswer: Bool) -> Bool {
+  package mutating func takeBack(_ job: inout ApplyJob, hasAnswer: Bool) -> Bool {
     swap(&ownApplier, &job.applier)
     let isSound = ownApplier.failure == nil && core.obstacle == nil
     endUse()

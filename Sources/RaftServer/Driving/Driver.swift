@@ -1,11 +1,7 @@
+import DequeModule
 import RaftCore
 import RaftStore
 import RaftTransport
-
-/// The outcome of a write. A read ends through a ``ReadAction`` instead.
-package indirect enum Completion<Machine: StateMachine>: Sendable {
-  case write(ticket: UInt64, Result<WriteResult<Machine.Outcome>, ReplicaError>)
-}
 
 /// Everything between a replica's sockets and the protocol, as a value. Its inputs are frames, requests,
 /// results from the store, and the time. Its outputs are ``effects``, completions and ``ReadAction``s. The
@@ -15,15 +11,15 @@ package indirect enum Completion<Machine: StateMachine>: Sendable {
 /// ``flush()``. After that, it lets the store perform the tasks from ``takeDiskTask(isDetached:)`` and
 /// carries out the effects. This type contains everything that touches the state machine. The rest is in
 /// ``DriverCore``.
-package struct Driver<Machine: StateMachine>: Sendable {
+package struct Driver: Sendable {
   var core: DriverCore
   /// The applier, or a blank one while that is lent out.
-  var ownApplier: Applier<Machine>
+  var ownApplier: any DrivenApplier
   /// The applier from a snapshot that was installed while the state machine was busy.
-  var replacement: Applier<Machine>?
+  var replacement: (any DrivenApplier)?
   /// An applier in its initial state, into which snapshots are installed.
-  let blank: Applier<Machine>
-  var completions: [Completion<Machine>] = []
+  let blank: any DrivenApplier
+  var completions: Deque<EndedWrite> = []
 
   /// Starts a replica from the state recovered from its store.
   ///
@@ -41,7 +37,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   ///   - isTracing: Whether the effects should include the core's decisions.
   /// - Throws: ``RecoveryError`` if the recovered state is inconsistent.
   package init(
-    id: NodeID, boot: UInt64, address: String, blank: Applier<Machine>, applier: Applier<Machine>? = nil,
+    id: NodeID, boot: UInt64, address: String, blank: any DrivenApplier, applier: (any DrivenApplier)? = nil,
     recovered: RecoveredState<Bytes>, keepsLogBehindSnapshot: Bool = false, options: ReplicaOptions,
     seed: UInt64, now: Moment, isTracing: Bool = false
   ) throws(RecoveryError) {
@@ -51,16 +47,13 @@ package struct Driver<Machine: StateMachine>: Sendable {
       id: id, boot: boot, address: address, recovered: recovered, applied: ownApplier.last,
       keepsLogBehindSnapshot: keepsLogBehindSnapshot, options: options, seed: seed, now: now,
       isTracing: isTracing,
-      isReadable: { reader in
-        var reader = reader
-        return (try? Machine.Command(from: &reader)) != nil && reader.remaining == 0
-      })
+      isReadable: blank.commandCheck)
     core.resumeVersion(of: &ownApplier, from: core.node.configuration(at: core.lastApplied.index))
-    core.machine.dataBytes = ownApplier.machine.dataBytes
-    core.machine.mayRunAhead = !Machine.hasOwnFiles
+    core.machine.dataBytes = ownApplier.dataBytes
+    core.machine.mayRunAhead = !blank.hasOwnFiles
     core.disk.peakBytes = core.machine.dataBytes
-    core.time.didApply(at: self.applier.time)
-    if self.applier.state != nil { core.disk.flushed = self.applier.last.index }
+    core.time.didApply(at: ownApplier.time)
+    if ownApplier.state != nil { core.disk.flushed = ownApplier.last.index }
   }
 
   // MARK: - State
@@ -68,7 +61,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   package var id: NodeID { core.id }
   package var boot: UInt64 { core.boot }
   /// The applier. It must not be used while ``isMachineBusy``.
-  package internal(set) var applier: Applier<Machine> {
+  package internal(set) var freeApplier: any DrivenApplier {
     _read {
       precondition(!core.machine.isBusy, "the state machine is used by one thread at a time")
       yield ownApplier
@@ -102,7 +95,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// The cluster's current configuration.
   var configuration: Configuration { mutating get { core.node.configuration } }
   var isLeader: Bool { mutating get { core.node.isLeader } }
-  var committedLevel: UInt8 { mutating get { core.committedLevel } }
+  var silenceMilliseconds: UInt64? { mutating get { core.silence(core.node.status) } }
   /// Whether there is a known leader.
   var hasLeader: Bool { mutating get { core.node.leader != nil } }
   /// The index of the last entry that was applied.
@@ -114,9 +107,6 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   /// Updates the time. Call this before every other input.
   package mutating func advance(to moment: Moment) { core.advance(to: moment) }
-
-  /// Runs an input in place.
-  mutating func run<Result>(_ input: (inout Self) -> Result) -> Result { input(&self) }
 
   /// Returns the time that lies `milliseconds` ahead. If that is nil, uses the default request timeout.
   package func deadline(in milliseconds: UInt64?) -> Ticks { core.deadline(in: milliseconds) }
@@ -200,7 +190,7 @@ package struct Driver<Machine: StateMachine>: Sendable {
 
   /// Whether the current state may be stored.
   var isStorable: Bool {
-    mutating get { !core.machine.isBusy && applier.isBetweenEntries && !core.isAheadOfDisk }
+    mutating get { !core.machine.isBusy && freeApplier.isBetweenEntries && !core.isAheadOfDisk }
   }
 
   /// Completes the requests that only a member can finish, because this node no longer is one.
@@ -241,31 +231,27 @@ package struct Driver<Machine: StateMachine>: Sendable {
   package mutating func endFlush() { core.endFlush() }
 
   /// Removes and returns the completed requests.
-  package mutating func takeCompletions() -> [Completion<Machine>] {
+  package mutating func takeCompletions<Machine>(of type: Machine.Type) -> [Completion<Machine>] {
     takeEndings()
-    guard core.hasCompletions else { return [] }
-    core.hasCompletions = false
-    defer { completions = [] }
-    return completions
+    return exchange(&completions, with: []).map { Completion($0) }
   }
 
   /// The reason why the node must stop; nil if it can continue. Either the state machine's state can no
   /// longer be trusted, or a committed entry can't be read. The shell checks this after every ``flush()``,
   /// before it carries out any effects, because the latest responses may be wrong.
   package var failure: StoreError? {
-    mutating get { (core.machine.isBusy ? nil : applier.failure) ?? core.obstacle }
+    mutating get { (core.machine.isBusy ? nil : ownApplier.failure) ?? core.obstacle }
   }
 
   /// Revokes the responses that haven't been taken yet. Call this if there is a ``failure``.
   package mutating func disown() {
     // Everything before an unreadable entry is correct.
-    guard !core.machine.isBusy, applier.failure != nil else { return }
+    guard !core.machine.isBusy, freeApplier.failure != nil else { return }
     core.effects.disown()
     takeEndings()
-    completions = completions.map { completion in
-      switch completion {
-      case .write(let ticket, .success): .write(ticket: ticket, .failure(.unknown(.stopping)))
-      default: completion
+    for position in completions.indices {
+      if case .success = completions[position].result {
+        completions[position].result = .failure(.unknown(.stopping))
       }
     }
   }
@@ -273,15 +259,16 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// Adds the requests that ended without the state machine to the completions, in order.
   mutating func takeEndings() {
     guard !core.endings.isEmpty else { return }
-    core.hasCompletions = true
-    for (ticket, error) in core.endings { completions.append(.write(ticket: ticket, .failure(error))) }
+    for (ticket, error) in core.endings {
+      completions.append(EndedWrite(ticket: ticket, result: .failure(error)))
+    }
     core.endings.removeAll(keepingCapacity: true)
   }
 
   // MARK: - The store
 
-  /// Whether ``takeCompletions()`` would return anything.
-  package var hasEnded: Bool { mutating get { core.hasCompletions || !core.endings.isEmpty } }
+  /// Whether ``takeCompletions(of:)`` would return anything.
+  package var hasEnded: Bool { mutating get { !completions.isEmpty || !core.endings.isEmpty } }
 
   /// Returns whether ``takeDiskTask(isDetached:)`` would return a task.
   package mutating func hasDiskTask() -> Bool { core.hasDiskTask() }
@@ -291,7 +278,11 @@ package struct Driver<Machine: StateMachine>: Sendable {
   /// - Parameter isDetached: Whether the driver may receive further inputs before the task is done. If so,
   ///   the entries are copied out of the log, because otherwise the whole log would be copied.
   package mutating func takeDiskTask(isDetached: Bool) -> DiskTask? {
-    guard core.hasDiskTask() else { return nil }
+    core.hasDiskTask() ? takePlannedTask(isDetached: isDetached) : nil
+  }
+
+  /// Does the same right after ``hasDiskTask()``.
+  mutating func takePlannedTask(isDetached: Bool) -> DiskTask? {
     // A state that is in doubt is set aside before a snapshot replaces it.
     if core.machine.isBusy, core.isWithdrawn, core.node.isInstallDue { return nil }
     // A complete snapshot is installed before anything else. Counter-example: it waits behind a slow write,
@@ -318,10 +309,10 @@ package struct Driver<Machine: StateMachine>: Sendable {
   private mutating func takeWork() -> DiskTask? {
     core.disk.isWorksTurn = false
     while !core.isStateNext || isStorable, let work = core.disk.takeWork() {
-      if case .flush = work, let state = applier.state {
+      if case .flush = work, let state = freeApplier.state {
         let bytes = core.machine.dataBytes
         let hasShrunk = core.disk.didSeal(dataBytes: bytes)
-        return .flush(state, state.seal(keeping: hasShrunk ? bytes : nil), through: applier.last.index)
+        return .flush(state, state.seal(keeping: hasShrunk ? bytes : nil), through: freeApplier.last.index)
       }
       if case .lend = work {
         guard let task = copyForLoan() else { continue }
@@ -329,13 +320,13 @@ package struct Driver<Machine: StateMachine>: Sendable {
       }
       guard case .save = work else { return .work(work) }
       // The files contain only flushed state.
-      let hasFiles = core.sendsFiles && applier.state?.hasFiles == true
-      core.disk.savingFrom = hasFiles ? core.disk.flushed : applier.last.index
-      if hasFiles, let state = applier.state { return .copy(state) }
+      let hasFiles = core.sendsFiles && freeApplier.state?.hasFiles == true
+      core.disk.savingFrom = hasFiles ? core.disk.flushed : freeApplier.last.index
+      if hasFiles, let state = freeApplier.state { return .copy(state) }
       // The state and the configuration are from the same moment. While a snapshot is replacing the log,
       // there is no such configuration.
-      if let configuration = core.node.configuration(at: applier.last.index),
-        let (frozen, view) = applier.frozen()
+      if let configuration = core.node.configuration(at: freeApplier.last.index),
+        let (frozen, view) = freeApplier.frozenCopy()
       {
         if core.disk.flushed == nil { core.disk.bytesSinceSnapshot = 0 }
         return .save(frozen, view, configuration)
@@ -351,15 +342,15 @@ package struct Driver<Machine: StateMachine>: Sendable {
     case .persisted(let proof, let installed):
       core.didPersist(proof)
       if let installed {
-        guard var next = installed.applier as? Applier<Machine> else {
+        guard var next = installed.applier as? any DrivenApplier else {
           preconditionFailure("a snapshot is loaded into the driver's own blank applier")
         }
         core.resumeVersion(of: &next, from: installed.snapshot.configuration)
-        core.machine.dataBytes = next.machine.dataBytes
+        core.machine.dataBytes = next.dataBytes
         if core.machine.isBusy {
           (replacement, core.machine.hasReplacement) = (next, true)
         } else {
-          applier = next
+          freeApplier = next
           core.machine.hasChanged = true
         }
         core.didInstall(installed.snapshot, time: next.time)
@@ -377,22 +368,5 @@ package struct Driver<Machine: StateMachine>: Sendable {
     case .done: break
     }
     core.drainOutputs()
-  }
-}
-
-extension Applier.Effect {
-  /// The result for the client that sent the request to this node.
-  var result: Result<WriteResult<Machine.Outcome>, ReplicaError> {
-    switch self {
-    case .outcome(let outcome): .success(.outcome(outcome))
-    case .repeated(let bytes):
-      (try? Machine.Outcome(decoding: bytes)).map { .success(.outcome($0)) }
-        ?? .failure(.unknown(.unreadable))
-    case .opened(let session): .success(.opened(session))
-    case .closed: .success(.closed)
-    case .backup: .success(.configured)
-    case .sessionExpired: .failure(.unknown(.sessionExpired))
-    case .part, .unreadable: .failure(.notExecuted(.unreadable))
-    }
   }
 }

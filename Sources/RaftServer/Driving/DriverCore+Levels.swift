@@ -82,8 +82,8 @@ extension DriverCore {
   }
 
   /// Tells an applier the version of the state that it was loaded with, which only the configuration records.
-  mutating func resumeVersion<Machine>(
-    of applier: inout Applier<Machine>, from configuration: IndexedConfiguration?
+  mutating func resumeVersion(
+    of applier: inout any DrivenApplier, from configuration: IndexedConfiguration?
   ) {
     guard let configuration, canFollow(configuration) else { return }
     applier.version = configuration.configuration.machineVersion

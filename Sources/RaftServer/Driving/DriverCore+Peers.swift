@@ -163,7 +163,7 @@ extension DriverCore {
 
   /// Returns the time since the leader was last heard from. On the leader, returns the time since it last
   /// heard from a majority.
-  private func silence(_ known: RaftStatus) -> UInt64? {
+  func silence(_ known: RaftStatus) -> UInt64? {
     guard let leader = known.leader else { return nil }
     guard leader == id else { return milliseconds(since: known.lastLeaderContact) }
     return [known.configuration.voters, known.configuration.outgoingVoters].filter { !$0.isEmpty }

@@ -8,10 +8,11 @@ extension DriverCore {
   /// Accepts a write.
   ///
   /// - Parameter encoded: The command if it is already encoded. A large one then isn't copied.
+  /// - Parameter isSurelyReadable: Whether the command needs no trial decoding.
   /// - Returns: The write's ticket. Exactly one completion with it will follow.
   mutating func submit(
     _ kind: OperationKind, session: SessionStamp, level: UInt8, version: Int, deadline: Deadline,
-    encoded: Bytes?, command: (inout ByteWriter) -> Void
+    encoded: Bytes?, isSurelyReadable: Bool = false, command: (inout ByteWriter) -> Void
   ) -> UInt64 {
     if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
       return submit(
@@ -19,9 +20,10 @@ extension DriverCore {
     }
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
+    let isReadable = isReadable
     switch writes.add(
       kind, session, ticket: ticket, deadline: deadline, bytesMax: options.commandBytesMax,
-      isReadable: isReadable, command)
+      isReadable: { isSurelyReadable || isReadable($0) }, command)
     {
     case .added: break
     case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
@@ -117,8 +119,8 @@ extension DriverCore {
   /// the entries that it missed. It sends a batch, reaches a configuration without itself, takes that for its
   /// removal, and sends the batch again.
   private var ownConfiguration: IndexedConfiguration? {
-    guard node.configuration.member(id) != nil, let applied = node.configuration(at: lastApplied.index),
-      applied.configuration.member(id) != nil
+    guard node.configuration.contains(id), let applied = node.configuration(at: lastApplied.index),
+      applied.configuration.contains(id)
     else { return nil }
     return applied
   }
@@ -204,6 +206,7 @@ extension DriverCore {
 
   private mutating func noteMembers() {
     intake.begin(node.term)
+    guard !intake.knowsConfiguration(at: node.configurationIndex) else { return }
     if let configuration = node.configuration(at: node.lastEntry.index) { intake.note(configuration) }
   }
 
@@ -233,8 +236,12 @@ extension DriverCore {
 
   /// Immediately notifies the nodes whose batches were committed, because their clients are waiting.
   mutating func announceCommits() {
-    guard node.isLeader else { return }
-    for peer in intake.takeAwaiting(node.commitIndex) { node.announceCommit(to: peer, into: &outputs) }
+    guard intake.hasAwaiting, node.isLeader else { return }
+    for peer in intake.takeAwaiting(node.commitIndex) {
+      node.announceCommit(to: peer, into: &outputs)
+      drainOutputs()
+      if let notice = notices.take(for: peer) { send(notice) }
+    }
   }
 
   // MARK: - Applying

@@ -2,8 +2,8 @@ import RaftCore
 import RaftStore
 import RaftTransport
 
-/// The parts of a ``Driver`` that don't depend on the state machine, which is nearly everything. This type
-/// isn't generic, so its code is compiled and optimized once for all state machines. A concern with its own state is a
+/// The parts of a ``Driver`` that don't depend on the state machine, which is nearly everything.
+/// A concern with its own state is a
 /// value among its properties. The extensions connect these values to the protocol and to the effects.
 struct DriverCore: Sendable {
   let id: NodeID
@@ -16,10 +16,6 @@ struct DriverCore: Sendable {
   var effects = DriverEffects()
   /// The writes that ended without a result from the state machine, in order.
   var endings: [(ticket: UInt64, error: ReplicaError)] = []
-  /// The revisions of the writes among the latest completions.
-  var completedRevisions: [(ticket: UInt64, revision: UInt64)] = []
-  /// Whether the driver holds completions that the shell hasn't taken yet.
-  var hasCompletions = false
   var now: Moment
 
   // The store.
@@ -39,6 +35,7 @@ struct DriverCore: Sendable {
   var memberChanges = MemberChanges()
   /// Whether there are new entries that haven't been sent to the followers yet.
   var hasAppended = false
+  var notices = CommitNotices()
   var time: Timekeeper
   /// The last applied entry.
   var lastApplied: EntryID
@@ -216,9 +213,13 @@ struct DriverCore: Sendable {
     announceCommits()
     if hasAppended, !isGathering {
       hasAppended = false
+      notices.didReplicate(at: now)
       node.replicate(into: &outputs)
     }
     drainOutputs()
+    if notices.hasHeld, notices.isDue(at: now) || !node.isLeader || isStopping {
+      for notice in notices.takeAll() { send(notice) }
+    }
   }
 
   /// Whether new entries are waiting for more, to be sent together. They wait while the store performs the
@@ -272,7 +273,9 @@ struct DriverCore: Sendable {
       deadline = min(deadline, nextDeadlineCheck)
     }
     let isGathering = hasAppended || writes.hasSent && writes.hasWaiting
-    if !pacing.waiting.isEmpty || isGathering || !largeWrites.isEmpty { deadline = now.ticks + 1 }
+    if !pacing.waiting.isEmpty || isGathering || notices.hasHeld || !largeWrites.isEmpty {
+      deadline = now.ticks + 1
+    }
     if let due = resend.due { deadline = min(deadline, due) }
     if let readDeadline = reads.nextDeadline, canAskForReads { deadline = min(deadline, readDeadline) }
     return max(deadline, now.ticks + 1)
@@ -280,14 +283,18 @@ struct DriverCore: Sendable {
 
   /// Encodes the core's messages for their peers, and processes its responses to reads.
   mutating func drainOutputs() {
-    let boot = boot
+    guard !outputs.isEmpty else { return }
     collectPieces()
     for message in outputs.messages {
+      let held = notices.take(for: message.to)
       switch message.body {
+      // These two tell the peer at least as much as a held notice.
       case .appendEntries(let request): send(request, in: message)
+      case .commitNotice: if !notices.hold(message, at: now) { send(message) }
       case .installSnapshot: pacing.add(message)
       default:
-        effects.write(to: message.to, .consensus) { MessageCodec.writeFrame(message, boot: boot, into: &$0) }
+        if let held { send(held) }
+        send(message)
       }
     }
     sendPacedPieces()
@@ -296,6 +303,12 @@ struct DriverCore: Sendable {
     outputs.removeAll()
     piecesSeen = 0
     discardsSeen = 0
+  }
+
+  /// Encodes a message that carries neither entries nor a chunk.
+  mutating func send(_ message: Message) {
+    let boot = boot
+    effects.write(to: message.to, .consensus) { MessageCodec.writeFrame(message, boot: boot, into: &$0) }
   }
 
   /// Sends a frame if the peer is connected.

@@ -28,7 +28,9 @@ package struct DriverEffects: Sendable {
   /// The core's decisions; empty unless tracing is on.
   private var traces: [TraceEvent] = []
 
-  var hasFrames: Bool { mutating get { outboxes.contains { $0.writer.count > 0 } } }
+  private(set) var hasFrames = false
+
+  var hasReports: Bool { !events.isEmpty || !notices.isEmpty }
 
   mutating func trace(_ events: [TraceEvent]) {
     if !events.isEmpty { traces += events }
@@ -48,6 +50,7 @@ package struct DriverEffects: Sendable {
   mutating func write(
     to peer: NodeID, _ trafficClass: TrafficClass, _ frame: (inout ByteWriter) -> Void
   ) {
+    hasFrames = true
     let position = outboxes.firstIndex { $0.peer == peer && $0.trafficClass == trafficClass }
     if let position {
       frame(&outboxes[position].writer)
@@ -58,7 +61,10 @@ package struct DriverEffects: Sendable {
   }
 
   /// Removes and returns all frames to send. Call ``reuse(_:)`` afterwards.
-  package mutating func takeOutboxes() -> [Outbox] { exchange(&outboxes, with: []) }
+  package mutating func takeOutboxes() -> [Outbox] {
+    hasFrames = false
+    return exchange(&outboxes, with: [])
+  }
 
   /// Takes back the sent outboxes, and gives them new buffers.
   ///
@@ -74,7 +80,7 @@ package struct DriverEffects: Sendable {
   }
 
   /// Drops all frames that haven't been sent.
-  mutating func disown() { outboxes = [] }
+  mutating func disown() { (outboxes, hasFrames) = ([], false) }
 
   package mutating func takeEvents() -> [ReplicaEvent] { exchange(&events, with: []) }
 }

@@ -39,7 +39,7 @@ struct SnapshotPacing: Sendable {
 
   /// Returns the next chunk that can be sent now, or nil if there is none.
   mutating func next(at now: Ticks) -> Message? {
-    guard let position = nextInTurn else { return nil }
+    guard !waiting.isEmpty, let position = nextInTurn else { return nil }
     let piece = waiting[position]
     guard let bytesPerSecond, case .installSnapshot(let content) = piece.body else { return take(position) }
     let microseconds = now.rawValue * tickMilliseconds * 1_000

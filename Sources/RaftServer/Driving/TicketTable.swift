@@ -12,8 +12,7 @@ struct TicketTable<Element> {
   /// - Complexity: O(log n).
   mutating func remove(_ ticket: UInt64) -> Element? {
     guard let low = position(of: ticket) else { return nil }
-    let element = slots[low].element
-    slots[low].element = nil
+    let element = low == 0 ? slots.removeFirst().element : slots[low].element.take()
     while let first = slots.first, first.element == nil { slots.removeFirst() }
     return element
   }
@@ -23,7 +22,7 @@ struct TicketTable<Element> {
 
   private func position(of ticket: UInt64) -> Int? {
     // Most requests end in the order of their arrival.
-    var (low, high) = (0, slots.first?.ticket == ticket ? 0 : slots.count)
+    var (low, high) = (0, !slots.isEmpty && slots[0].ticket == ticket ? 0 : slots.count)
     while low < high {
       let middle = (low + high) / 2
       if slots[middle].ticket < ticket { low = middle + 1 } else { high = middle }

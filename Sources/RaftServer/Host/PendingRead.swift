@@ -1,26 +1,89 @@
-/// The caller waiting for the end of a read. It is an object for the same reason as a ``WriteWaiter``.
-class PendingRead {
+import RaftCore
+import RaftStore
+
+/// The caller waiting for the end of a read, whatever the state machine is.
+///
+/// It is `@unchecked Sendable` because only the thread that runs its query touches the answer, until the loop learns of the end.
+@usableFromInline
+class PendingRead: @unchecked Sendable {
   /// The time of its arrival, in nanoseconds.
   final var begin: UInt64 = 0
   /// The number of linearizable reads that it counts as.
   final var clients = 0
-  /// Whether the handler needs the machine to be still in the state that answered, so that no view will do.
-  final var followsChanges = false
-  /// The handler of a caller that has no query, and only waits until the state is current.
-  final var whenCurrent: ((Result<Void, ReplicaError>) -> Void)?
+
+  @usableFromInline
+  init() {}
+
+  /// Runs the query, and keeps the answer. Returns false if the query exceeds the small budget.
+  func run(on applier: inout any DrivenApplier) -> Bool { true }
+
+  /// Returns a function that does the same on a frozen copy, without that budget; nil if the machine has no such copies.
+  func detach(
+    from applier: any DrivenApplier, in view: MachineStateView?, pause: @escaping @Sendable () -> Void
+  ) -> (@Sendable () -> Void)? { nil }
+
+  /// Passes the answer to the caller.
+  func succeed() {}
 
   /// Tells the caller why the read didn't run.
-  func fail(_ error: ReplicaError) { whenCurrent?(.failure(error)) }
+  func fail(_ error: ReplicaError) {}
+}
+
+/// A pending read with its result. The result's whole type is the parameter, so that no step asks the runtime for it.
+@usableFromInline
+class ResultWaiter<Value>: PendingRead, @unchecked Sendable {
+  @usableFromInline final var result: Value
+  @usableFromInline let handler: (Value) -> Void
+
+  @inlinable
+  init(result: Value, handler: @escaping (Value) -> Void) {
+    self.result = result
+    self.handler = handler
+    super.init()
+  }
+
+  override func succeed() { handler(result) }
+}
+
+/// A caller that has no query, and only waits until the state is current.
+final class CurrentWaiter: ResultWaiter<Result<Void, ReplicaError>>, @unchecked Sendable {
+  override func fail(_ error: ReplicaError) { handler(.failure(error)) }
 }
 
 /// A caller that waits for the answer to a query.
-final class ReadWaiter<Machine: StateMachine>: PendingRead {
-  let query: Machine.Query
-  let handler: ReplicaHost<Machine>.ReadHandler
+@usableFromInline
+final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answer, ReplicaError>>,
+  @unchecked Sendable
+{
+  @usableFromInline let query: Machine.Query
+  /// The way to answer within a budget or on a view; nil if the machine itself must answer, however long that takes.
+  var shortcuts: (any MachineShortcuts<Machine>)?
 
-  init(_ query: Machine.Query, _ handler: @escaping ReplicaHost<Machine>.ReadHandler) {
+  @inlinable
+  init(_ query: Machine.Query, _ handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void) {
     self.query = query
-    self.handler = handler
+    super.init(result: .failure(.notExecuted(.stopping)), handler: handler)
+  }
+
+  override func run(on applier: inout any DrivenApplier) -> Bool {
+    var hasAnswer = true
+    if let shortcuts {
+      applier.lendMachine(as: Machine.self) { machine, _ in
+        hasAnswer = shortcuts.readBriefly(&machine, query, into: &result)
+      }
+    } else {
+      applier.lendMachine(as: Machine.self) { result = .success($0.read(query, at: $1)) }
+    }
+    return hasAnswer
+  }
+
+  override func detach(
+    from applier: any DrivenApplier, in view: MachineStateView?, pause: @escaping @Sendable () -> Void
+  ) -> (@Sendable () -> Void)? {
+    guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, pause: pause) else {
+      return nil
+    }
+    return { [self] in result = .success(copy.read(query)) }
   }
 
   override func fail(_ error: ReplicaError) { handler(.failure(error)) }

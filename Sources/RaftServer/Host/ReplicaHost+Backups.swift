@@ -4,13 +4,13 @@ import RaftTransport
 // The replicated state of backups, copies of the whole state, and the wait that makes either current.
 
 extension ReplicaHost {
-  var appliedBackups: Result<BackupState, ReplicaError> {
-    if let ownBackups { return readStale(ownBackups.query).map(ownBackups.state) }
+  func appliedBackups<Machine>(of machine: MachineAccess<Machine>) -> Result<BackupState, ReplicaError> {
+    if let own = machine.ownBackups { return readStale(own.query, of: machine).map(own.state) }
     guard let running, replay == nil, !running.driver.isWithdrawn else {
       return .failure(.notExecuted(reasonNotRunning))
     }
     if !running.driver.isMachineBusy {
-      running.backups = running.driver.ownApplier.backups.current ?? BackupState()
+      running.backups = running.driver.ownApplier.backupState ?? BackupState()
     }
     return running.backups.map { .success($0) } ?? .failure(.notExecuted(.busy))
   }
@@ -18,25 +18,7 @@ extension ReplicaHost {
   /// Accepts a linearizable read without a query, because no query exists that every machine knows.
   func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)
   {
-    loop.preconditionOnLoop()
-    guard let running, refusal == nil else {
-      return handler(.failure(.notExecuted(refusal ?? reasonNotRunning)))
-    }
-    beginInput(running)
-    let deadline = running.driver.core.requestDeadline(in: milliseconds)
-    let waiter = PendingRead()
-    (waiter.begin, waiter.whenCurrent) = (loop.nanoseconds, handler)
-    readers.add(waiter, under: running.driver.core.submitRead(deadline: deadline))
-  }
-
-  /// Ends such a read when its turn has come.
-  func endWait(_ ticket: UInt64, in running: Running<Machine>, at now: UInt64) {
-    running.driver.lend(forQuery: &running.job)
-    guard running.driver.takeBack(&running.job, hasAnswer: true), let waiter = readers.remove(ticket) else {
-      return
-    }
-    measurements.metrics.readDurations.record(now &- min(now, waiter.begin), times: 1)
-    waiter.whenCurrent?(.success(()))
+    read(CurrentWaiter(result: .success(()), handler: handler), within: milliseconds)
   }
 
   /// Takes a copy of the state and holds it.
@@ -51,14 +33,14 @@ extension ReplicaHost {
     guard withDriver({ $0.hasRoom(forCopies: 1) }) ?? true else {
       return handler(.failure(.notExecuted(.diskFull)))
     }
-    let isWhole = !isMachineBusy && running?.driver.applier.isBetweenEntries == true
+    let isWhole = !isMachineBusy && running?.driver.freeApplier.isBetweenEntries == true
     guard isWhole || !isMachineBusy && running?.driver.core.applyingThrough == nil else {
       return whenMachineIsFree { [self] in holdSnapshot(isLabelled: isLabelled, then: handler) }
     }
     guard isWhole, !held.isFull, let state = withDriver({ $0.frozenState() }) ?? nil else {
       return handler(.failure(.notExecuted(.busy)))
     }
-    let label = isLabelled ? running.map { SnapshotLabel(of: $0.driver.applier).encoded() } : nil
+    let label = isLabelled ? running?.driver.freeApplier.label.encoded() : nil
     held.hold(state, of: cluster, label: label, then: handler)
   }
 

@@ -12,6 +12,8 @@ extension ReplicaHost {
   @discardableResult
   func withCluster<Value>(_ input: (inout Cluster) -> Value) -> Value {
     let standing = running?.driver.standing
+    running?.standingMark = nil
+    committedLevel = standing?.committed?.configuration.level ?? FeatureLevel.lowest
     let peers = standing?.isLeader == true ? running?.driver.node.status.peers ?? [] : []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
     let value = input(&cluster)
@@ -21,8 +23,10 @@ extension ReplicaHost {
   }
 
   /// Notifies the cluster of changes in the log.
-  func noticeStanding() {
-    if let running, running.driver.standing != cluster.standing { withCluster { _ in } }
+  func noticeStanding(_ running: Running) {
+    let mark = running.driver.standingMark
+    guard exchange(&running.standingMark, with: mark) != mark else { return }
+    if running.driver.standing != cluster.standing { withCluster { _ in } }
   }
 
   private func carryOut(_ action: Cluster.Action) {
@@ -79,11 +83,11 @@ extension ReplicaHost {
   private func beginAgain() {
     endDriver()
     let node = NodeID(max(random.next(), 1))
-    let blank = blank, address = address
+    let machine = machine, address = address
     disk.use { store throws(StoreError) in
-      let opened = try OpenedStore(MemoryLogStore(), .memory, blank: blank, address: address, newNode: node)
-      store = opened.store
-      return opened.applier
+      let (fresh, applier) = try machine.openAfresh(as: node, at: address)
+      store = fresh
+      return applier
     } then: { [weak self] result in
       switch result {
       case .failure(let error): self?.fail(error)

@@ -21,7 +21,7 @@ extension ReplicaHost {
     let ticket = running.driver.core.submit(
       pieces, session: session, level: level, version: version, deadline: deadline)
     let many = pieces.count >= Self.manyPieces ? pieces : nil
-    let waiter = WriteWaiter<Machine>(begunAt: loop.nanoseconds) { result in
+    let waiter = WriteWaiter(begunAt: latestTime) { result in
       if let many { SystemMemory.releaseLater(many) }
       handler(result)
     }

@@ -33,8 +33,8 @@ extension ReplicaHost: AppliedLog {
 
   /// Retains entries from the start. Counter-example to waiting for the schedule: a restarted node compacts while it
   /// reapplies its log.
-  func retainEntries(for applier: Applier<Machine>) {
-    let state = ownBackups.map { $0.state(applier.read($0.query)) } ?? applier.backups.current
+  func retainEntries(for applier: any DrivenApplier) {
+    let state = machine.backups(in: applier)
     retainEntries(after: state?.storedSpan.map { LogIndex($0.stored) })
   }
 
@@ -49,7 +49,7 @@ extension ReplicaHost: AppliedLog {
       }
       while let operation = try? batch.next() {
         if operation.kind == .part { return batch.time }
-        if operation.kind == .command, ownBackups?.isHousekeeping(operation.command) != true {
+        if operation.kind == .command, !machine.isHousekeeping(operation.command) {
           return batch.time
         }
       }

@@ -10,16 +10,16 @@ extension ReplicaHost {
 
   /// Applies committed entries for a few milliseconds, or for one command if that takes longer. Returns whether there
   /// were any. The replica may stop in the meantime.
-  func applyCommitted(_ running: Running<Machine>) -> Bool {
+  func applyCommitted(_ running: Running) -> Bool {
     noticeReplacement(running)
     guard running.driver.hasJob() else { return false }
-    let (loop, begin, isObserved) = (loop, loop.milliseconds, observers.changes.isObserved)
+    let (begin, isObserved) = (readClock(), machine.isObserved)
     summarizeRarely(running, at: begin)
-    if isObserved { running.driver.applier.record = [] }
+    if isObserved { running.driver.freeApplier.beginRecord() }
     running.driver.lend(to: &running.job)
     useMachine { running.job.run { loop.milliseconds >= begin + MachineUse.sliceMilliseconds } }
     guard self.running === running else { return false }
-    let taken = loop.milliseconds - begin
+    let taken = readClock() - begin
     if taken >= MachineUse.sliceMilliseconds { running.driver.advance(to: moment) }
     let isKept = running.driver.takeBack(&running.job, after: Int(taken))
     summarize(running)
@@ -52,24 +52,24 @@ extension ReplicaHost {
   }
 
   /// Brings the summary up to date. Call this after anything that may change the machine, before any caller runs.
-  func summarize(_ running: Running<Machine>) {
+  func summarize(_ running: Running) {
     guard running.driver.core.machine.hasChanged, !running.driver.isMachineBusy else { return }
     (running.driver.core.machine.hasChanged, running.isRareSummaryOld) = (false, true)
     dataSize.bytes = running.driver.dataBytes
-    running.driver.ownApplier.withMachine { shortcuts?.summarize($0) }
-    if let changes = shortcuts?.takeNotableChanges(), !changes.isEmpty { note(changes) }
+    let changes = machine.summarize(&running.driver.ownApplier)
+    if !changes.isEmpty { note(changes) }
   }
 
   /// Copies the costly parts of the summary if they are due. Call this before the machine becomes busy.
-  func summarizeRarely(_ running: Running<Machine>, at now: UInt64) {
+  func summarizeRarely(_ running: Running, at now: UInt64) {
     guard running.isRareSummaryOld, now >= running.nextRareSummary else { return }
     (running.isRareSummaryOld, running.nextRareSummary) = (false, now + Self.summaryMilliseconds)
-    shortcuts?.summarizeRarely(running.driver.ownApplier.machine)
+    machine.summarizeRarely(&running.driver.ownApplier)
   }
 
   /// Handles the beginning or the end of a driver, or of reapplying the log.
   func noticeAvailability() {
     if let running { summarize(running) } else { dataSize.bytes = 0 }
-    shortcuts?.isAvailable = running != nil && replay == nil
+    machine.setAvailable(running != nil && replay == nil)
   }
 }

@@ -1,8 +1,7 @@
 import RaftCore
 
 /// Those who follow a replica from other threads.
-struct Observers<Machine: StateMachine>: Sendable {
-  let changes = Broadcast<AppliedCommand<Machine.Command, Machine.Outcome>>()
+struct Observers: Sendable {
   /// It keeps the first events of a replica for a log that can only be attached after the start.
   let events = Broadcast<ReplicaEvent>(keeping: 64)
   /// The term in which this node leads, or nil if it doesn't.
@@ -13,7 +12,6 @@ struct Observers<Machine: StateMachine>: Sendable {
   func report(_ event: ReplicaEvent) {
     events.send(event)
     guard event == .stopped else { return }
-    changes.end()
     events.end()
     leadership.end()
     checks.end()
@@ -24,9 +22,9 @@ struct Observers<Machine: StateMachine>: Sendable {
 extension ReplicaHost {
   /// Tells the observers if the state was replaced. Call this before entries are applied, because the event that says
   /// so comes after the commands that follow the gap.
-  func noticeReplacement(_ running: Running<Machine>) {
+  func noticeReplacement(_ running: Running) {
     if progress.noticeGap(before: running.driver.appliedIndex, isWithdrawn: running.driver.isWithdrawn) {
-      observers.changes.interrupt(with: ChangesMissed.snapshot)
+      machine.interruptChanges()
     }
   }
 
@@ -36,11 +34,12 @@ extension ReplicaHost {
   }
 
   /// Passes the commands of a job to the observers.
-  func passOnChanges(_ running: Running<Machine>) {
-    guard let record = running.driver.applier.record.take(), running.driver.applier.failure == nil else {
+  func passOnChanges(_ running: Running) {
+    guard let record = running.driver.freeApplier.takeRecord(), running.driver.freeApplier.failure == nil
+    else {
       return
     }
-    for change in record { observers.changes.send(change) }
+    machine.passOn(record)
   }
 
   /// The term in which this node leads, once its state reflects all earlier terms; nil otherwise, and while it

@@ -47,7 +47,7 @@ extension ReplicaHost {
     guard running.driver.hasLeader else { return "the node knows no leader" }
     // Learners don't campaign, so they keep following a leader that is gone.
     let silenceMax = max(options.unreachableMilliseconds, electionMillisecondsMax)
-    guard let silence = running.driver.status.silenceMilliseconds, silence > silenceMax else { return nil }
+    guard let silence = running.driver.silenceMilliseconds, silence > silenceMax else { return nil }
     return "the node has not heard from its leader, or from a majority, for \(silence) ms"
   }
 

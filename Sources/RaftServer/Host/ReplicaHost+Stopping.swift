@@ -62,7 +62,7 @@ extension ReplicaHost {
     // that contains half an entry must not be kept either, since that entry would be reapplied as a whole.
     // The same goes for a state that is ahead of the log.
     let isKept = !isFailing && running?.driver.isStorable == true
-    let state = isKept ? running?.driver.applier.state : nil
+    let state = isKept ? running?.driver.freeApplier.state : nil
     endDriver()
     first = nil
     if let left = shutdown.whenLeft.take() { shutdown.whenClosed(left) }

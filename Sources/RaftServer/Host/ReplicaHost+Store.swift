@@ -79,7 +79,8 @@ extension ReplicaHost {
   /// Starts a driver, with the files of its checks. Returns false if the replica had to stop instead. A node that is
   /// entering a cluster doesn't have it in its identity yet.
   func beginDriver(
-    _ applier: Applier<Machine>?, _ recovered: RecoveredState<Bytes>, in cluster: ClusterID?, keepsLog: Bool
+    _ applier: (any DrivenApplier)?, _ recovered: RecoveredState<Bytes>, in cluster: ClusterID?,
+    keepsLog: Bool
   ) -> Bool {
     do {
       running = Running(
@@ -101,7 +102,7 @@ extension ReplicaHost {
   }
 
   /// Resumes where the node stopped, if it was a member of a cluster.
-  func resume(_ opened: OpenedStore<Machine>, since start: UInt64) {
+  func resume<Machine>(_ opened: OpenedStore<Machine>, since start: UInt64) {
     loop.preconditionOnLoop()
     guard let recovered = opened.recovered, let cluster = opened.identity.cluster,
       beginDriver(opened.applier, recovered, in: cluster, keepsLog: opened.keepsLogBehindSnapshot)
@@ -133,14 +134,14 @@ extension ReplicaHost {
   // MARK: - Tasks
 
   /// Performs the next task on the loop. Returns whether there was one.
-  func performDiskTask() throws(StoreError) -> Bool {
-    guard let task = running?.driver.takeDiskTask(isDetached: false) else { return false }
+  func performDiskTask(_ running: Running) throws(StoreError) -> Bool {
+    guard let task = running.driver.takePlannedTask(isDetached: false) else { return false }
     guard !task.isBulk else {
       beginBulk(task)
       return true
     }
     let result = try disk.perform(task)
-    running?.driver.didComplete(result)
+    running.driver.didComplete(result)
     return true
   }
 
@@ -179,7 +180,7 @@ extension ReplicaHost {
     case .success(let result): running?.driver.didComplete(result)
     case .failure(let error): return fail(error)
     }
-    flush()
+    flushAtKnownTime(mayUseMachine: true)
   }
 
   private static func abandon(_ result: consuming Result<DiskResult, StoreError>) {

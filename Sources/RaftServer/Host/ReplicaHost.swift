@@ -1,27 +1,28 @@
+import DequeModule
 import RaftCore
 import RaftStore
 import RaftSystem
 import RaftTransport
 
 /// The shell around one ``Driver``: sockets, the clock, the store, and the waiting callers. A concern with its own
-/// state is an object among its properties, which isn't generic and doesn't retain the host.
+/// state is an object among its properties, which doesn't retain the host. Only ``machine`` and the waiting
+/// callers know the type of the state machine.
 ///
 /// It is `@unchecked Sendable` because all of its state is used only on its event loop, which every entry
 /// point checks.
-final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
-  typealias WriteHandler = (Result<WriteResult<Machine.Outcome>, ReplicaError>) -> Void
-  typealias ReadHandler = (Result<Machine.Answer, ReplicaError>) -> Void
+final class ReplicaHost: @unchecked Sendable {
+  typealias WriteHandler = (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
 
   let loop: EventLoop
   let options: ReplicaOptions
   let address: String
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void
-  let observers = Observers<Machine>()
+  let observers = Observers()
   /// An applier in its initial state.
-  let blank: Applier<Machine>
+  let blank: any DrivenApplier
   /// The applier that the node starts with; nil once the driver exists.
-  var first: Applier<Machine>?
+  var first: (any DrivenApplier)?
   /// The cluster's membership and its changes.
   var cluster: Cluster
   let disk: DiskQueue
@@ -38,34 +39,39 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   private var accept: ((StreamConnection, Bytes) -> (any StreamHandler)?)?
 
   /// The driver; nil while the node isn't in a cluster, and after it has stopped.
-  var running: Running<Machine>? { didSet { noticeAvailability() } }
+  var running: Running? { didSet { noticeAvailability() } }
   /// The number of earlier drivers. Each driver's tickets start over.
   private(set) var driversEnded = 0
   let shutdown = Shutdown()
   var beatTimer: LoopTimer?
   let space: DiskSpace
+  /// The committed ``FeatureLevel`` as of the last flush.
+  var committedLevel = FeatureLevel.lowest
   var dataPolicy = DataPolicy()
   let held: HeldSnapshots
-  let ownBackups = Machine.knownBackups
   var isTestingBackups = false
 
   let progress = ProgressWatch()
   let readiness = ReadinessWatch()
-  /// The ticket of the write whose handler is running.
-  private(set) var endingWrite: UInt64?
+  /// The revision of the write whose handler is running.
+  private(set) var endingRevision: UInt64?
 
-  /// The callers waiting for a write, each a ``WriteWaiter``, by ticket.
-  var writers = TicketTable<AnyObject>()
+  /// The callers waiting for a write, by ticket.
+  var writers = TicketTable<WriteWaiter>()
   /// The callers waiting for a read, by ticket.
   var readers = TicketTable<PendingRead>()
   var longReads = LongReads()
-  let shortcuts = Machine.makeKnownShortcuts()
+  let machine: any HostedMachine
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
   var isMachineBusy = false
   var awaitingMachine: [() -> Void] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []
   private var isFlushScheduled = false
+  /// Whether the driver has got the time since that flush was scheduled.
+  private var hasTurnBegun = false
+  /// The latest reading of the loop's clock, in nanoseconds.
+  private(set) var latestTime: UInt64 = 0
   /// The action that ``scheduleFlush()`` posts. It is made once, because it's needed in every turn.
   private lazy var scheduledFlush: @Sendable () -> Void = { [weak self] in self?.flushAsScheduled() }
   /// The actions that submit the requests which servers have gathered in this turn.
@@ -75,8 +81,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   var isStopped: Bool { shutdown.isStopped }
   var dataSize: DataSize { space.dataSize }
 
-  init(
-    opened: OpenedStore<Machine>, blank: Applier<Machine>, address: String, peers: [String],
+  init<Machine>(
+    opened: OpenedStore<Machine>, machine: MachineAccess<Machine>, address: String, peers: [String],
     memberFile: MemberFile?, options: ReplicaOptions, random: RandomSource, loop: EventLoop,
     report: @escaping @Sendable (ReplicaEvent) -> Void
   ) {
@@ -87,9 +93,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       journal.add($0, at: loop.wallMilliseconds)
       report($0)
       observers.report($0)
+      if $0 == .stopped { machine.endChanges() }
     }
     self.random = random
-    self.blank = blank
+    self.machine = machine
+    blank = machine.blank
     first = opened.applier
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     cluster = Cluster(
@@ -112,7 +120,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   ) throws(TransportError) {
     loop.preconditionOnLoop()
     self.accept = accept
-    if options.servesOperators, shortcuts == nil { measureCalls() }
+    if options.servesOperators, !machine.hasShortcuts { measureCalls() }
     transport.delegate = self
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
@@ -137,7 +145,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
   @discardableResult
   func write(
     _ kind: OperationKind, session: SessionStamp, level: UInt8 = FeatureLevel.lowest, version: Int = 1,
-    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil,
+    within milliseconds: UInt64?, clients: Int = 1, encoded: Bytes? = nil, isSurelyReadable: Bool = false,
     command: (inout ByteWriter) -> Void = { _ in },
     then handler: @escaping WriteHandler
   ) -> UInt64? {
@@ -151,8 +159,8 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     let deadline = running.driver.core.requestDeadline(in: milliseconds)
     let ticket = running.driver.core.submit(
       kind, session: session, level: level, version: version, deadline: deadline, encoded: encoded,
-      command: command)
-    writers.add(WriteWaiter<Machine>(begunAt: loop.nanoseconds, clients: clients, handler), under: ticket)
+      isSurelyReadable: isSurelyReadable, command: command)
+    writers.add(WriteWaiter(begunAt: latestTime, clients: clients, handler), under: ticket)
     measurements.metrics.pendingWrites += clients
     return ticket
   }
@@ -166,13 +174,13 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   /// Calls the handler when a membership change has ended.
   func whenEnded(_ ticket: UInt64, then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
-    writers.add(WriteWaiter<Machine> { handler($0.map { _ in }) }, under: ticket)
+    writers.add(WriteWaiter { handler($0.map { _ in }) }, under: ticket)
   }
 
   /// The reason to reject all requests right now. A joining node could answer a read only after catching up,
   /// however long that takes, while every other node answers at once.
   var refusal: ReplicaError.Reason? {
-    if shutdown.isDraining || cluster.isGone && !isMember(identity.node) { return .stopping }
+    if shutdown.isDraining || cluster.around.isGone && !isMember(identity.node) { return .stopping }
     return cluster.around.isJoining ? .notReady : nil
   }
 
@@ -180,25 +188,33 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   // MARK: - The loop
 
+  /// Returns the time in milliseconds, and updates ``latestTime``.
+  @discardableResult
+  func readClock() -> UInt64 {
+    latestTime = loop.nanoseconds
+    return latestTime / 1_000_000
+  }
+
   var moment: Moment {
     Moment(
-      ticks: Ticks(loop.milliseconds / UInt64(options.tickMilliseconds)),
+      ticks: Ticks(readClock() / UInt64(options.tickMilliseconds)),
       wallMilliseconds: loop.wallMilliseconds)
   }
 
   /// Passes the current time to the driver, then runs one input. The flush comes after the loop's other
   /// pending events, so that they share one batch.
-  func withDriver<Result>(_ input: (inout Driver<Machine>) -> Result) -> Result? {
+  func withDriver<Result>(_ input: (inout Driver) -> Result) -> Result? {
     guard let running else { return nil }
     running.driver.advance(to: moment)
     scheduleFlush()
-    return running.driver.run(input)
+    return input(&running.driver)
   }
 
   /// Passes the current time to the driver before a request. Requests in the same turn of the loop share one
   /// timestamp.
-  func beginInput(_ running: Running<Machine>) {
-    guard !isFlushScheduled else { return }
+  func beginInput(_ running: Running) {
+    guard !hasTurnBegun else { return }
+    hasTurnBegun = true
     running.driver.advance(to: moment)
     scheduleFlush()
   }
@@ -211,8 +227,9 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
 
   private func flushAsScheduled() {
     running?.driver.advance(to: moment)
+    hasTurnBegun = true
     for submit in gatherers { submit() }
-    isFlushScheduled = false
+    (isFlushScheduled, hasTurnBegun) = (false, false)
     flushAtKnownTime(mayUseMachine: true)
   }
 
@@ -224,7 +241,7 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     flushAtKnownTime(mayUseMachine: mayUseMachine)
   }
 
-  private func flushAtKnownTime(mayUseMachine: Bool) {
+  func flushAtKnownTime(mayUseMachine: Bool) {
     let usesMachine = mayUseMachine && !isMachineBusy
     guard let running else { return }
     // All at once, because each call goes through every pending request.
@@ -232,16 +249,22 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       let tickets = exchange(&cancelled, with: [])
       running.driver.core.cancel(where: tickets.contains)
     }
-    var hasMore = false
-    repeat {
-      guard let hasYetMore = flushDriver(usesMachine) else { return }
-      hasMore = hasYetMore || hasMore
-    } while serveStore(running)
-    guard self.running === running else { return }
-    if hasMore { scheduleFlush() }
+    guard flushDriver(running, usesMachine: usesMachine) else { return }
     schedule(at: running.driver.nextDeadline)
-    noticeStanding()
+    noticeStanding(running)
     reportReplay()
+    if running.driver.effects.hasReports { passOnReports(running) }
+    if running.driver.hasReadActions, self.running === running {
+      carryOutReads(running, usesMachine: usesMachine)
+    }
+    if running.driver.hasEnded { finishWrites(running) }
+    if !isMachineBusy { noticeApplied() }
+    noticeMachine()
+    noticeReadiness()
+    noticeLeadership()
+  }
+
+  private func passOnReports(_ running: Running) {
     for event in running.driver.effects.takeEvents() {
       measurements.note(event)
       report(event)
@@ -250,57 +273,48 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
       activity.journal.add(notice, at: loop.wallMilliseconds)
       observers.checks.send(notice)
     }
-    if running.driver.hasReadActions, self.running === running {
-      carryOutReads(running, usesMachine: usesMachine)
-    }
-    if running.driver.hasEnded { for completion in running.driver.takeCompletions() { finish(completion) } }
-    if !isMachineBusy { noticeApplied() }
-    noticeMachine()
-    noticeReadiness()
-    noticeLeadership()
   }
 
-  /// Runs the driver's pending work. Returns whether more remains, or nil if the replica had to stop because
-  /// its state can't be trusted. In that case, nothing that may depend on the state leaves the node.
-  private func flushDriver(_ usesMachine: Bool) -> Bool? {
-    guard let running else { return nil }
-    running.driver.flushRequests()
-    while serveStore(running) { running.driver.flushRequests() }
-    guard self.running === running else { return nil }
-    summarize(running)
-    var hasMore = usesMachine && applyCommitted(running)
-    guard self.running === running else { return nil }
-    // With no request left that could share it, the work that a job has made possible isn't worth a further turn.
-    if hasMore, !running.driver.hasRequests {
-      running.driver.flushRequests()
-      hasMore = running.driver.hasJob()
-    }
-    running.driver.endFlush()
-    guard let failure = running.driver.failure else { return hasMore }
-    running.driver.disown()
-    fail(failure)
-    return nil
+  /// Runs the driver's pending work. Returns false if the replica had to stop because its state can't be trusted. In that
+  /// case, nothing that may depend on the state leaves the node.
+  private func flushDriver(_ running: Running, usesMachine: Bool) -> Bool {
+    var hasApplied: Bool
+    repeat {
+      repeat { running.driver.flushRequests() } while serveStore(running)
+      guard self.running === running else { return false }
+      summarize(running)
+      hasApplied = usesMachine && applyCommitted(running)
+      guard self.running === running else { return false }
+      if hasApplied, running.driver.needsFurtherTurn() { scheduleFlush() }
+      running.driver.endFlush()
+      if let failure = running.driver.failure {
+        running.driver.disown()
+        fail(failure)
+        return false
+      }
+    } while (hasApplied || !running.driver.core.disk.waiting.isEmpty) && serveStore(running)
+    return self.running === running
   }
 
   /// Sends the frames, and then gives the store its work, so that followers write while their leader does. Returns
   /// whether the store has finished a task at once. If it has failed, the replica has stopped.
-  private func serveStore(_ running: Running<Machine>) -> Bool {
-    sendAll()
+  private func serveStore(_ running: Running) -> Bool {
+    sendAll(running)
     guard running.driver.hasDiskTask() else { return false }
     guard !disk.isDetached else {
       beginDiskTask()
       return false
     }
     do {
-      return try performDiskTask() && self.running === running
+      return try performDiskTask(running) && self.running === running
     } catch {
       fail(error)
       return false
     }
   }
 
-  private func sendAll() {
-    guard let running, running.driver.effects.hasFrames else { return }
+  private func sendAll(_ running: Running) {
+    guard running.driver.effects.hasFrames else { return }
     let outboxes = running.driver.effects.takeOutboxes()
     for position in outboxes.indices where outboxes[position].writer.count > 0 {
       // A frame that can't be sent is lost, as on any network. Anything important is sent again.
@@ -311,18 +325,18 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     running.driver.effects.reuse(consume outboxes)
   }
 
-  private func finish(_ completion: Completion<Machine>) {
-    switch completion {
-    case .write(let ticket, let result):
-      guard let waiter = writers.remove(ticket) else { return }
-      let writer = unsafeDowncast(waiter, to: WriteWaiter<Machine>.self)
+  /// Calls the handlers of the writes that have ended. Those that a handler submits end in a later turn.
+  private func finishWrites(_ running: Running) {
+    running.driver.takeEndings()
+    while let ended = running.driver.completions.popFirst() {
+      guard let writer = writers.remove(ended.ticket) else { continue }
       if let begin = writer.begin {
-        let error: ReplicaError? = if case .failure(let error) = result { error } else { nil }
-        measurements.writesEnded(writer.clients, error, after: loop.nanoseconds &- begin)
+        let error: ReplicaError? = if case .failure(let error) = ended.result { error } else { nil }
+        measurements.writesEnded(writer.clients, error, after: latestTime &- begin)
       }
-      endingWrite = ticket
-      writer.handler(result)
-      endingWrite = nil
+      endingRevision = ended.revision
+      writer.handler(ended.result)
+      endingRevision = nil
     }
   }
 
@@ -336,11 +350,11 @@ final class ReplicaHost<Machine: StateMachine>: @unchecked Sendable {
     let ended = running
     publishWaitingChanges(at: .max)
     ended?.driver.endAll()
-    sendAll()
+    if let ended { sendAll(ended) }
     running = nil
     (cancelled, driversEnded) = ([], driversEnded + 1)
     progress.didObserve(through: nil)
-    for completion in ended?.driver.takeCompletions() ?? [] { finish(completion) }
+    if let ended { finishWrites(ended) }
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
       readers.remove(ticket)?.fail(error)
     }

@@ -2,36 +2,33 @@ import RaftCore
 
 /// An object that holds the driver, so that it can be accessed in place. Counter-example: to read one part of
 /// an optional driver, Swift copies it, and retains and releases each of its parts, on every request.
-final class Running<Machine: StateMachine> {
-  var driver: Driver<Machine>
+final class Running {
+  var driver: Driver
   /// The job that has the applier while the machine is busy.
-  var job: ApplyJob<Machine>
+  var job: ApplyJob
   /// The earliest time to copy the costly parts of the summary again, in milliseconds, and whether they have changed.
   var nextRareSummary: UInt64 = 0
   var isRareSummaryOld = true
   /// The backup state when it was last read, for the time in which the machine is busy.
   var backups: BackupState?
+  /// The mark of the standing that the cluster was last told.
+  var standingMark: Standing.Mark?
 
-  init(_ driver: Driver<Machine>) {
+  init(_ driver: Driver) {
     self.driver = driver
     job = driver.makeJob()
   }
 }
 
 /// The caller waiting for the end of a write.
-///
-/// It is an object so that the table of waiters has a type that doesn't depend on the state machine.
-/// Counter-example: every access to a table of closures that take a machine's outcome asks the runtime for
-/// the type of the table, the type of its entries, and how to copy them, six times per request.
-final class WriteWaiter<Machine: StateMachine> {
-  let handler: ReplicaHost<Machine>.WriteHandler
+struct WriteWaiter {
+  let handler: ReplicaHost.WriteHandler
   /// The time of the proposal, in nanoseconds; nil if this isn't a write to the state machine.
   let begin: UInt64?
   /// The number of writes that it counts as.
   let clients: Int
 
-  init(begunAt begin: UInt64? = nil, clients: Int = 1, _ handler: @escaping ReplicaHost<Machine>.WriteHandler)
-  {
+  init(begunAt begin: UInt64? = nil, clients: Int = 1, _ handler: @escaping ReplicaHost.WriteHandler) {
     (self.begin, self.clients, self.handler) = (begin, clients, handler)
   }
 }

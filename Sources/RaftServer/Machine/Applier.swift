@@ -14,7 +14,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   private var underway = EntryID.zero
   /// The time of the last applied command. It is part of the replicated state, so that time never runs
   /// backward for commands.
-  private(set) var time: UInt64 = 0
+  package private(set) var time: UInt64 = 0
   /// The last ``Revision`` that was assigned.
   package private(set) var revision = Revision.zero
   /// The cluster's ``FeatureLevel`` as of the last applied entry.
@@ -22,36 +22,18 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The highest level that this node supports.
   private let levelRead: UInt8
   /// The version of the cluster's state machine as of the last applied entry, and the one that this node runs.
-  var version: UInt32 = 1
+  package var version: UInt32 = 1
   private var versionRun: UInt32 = 1
   /// The commands applied since the shell last took them; nil while nobody observes them.
   var record: [AppliedCommand<Machine.Command, Machine.Outcome>]?
   /// The store of the state; nil if the state is only in memory.
-  private(set) var state: MachineState?
+  package private(set) var state: MachineState?
   /// The way to change a machine that lives in its own files; nil for any other.
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
   var witness: ApplyWitness?
 
-  /// The effect of an operation.
-  package enum Effect {
-    /// A command ran now. The box gives effects one size for all machines, so moving them looks up no types.
-    indirect case outcome(Machine.Outcome)
-    /// A command had already run. The value is its original outcome.
-    case repeated(Bytes)
-    /// A session was opened.
-    case opened(UInt64)
-    /// A session was closed.
-    case closed
-    /// A change of the backup state was applied, or was outdated.
-    case backup
-    /// The session doesn't exist, so nothing ran.
-    case sessionExpired
-    /// A part of a large command ran nothing. If it was the last one, others were missing.
-    case part
-    /// A large command can't be decoded, so nothing ran.
-    case unreadable
-  }
+  package typealias Effect = AppliedEffect<Machine.Outcome>
 
   /// Creates an applier with a machine in its initial state.
   package init(_ machine: Machine, options: ReplicaOptions) {
@@ -103,12 +85,12 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// - Throws: `MalformedBytes` if this version can't read the operation. Nothing after it may then be
   ///   applied.
   package mutating func next() throws(MalformedBytes) -> (stamp: SessionStamp, effect: Effect)? {
-    try next(knowing: nil)
+    try next(knowing: nil).map { ($0.stamp, $0.effect.map { $0.value(as: Machine.Outcome.self) }) }
   }
 
   /// Does the same on a node that may already have the command of a chain.
   mutating func next(knowing known: KnownChain?) throws(MalformedBytes) -> (
-    stamp: SessionStamp, effect: Effect
+    stamp: SessionStamp, effect: AppliedEffect<AnyOutcome>
   )? {
     let isOld = batch?.source == nil
     guard let operation = try batch?.next() else {
@@ -140,7 +122,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   ///   afterwards, so the same value has two versions.
   private mutating func run(
     _ operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
-  ) throws(MalformedBytes) -> Effect {
+  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
     switch operation.kind {
     case .openSession:
       revision = next
@@ -158,13 +140,27 @@ package struct Applier<Machine: StateMachine>: Sendable {
       let command = try Machine.Command(from: &reader)
       try reader.expectEnd()
       return try run(command, of: operation, as: next, at: index)
-    case .part:
-      var isWhole = false
-      guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
-        return isWhole ? .unreadable : .part
-      }
-      return try run(command, of: operation, as: next, at: index)
+    case .part: return try run(part: operation, as: next, at: index, known)
     }
+  }
+
+  // Rare steps aren't inlined. Otherwise, every command would ask the runtime for the types that they use.
+
+  @inline(never)
+  private mutating func run(
+    part operation: BatchReader.Operation, as next: Revision, at index: LogIndex, _ known: KnownChain?
+  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
+    var isWhole = false
+    guard let command = try add(part: operation.command, known, isWhole: &isWhole) else {
+      return isWhole ? .unreadable : .part
+    }
+    return try run(command, of: operation, as: next, at: index)
+  }
+
+  @inline(never)
+  private mutating func note(_ command: Machine.Command, _ outcome: Machine.Outcome, _ context: ApplyContext)
+  {
+    record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
   }
 
   /// Adds a part to its chain. Returns the command if it is now whole and can be decoded. Its bytes are released
@@ -188,7 +184,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   @inline(__always)
   private mutating func run(
     _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex
-  ) throws(MalformedBytes) -> Effect {
+  ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
     switch sessions.judge(operation.stamp, at: index) {
     case .expired: return .sessionExpired
     case .answer(let outcome): return .repeated(outcome)
@@ -203,10 +199,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
       if let transactions { try transactions.apply(command, at: context) } else {
         machine.apply(command, at: context)
       }
-    record?.append(AppliedCommand(command: command, outcome: outcome, context: context))
+    if case .some = record { note(command, outcome, context) }
     if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
     if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
-    return .outcome(outcome)
+    return .outcome(BoxedOutcome(outcome))
   }
 }
 
@@ -380,10 +376,10 @@ extension Applier {
     return copy
   }
 
-  /// Lends the machine to `body`, which changes it only to test checks. Reading ``machine`` would copy it.
+  /// Lends the machine to `body`. Reading ``machine`` would copy it.
   @inline(__always)
   mutating func withMachine<Result>(_ body: (inout Machine) -> Result) -> Result { body(&machine) }
 
   /// The reason why the state can no longer be trusted; nil if it can.
-  var failure: StoreError? { state?.failure }
+  package var failure: StoreError? { state?.failure }
 }

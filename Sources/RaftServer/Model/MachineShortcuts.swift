@@ -2,7 +2,7 @@ import RaftStore
 
 /// The ways in which a state machine of this package keeps its long commands and queries from delaying others.
 ///
-/// Each replica has one such object, which is used only on its loop, except by ``readBriefly(_:_:)``. It holds the
+/// Each replica has one such object, which is used only on its loop, except by ``readBriefly(_:_:into:)``. It holds the
 /// summary: the parts of the state that the loop needs for every request, or while the machine is busy.
 package protocol MachineShortcuts<Machine>: AnyObject {
   associatedtype Machine: StateMachine
@@ -16,8 +16,12 @@ package protocol MachineShortcuts<Machine>: AnyObject {
   func summarizeRarely(_ machine: borrowing Machine)
   /// Answers a query from the summary. Returns nil if the answer isn't in it.
   func recall(_ query: Machine.Query) -> Machine.Answer?
-  /// Answers a query within a small budget. Returns nil if that isn't enough.
-  func readBriefly(_ machine: borrowing Machine, _ query: Machine.Query) -> Machine.Answer?
+  /// Answers a query within a small budget. Returns false if that isn't enough. The machine's state must stay the same.
+  func readBriefly(
+    _ machine: inout Machine, _ query: Machine.Query, into result: inout Result<Machine.Answer, ReplicaError>
+  ) -> Bool
+  /// Returns true only if the command's encoding is certain to be decodable. The node then spares itself the trial.
+  func isSurelyReadable(_ command: Machine.Command) -> Bool
   /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
   /// must read from the view. A long query calls `pause` every few dozen records, to let other threads run.
   func detach(_ machine: Machine, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
@@ -30,6 +34,7 @@ package protocol MachineShortcuts<Machine>: AnyObject {
 
 extension MachineShortcuts {
   package func takeNotableChanges() -> [NotableChange] { [] }
+  package func isSurelyReadable(_ command: Machine.Command) -> Bool { false }
 }
 
 /// A state machine that has ``MachineShortcuts``.

@@ -47,7 +47,7 @@ extension Replica {
     buffering limit: Int = 4_096
   ) -> AsyncThrowingStream<AppliedCommand<State.Command, State.Outcome>, any Error>
   where Machine == CodableMachine<State> {
-    host.observers.changes.stream(buffering: limit) { $0.unwrapped() }
+    access.changes.stream(buffering: limit) { $0.unwrapped() }
   }
 
   /// Returns what `query` finds in the state, and exactly the commands that come after that state.

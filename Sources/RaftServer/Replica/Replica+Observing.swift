@@ -9,7 +9,7 @@ extension Replica {
   public func changes(
     buffering limit: Int = 4_096
   ) -> AsyncThrowingStream<AppliedCommand<Machine.Command, Machine.Outcome>, any Error> {
-    host.observers.changes.stream(buffering: limit) { $0 }
+    access.changes.stream(buffering: limit) { $0 }
   }
 
   /// Reads like ``read(_:_:within:)``, and also returns exactly the commands that come after the state that
@@ -28,10 +28,13 @@ extension Replica {
     _ query: Machine.Query, timeout: Duration?, buffering limit: Int,
     as convert: @escaping @Sendable (AppliedCommand<Machine.Command, Machine.Outcome>) -> Change
   ) async throws(ReplicaError) -> (answer: Machine.Answer, changes: AsyncThrowingStream<Change, any Error>) {
-    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [host] done in
-      let ticket = host.read(query, followsChanges: true, within: timeout?.wholeMilliseconds) { result in
-        done(result.map { ($0, host.observers.changes.stream(buffering: limit, convert)) })
+    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) {
+      [host, access] done in
+      // The handler needs the machine to be still in the state that answered, so no view will do.
+      let waiter = ReadWaiter<Machine>(query) { result in
+        done(result.map { ($0, access.changes.stream(buffering: limit, convert)) })
       }
+      let ticket = host.read(waiter, within: timeout?.wholeMilliseconds)
       return { host.cancel(ticket) }
     }
   }

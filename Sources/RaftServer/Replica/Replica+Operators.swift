@@ -18,7 +18,7 @@ extension Replica: OperatedReplica {
   }
 
   package var isStopped: Bool { host.isStopped }
-  package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups }
+  package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }
   package var appliedLog: any AppliedLog { host }
 
   package var isTestingBackups: Bool {
@@ -35,7 +35,7 @@ extension Replica: OperatedReplica {
   package func holdCurrentSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
     whenCurrent(within: nil) { [host] result in
       if case .failure(let error) = result { return handler(.failure(error)) }
-      host.holdSnapshot(isLabelled: host.ownBackups == nil, then: handler)
+      host.holdSnapshot(isLabelled: !host.machine.hasOwnBackups, then: handler)
     }
   }
 
@@ -43,7 +43,7 @@ extension Replica: OperatedReplica {
     _ change: BackupChange, within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, ReplicaError>) -> Void
   ) {
-    if let own = host.ownBackups {
+    if let own = access.ownBackups {
       return propose(own.command(change), within: milliseconds) { handler($0.map { _ in }) }
     }
     host.write(

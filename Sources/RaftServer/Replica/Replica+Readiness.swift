@@ -26,7 +26,7 @@ extension Replica {
 
   /// Whether lease reads are enabled in the configuration that this replica knows.
   public var usesLeaseReads: Bool {
-    onLoop { host.running?.driver.node.configuration.usesLeaseReads ?? false }
+    onLoop { host.running?.driver.configuration.usesLeaseReads ?? false }
   }
 }
 

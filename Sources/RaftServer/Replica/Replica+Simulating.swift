@@ -34,6 +34,6 @@ extension Replica {
   package func observeChanges(
     _ handler: @escaping @Sendable (AppliedCommand<Machine.Command, Machine.Outcome>) -> Void
   ) {
-    host.observers.changes.observe(handler)
+    access.changes.observe(handler)
   }
 }

@@ -9,12 +9,10 @@ extension Replica {
   package func didGather() { host.scheduleFlush() }
 
   /// The ``FeatureLevel`` that this node knows to be committed. A command that is proposed now runs at it or above it.
-  package var committedLevel: UInt8 { host.running?.driver.committedLevel ?? FeatureLevel.lowest }
+  package var committedLevel: UInt8 { host.committedLevel }
 
   /// The revision of the command whose outcome a handler is receiving; nil if it's unknown.
-  package var revisionOfOutcome: UInt64? {
-    host.running?.driver.core.completedRevisions.last { $0.ticket == host.endingWrite }?.revision
-  }
+  package var revisionOfOutcome: UInt64? { host.endingRevision }
 
   /// Whether this node's store, if it has a disk, syncs entries before it acknowledges them.
   package var isLogSynced: Bool { host.disk.isLogSynced }
@@ -23,14 +21,15 @@ extension Replica {
   ///
   /// If the query of several clients would have to move to a frozen view, it fails as `.notExecuted(.tooLarge)`.
   /// Otherwise, short reads would wait for the long read of another client.
+  @inlinable
   package func read(
     _ query: Machine.Query, for clients: Int,
     then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
   ) {
-    host.read(query, clients: clients, within: nil, then: handler)
+    submit(ReadWaiter(query, handler), clients: clients, within: nil)
   }
 
   /// The machine's shortcuts with its latest summary, even while the replica is withdrawn; nil if it has none. The object
   /// stays the same for the life of the replica.
-  package var shortcuts: (any MachineShortcuts<Machine>)? { host.shortcuts }
+  package var shortcuts: (any MachineShortcuts<Machine>)? { access.shortcuts }
 }

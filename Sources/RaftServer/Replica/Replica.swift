@@ -29,7 +29,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public let events: AsyncStream<ReplicaEvent>
   /// The event loop on which this replica runs.
   public let loop: EventLoop
-  let host: ReplicaHost<Machine>
+  let host: ReplicaHost
+  let access: MachineAccess<Machine>
   private let splitter = Machine.splitter
 
   /// Starts a replica.
@@ -110,8 +111,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
     let (events, continuation) = AsyncStream.makeStream(
       of: ReplicaEvent.self, bufferingPolicy: .bufferingNewest(1024))
     self.events = events
+    access = MachineAccess(blank: blank)
     host = ReplicaHost(
-      opened: opened, blank: blank, address: address, peers: peers, memberFile: memberFile,
+      opened: opened, machine: access, address: address, peers: peers, memberFile: memberFile,
       options: options, random: random, loop: loop
     ) { event in
       continuation.yield(event)
@@ -190,9 +192,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
-    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [host] done in
-      let ticket = host.read(
-        query, isLinearizable: consistency == .linearizable, within: milliseconds, then: done)
+    try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [self, host] done in
+      let ticket = submit(
+        ReadWaiter(query, done), isLinearizable: consistency == .linearizable, within: milliseconds)
       return { host.cancel(ticket) }
     }
   }
@@ -253,13 +255,13 @@ public final class Replica<Machine: StateMachine>: Sendable {
     else {
       throw .unknown(.sessionExpired)
     }
-    return outcome
+    return outcome.value(as: Machine.Outcome.self)
   }
 
   private func write(
     _ kind: OperationKind, _ stamp: SessionStamp, _ operation: Bytes,
     level: UInt8 = FeatureLevel.lowest, version: Int = 1, within milliseconds: UInt64?
-  ) async throws(ReplicaError) -> WriteResult<Machine.Outcome> {
+  ) async throws(ReplicaError) -> WriteResult<AnyOutcome> {
     try await LoopCall.run(
       on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: .unknown(.deadline)
     ) { [host] done in
@@ -274,6 +276,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Runs a command on all replicas, like ``propose(_:within:)-(_,_)``. Call this on ``loop``, which also
   /// runs the handler.
+  @inlinable
   public func propose(
     _ command: Machine.Command, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
@@ -284,6 +287,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// Runs a session's command once, like ``ClientSession``, for callers that number their commands
   /// themselves. Call this on ``loop``, which also runs the handler. If the session is no longer open, or the
   /// command was acknowledged before, the error is `.unknown(.sessionExpired)`.
+  @inlinable
   public func propose(
     _ command: Machine.Command, once stamp: SessionStamp, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
@@ -292,19 +296,28 @@ public final class Replica<Machine: StateMachine>: Sendable {
   }
 
   /// Does the same for a command that several clients wait for. The metrics count each of them.
+  ///
+  /// It is inlinable, so that the result is made by code that is specialized for the machine.
+  @inlinable
   package func propose(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
   ) {
-    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
-    let done: ReplicaHost<Machine>.WriteHandler = { result in
-      // Avoids `flatMap`, which is generic and would look up its type metadata for every response.
+    submit(command, once: stamp, for: clients, within: milliseconds) { result in
       switch result {
-      case .success(.outcome(let outcome)): handler(.success(outcome))
+      case .success(.outcome(let outcome)): handler(.success(outcome.value(as: Machine.Outcome.self)))
       case .success: handler(.failure(.unknown(.sessionExpired)))
       case .failure(let error): handler(.failure(error))
       }
     }
+  }
+
+  @usableFromInline
+  func submit(
+    _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
+    then done: @escaping (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
+  ) {
+    let (level, version) = (Machine.level(of: command), Machine.version(of: command))
     let bytesMax = host.options.commandBytesMax
     if var pieces = splitter?(command, bytesMax), pieces.bytes - BatchLayout.operationBytes > bytesMax {
       pieces.command = command
@@ -313,6 +326,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
     host.write(
       .command, session: stamp, level: level, version: version, within: milliseconds, clients: clients,
+      isSurelyReadable: access.shortcuts?.isSurelyReadable(command) ?? false,
       command: { command.encode(into: &$0) }, then: done)
   }
 
@@ -354,21 +368,37 @@ public final class Replica<Machine: StateMachine>: Sendable {
   ///
   /// A `.stale` read calls the handler before it returns. It holds up the loop, and with it the heartbeats, until the
   /// machine has finished its current command and this query. If either can be slow, use the `async` method.
+  @inlinable
   public func read(
     _ query: Machine.Query, _ consistency: ReadConsistency, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
   ) {
     switch consistency {
-    case .linearizable: host.read(query, within: milliseconds, then: handler)
-    case .stale: handler(host.readStale(query))
+    case .linearizable: submit(ReadWaiter(query, handler), within: milliseconds)
+    case .stale: handler(readStale(query))
     }
+  }
+
+  @usableFromInline
+  func readStale(_ query: Machine.Query) -> Result<Machine.Answer, ReplicaError> {
+    host.readStale(query, of: access)
+  }
+
+  /// Accepts a read that may move to a view. Returns its ticket, or nil if it has ended already.
+  @usableFromInline
+  @discardableResult
+  func submit(
+    _ waiter: ReadWaiter<Machine>, isLinearizable: Bool = true, clients: Int = 1, within milliseconds: UInt64?
+  ) -> UInt64? {
+    waiter.shortcuts = access.shortcuts
+    return host.read(waiter, isLinearizable: isLinearizable, clients: clients, within: milliseconds)
   }
 
   /// Reads like a `.stale` read, but calls the handler later, so that a long query doesn't hold up the loop.
   package func readStaleSoon(
     _ query: Machine.Query, then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
   ) {
-    host.read(query, isLinearizable: false, within: nil, then: handler)
+    submit(ReadWaiter(query, handler), isLinearizable: false, within: nil)
   }
 
   /// Whether the state machine is in the middle of a long command or query, so that a `.stale` read would hold up
@@ -384,7 +414,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   public var isProtected: Bool { onLoop { host.transport.isProtected } }
 
   /// Whether the replica is the leader. To run work only on the leader, use ``whileLeader(_:)``.
-  public var isLeader: Bool { onLoop { host.running?.driver.node.isLeader ?? false } }
+  public var isLeader: Bool { onLoop { host.running?.driver.isLeader ?? false } }
 
   /// The replica's view of itself and its cluster.
   public var currentStatus: NodeStatus { onLoop { host.status } }

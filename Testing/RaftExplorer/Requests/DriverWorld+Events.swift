@@ -26,7 +26,7 @@ extension DriverWorld {
   }
 
   /// Gives a leader an operator's order. Returns the tickets of the answers that will follow.
-  private static func order(_ event: RequestPlan.Event, for node: Int, on leader: inout Driver<Journal>)
+  private static func order(_ event: RequestPlan.Event, for node: Int, on leader: inout Driver)
     throws -> [UInt64]
   {
     let member = members[node]

@@ -6,7 +6,7 @@ import RaftTransport
 /// Three drivers with their disks, their network and their clients, as a value.
 struct DriverWorld {
   struct Host {
-    var driver: Driver<Journal>
+    var driver: Driver
     var store = MemoryLogStore()
     var isIsolated = false
     var isClockStopped = false
@@ -65,7 +65,7 @@ struct DriverWorld {
 
   private var moment: Moment { Moment(ticks: Ticks(now), wallMilliseconds: 1 << 40 + now * 10) }
 
-  mutating func startDriver(_ node: Int, from state: RecoveredState<Bytes>) throws -> Driver<Journal> {
+  mutating func startDriver(_ node: Int, from state: RecoveredState<Bytes>) throws -> Driver {
     lastBoot += 1
     var driver = try Driver(
       id: Self.members[node].id, boot: lastBoot, address: Self.members[node].address,
@@ -116,7 +116,7 @@ struct DriverWorld {
     }
     if hosts[node].noteProgress() {
       lastChange = now
-      try rules.check(hosts[node].driver.applier.machine.commands)
+      try rules.check(hosts[node].driver.freeApplier.typed(as: Journal.self).machine.commands)
     }
     return value
   }
@@ -150,7 +150,7 @@ struct DriverWorld {
 
   mutating func checkAnswers() throws {
     for node in hosts.indices where hosts[node].driver.hasEnded {
-      for completion in hosts[node].driver.takeCompletions() {
+      for completion in hosts[node].driver.takeCompletions(of: Journal.self) {
         if case .write(let ticket, _) = completion, hosts[node].changes.contains(ticket) { continue }
         if hosts[node].isRemoved { rules.excuse(.notExecuted(.stopping), at: node) }
         try rules.check(completion, at: node)
@@ -168,12 +168,15 @@ struct DriverWorld {
     case .answer(let ticket):
       var job = hosts[node].driver.makeJob()
       hosts[node].driver.lend(forQuery: &job)
-      let (count, isLong) = (job.read(()), hosts[node].longReads.contains(ticket))
+      let (count, isLong) = (
+        job.applier.typed(as: Journal.self).read(()), hosts[node].longReads.contains(ticket)
+      )
       if hosts[node].driver.takeBack(&job, hasAnswer: !isLong) {
         try rules.check(read: ticket, count: count, at: node)
       }
     case .answerOnView(let ticket):
-      queue.append(.view(node, ticket: ticket, answer: hosts[node].driver.applier.read(())))
+      queue.append(
+        .view(node, ticket: ticket, answer: hosts[node].driver.freeApplier.typed(as: Journal.self).read(())))
     case .fail(let ticket, let error):
       if hosts[node].isRemoved { rules.excuse(.notExecuted(.stopping), at: node) }
       try rules.check(error, of: ticket, at: node)
@@ -208,7 +211,8 @@ struct DriverWorld {
       try write(at: node)
     }
     try settle()
-    for node in memberNodes where hosts[node].driver.applier.machine.commands != rules.journal {
+    for node in memberNodes
+    where hosts[node].driver.freeApplier.typed(as: Journal.self).machine.commands != rules.journal {
       throw RequestRules.Violation("state-machine safety: node \(node + 1) lacks a part of \(rules.journal)")
     }
   }
@@ -228,7 +232,7 @@ struct DriverWorld {
   private var isSettled: Bool {
     guard let last = leader.map({ hosts[$0].driver.node.lastEntry }) else { return false }
     return memberNodes.allSatisfy { node in
-      !rules.pending.contains { $0.node == node } && hosts[node].driver.applier.last == last
+      !rules.pending.contains { $0.node == node } && hosts[node].driver.freeApplier.last == last
     }
   }
 }

@@ -61,7 +61,7 @@ extension SimulatedWorld {
       repair(slot, among: awake, flaw)
     } else if !isFinale, Int.random(in: 0..<8, using: &differences.random) == 0 {
       differences.planted += 1
-      nodes[slot].process?.driver.tamper { flaw.set(&$0, now) }
+      nodes[slot].process?.driver.tamper(with: Machine.self) { flaw.set(&$0, now) }
       recorder.note(now, slot, .fault(text: "the state changes behind the back of the log"))
     }
   }
@@ -78,7 +78,9 @@ extension SimulatedWorld {
   private func repair(_ slot: Int, among awake: [Int], _ flaw: MachineFlaw<Machine>) {
     let configuration = nodes[slot].configuration
     let members = awake.filter { configuration.member(nodes[$0].id) != nil }.compactMap { member in
-      nodes[member].process.map { (slot: member, flaw: flaw.value($0.driver.applier.machine)) }
+      nodes[member].process.map {
+        (slot: member, flaw: flaw.value($0.driver.freeApplier.typed(as: Machine.self).machine))
+      }
     }
     guard let own = members.first(where: { $0.slot == slot }),
       let source = members.min(by: { $0.flaw < $1.flaw }), source.flaw < own.flaw
@@ -115,11 +117,15 @@ extension SimulatedWorld {
   /// violation if a member has another one.
   func removeCommonFlaw() {
     guard plan.checksStates, let flaw = program.flaw, let leader,
-      let common = nodes[leader].process.map({ flaw.value($0.driver.applier.machine) })
+      let common = nodes[leader].process.map({
+        flaw.value($0.driver.freeApplier.typed(as: Machine.self).machine)
+      })
     else { return }
     for node in nodes {
       let isMember = nodes[leader].configuration.member(node.id) != nil
-      node.process?.driver.tamper { if !isMember || flaw.value($0) == common { flaw.set(&$0, 0) } }
+      node.process?.driver.tamper(with: Machine.self) {
+        if !isMember || flaw.value($0) == common { flaw.set(&$0, 0) }
+      }
     }
   }
 }

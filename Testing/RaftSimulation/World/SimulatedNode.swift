@@ -17,14 +17,14 @@ final class SimulatedNode<Machine: StateMachine> {
 
   /// The driver of a running process. It's a class, so that reading it copies nothing.
   final class Process {
-    var driver: Driver<Machine>
+    var driver: Driver
     var watch = ProcessWatch()
     /// The job that has the state machine, and the tick at which it ends.
-    var slowJob: (job: ApplyJob<Machine>, end: UInt64)?
+    var slowJob: (job: ApplyJob, end: UInt64)?
     /// The queries of the reads that haven't ended, by ticket.
     var queries: [UInt64: Machine.Query] = [:]
     /// The query that has the state machine, and those on frozen views, with the ticks at which they end.
-    var slowQuery: (job: ApplyJob<Machine>, ticket: UInt64, end: UInt64)?
+    var slowQuery: (job: ApplyJob, ticket: UInt64, end: UInt64)?
     var views: [(ticket: UInt64, answer: Machine.Answer, end: UInt64)] = []
 
     /// Whether the process needs the next tick for its state machine or its reads.
@@ -32,7 +32,7 @@ final class SimulatedNode<Machine: StateMachine> {
       slowJob != nil || slowQuery != nil || !views.isEmpty || driver.hasReadActions || driver.failure != nil
     }
 
-    init(_ driver: Driver<Machine>) { self.driver = driver }
+    init(_ driver: Driver) { self.driver = driver }
   }
 
   /// A running process, whether or not it belongs to a cluster.

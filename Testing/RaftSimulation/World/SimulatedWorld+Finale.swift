@@ -205,7 +205,9 @@ extension SimulatedWorld {
     guard !isBroken else { return }
     var states: [(LogIndex, Bytes, Machine)] = []
     for node in nodes where node.cluster == clusters.last {
-      guard let applier = node.process?.driver.applier, deadIncarnations.contains(node.id) == false else {
+      guard let applier = node.process?.driver.freeApplier.typed(as: Machine.self),
+        deadIncarnations.contains(node.id) == false
+      else {
         continue
       }
       let state = applier.snapshot()

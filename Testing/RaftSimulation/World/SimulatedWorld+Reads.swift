@@ -39,7 +39,7 @@ extension SimulatedWorld {
         if isSlowRead(oneIn: 4) { milliseconds += 5 }
       case .answerOnView(let ticket):
         guard let query = query(for: ticket, at: slot) else { return }
-        let answer = process.driver.applier.read(query)
+        let answer = process.driver.freeApplier.typed(as: Machine.self).read(query)
         // The answer may be wrong, and the process stops in its next turn.
         guard process.driver.failure == nil else { return }
         process.views.append((ticket, answer, now + UInt64.random(in: 1...60, using: &readRandom)))
@@ -62,10 +62,12 @@ extension SimulatedWorld {
     endQuery(ticket, in: job, at: slot)
   }
 
-  private func endQuery(_ ticket: UInt64, in lent: ApplyJob<Machine>, at slot: Int) {
+  private func endQuery(_ ticket: UInt64, in lent: ApplyJob, at slot: Int) {
     guard let process = nodes[slot].process else { return }
     var job = lent
-    let answer = isSlowRead(oneIn: 8) ? nil : process.queries[ticket].map { job.read($0) }
+    let answer =
+      isSlowRead(oneIn: 8)
+      ? nil : process.queries[ticket].map { job.applier.typed(as: Machine.self).read($0) }
     // A read that has failed meanwhile has no query. It counts as answered, to show if the driver still wants that.
     let hasAnswer = answer != nil || process.queries[ticket] == nil
     guard process.driver.takeBack(&job, hasAnswer: hasAnswer), query(for: ticket, at: slot) != nil, let answer

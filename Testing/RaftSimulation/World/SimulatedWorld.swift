@@ -335,7 +335,9 @@ final class SimulatedWorld<Machine: StateMachine> where Machine.Answer: Equatabl
     guard node.isRunning else { return }
     sendAll(slot)
     if node.process?.driver.hasEnded == true {
-      for completion in node.process?.driver.takeCompletions() ?? [] { finish(completion, at: slot) }
+      for completion in node.process?.driver.takeCompletions(of: Machine.self) ?? [] {
+        finish(completion, at: slot)
+      }
     }
     carryOutReads(at: slot)
     for event in node.process?.driver.effects.takeEvents() ?? [] { note(event, at: slot) }

@@ -1,0 +1,52 @@
+import RaftCore
+
+/// The effect of an operation.
+package enum AppliedEffect<Outcome: Sendable>: Sendable {
+  /// A command ran now.
+  case outcome(Outcome)
+  /// A command had already run. The value is its original outcome.
+  case repeated(Bytes)
+  /// A session was opened.
+  case opened(UInt64)
+  /// A session was closed.
+  case closed
+  /// A change of the backup state was applied, or was outdated.
+  case backup
+  /// The session doesn't exist, so nothing ran.
+  case sessionExpired
+  /// A part of a large command ran nothing. If it was the last one, others were missing.
+  case part
+  /// A large command can't be decoded, so nothing ran.
+  case unreadable
+
+  func map<Other>(_ convert: (Outcome) -> Other) -> AppliedEffect<Other> {
+    switch self {
+    case .outcome(let outcome): .outcome(convert(outcome))
+    case .repeated(let bytes): .repeated(bytes)
+    case .opened(let session): .opened(session)
+    case .closed: .closed
+    case .backup: .backup
+    case .sessionExpired: .sessionExpired
+    case .part: .part
+    case .unreadable: .unreadable
+    }
+  }
+}
+
+/// The outcome of a command on its way through code that doesn't know the state machine.
+@usableFromInline
+package class AnyOutcome: @unchecked Sendable {
+  /// Returns the outcome. The type must be the one of the replica's own machine.
+  @inlinable
+  final func value<Outcome: Sendable>(as type: Outcome.Type) -> Outcome {
+    unsafeDowncast(self, to: BoxedOutcome<Outcome>.self).outcome
+  }
+}
+
+/// The only kind of ``AnyOutcome``. It is `@unchecked Sendable` because it never changes.
+@usableFromInline
+final class BoxedOutcome<Outcome: Sendable>: AnyOutcome, @unchecked Sendable {
+  @usableFromInline let outcome: Outcome
+
+  init(_ outcome: consuming Outcome) { self.outcome = outcome }
+}

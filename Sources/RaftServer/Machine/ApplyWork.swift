@@ -1,0 +1,91 @@
+import RaftCore
+import RaftStore
+
+/// Committed entries to apply, and what has become of them.
+package struct ApplyWork: Sendable {
+  var entries: [Entry<Bytes>] = []
+  /// The node whose clients wait for effects.
+  let node: NodeID
+  /// That node's large command, if the entries may complete it.
+  var known: KnownChain?
+
+  /// Whether the first entry was begun by an earlier job.
+  var isResumed = false
+  /// The number of entries that were begun or resumed, and the number of those that are complete.
+  var begunCount = 0
+  var endedCount = 0
+  /// The effects of the operations of this node's batches, in order, each with its entry's place and the revision after it.
+  var effects: [(place: Int, revision: UInt64, effect: AppliedEffect<AnyOutcome>)] = []
+  /// The reason why the entry after the complete ones can't be read.
+  var fault: MalformedBytes?
+
+  /// The applier's values after the work.
+  var last = EntryID.zero
+  var time: UInt64 = 0
+  var isBetweenEntries = true
+  var dataBytes = 0
+  /// The sizes of the stored state's recent changes, and of the parts that wait; nil if the state isn't stored.
+  var unflushed: (changes: Int, parts: Int)?
+
+  mutating func reset() {
+    // For the usual single element, this is much cheaper than `removeAll(keepingCapacity:)`.
+    while !entries.isEmpty { entries.removeLast() }
+    while !effects.isEmpty { effects.removeLast() }
+    (begunCount, endedCount, fault, known) = (0, 0, nil, nil)
+  }
+}
+
+extension Applier {
+  /// Applies the entries, or some of them.
+  ///
+  /// - Parameter isOverdue: Whether other work has waited long enough. It is checked after each operation, because
+  ///   an entry can hold thousands.
+  package mutating func perform(_ work: inout ApplyWork, until isOverdue: () -> Bool) {
+    work.isResumed = !isBetweenEntries
+    do throws(MalformedBytes) {
+      for entry in work.entries {
+        if isBetweenEntries { try begin(entry) }
+        work.begunCount += 1
+        guard try applyOperations(of: &work, until: isOverdue) else { break }
+        work.endedCount += 1
+        // The state can only be stored, copied or checked between entries. Counter-example to continuing after a
+        // resumed entry: if each operation takes longer than a turn, no job ever ends there.
+        if isOverdue() || work.isResumed || entry.mayAskForCheck { break }
+      }
+    } catch {
+      work.fault = error
+    }
+    if let current = witness {
+      current.pause()
+      if last.index > current.end { witness = nil }
+    }
+    (work.last, work.time, work.isBetweenEntries) = (last, time, isBetweenEntries)
+    if work.endedCount > 0, work.isBetweenEntries { commit() }
+    work.dataBytes = dataBytes
+    work.unflushed = if let state { (state.recentBytes, chains.bytes) } else { nil }
+  }
+
+  /// The size of the machine's data.
+  package var dataBytes: Int { mutating get { withMachine { $0.dataBytes } } }
+
+  /// Returns whether the current entry is complete.
+  private mutating func applyOperations(of work: inout ApplyWork, until isOverdue: () -> Bool)
+    throws(MalformedBytes) -> Bool
+  {
+    guard !isBetweenEntries else { return true }
+    let isOwn = origin == work.node
+    while let (_, effect) = try next(knowing: work.known) {
+      if isOwn { work.effects.append((work.begunCount - 1, revision.number, effect)) }
+      // A transaction holds whole entries, and ends with its job, so that no query or reply meets an open one.
+      if isOverdue(), case .none = transactions { return false }
+    }
+    return true
+  }
+}
+
+extension Entry where Payload == Bytes {
+  /// Whether the entry is a batch without operations, like a request for a check of the state.
+  var mayAskForCheck: Bool {
+    if case .payload(let payload) = content { payload.count == BatchLayout.headerBytes } else { false }
+  }
+}
