@@ -120,7 +120,7 @@ extension Consensus {
   mutating func broadcastHeartbeat(after answered: UInt64? = nil, into outputs: inout Outputs) {
     heartbeatRound += 1
     let isForAll = answered.map { round in progress.peers.allSatisfy { $0.ackedRound >= round } } ?? true
-    heartbeatDeadline = isForAll ? now + options.heartbeatTicks : min(heartbeatDeadline, now + 1)
+    heartbeatDeadline = isForAll ? nextHeartbeat : min(heartbeatDeadline, now + 1)
     if configuration.usesLeaseReads { lease.roundSent(heartbeatRound, at: now) }
     if reads.wantsRound, hasCommittedInTerm { reads.open(round: heartbeatRound) }
     updateHeldByAll()
@@ -132,6 +132,20 @@ extension Consensus {
       send(.heartbeat(heartbeat), to: peer.id, into: &outputs)
     }
     confirmReads(into: &outputs)
+  }
+
+  /// The time of the round after the one that begins now.
+  ///
+  /// An idle cluster spends most of its processor time on heartbeats. It still gets three in an election timeout, and the full
+  /// rate as soon as one stays unanswered. Failovers are no slower, because a follower counts from the last heartbeat.
+  private var nextHeartbeat: Ticks {
+    let (interval, last, round) = (options.heartbeatTicks, log.lastIndex, heartbeatRound)
+    guard restsWhenIdle, 6 * interval <= options.electionTimeoutTicksMin, reads.count == 0,
+      progress.peers.allSatisfy({ $0.match == last && $0.ackedRound + 1 == round })
+    else { return now + interval }
+    // At round times, the timers of a node share their wake-ups.
+    let rest = UInt64((progress.peers.isEmpty ? 4 : 2) * interval)
+    return Ticks((now.rawValue / rest + 1) * rest)
   }
 
   mutating func updateHeldByAll() {

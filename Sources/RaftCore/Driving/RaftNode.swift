@@ -122,6 +122,9 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   /// stalled. Call it repeatedly while the pause lasts.
   public mutating func excuseApplier() { engine.applying.excuse(engine.now) }
 
+  /// Halves the rate of heartbeats while every member has all entries, and answers.
+  package mutating func restWhenIdle() { engine.restsWhenIdle = true }
+
   /// Whether there are changes for ``takeWrite()`` to return.
   public var hasUnsavedChanges: Bool { engine.writes.isDirty }
 

@@ -49,7 +49,7 @@ extension Cluster {
   /// address and found it there. Likewise, a member that is being removed belongs to the cluster until the
   /// removal is committed.
   package func isFellow(_ peer: NodeID) -> Bool {
-    if around.seen?.member(peer) != nil { return true }
+    if around.seen?.contains(peer) == true { return true }
     if around.linked.contains(where: { $0.node == peer && $0.cluster == identity.cluster }) { return true }
     return standing?.committed?.configuration.member(peer) != nil
   }

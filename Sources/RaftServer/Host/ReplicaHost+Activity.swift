@@ -97,9 +97,10 @@ extension ReplicaHost {
       $0.write(revision)
       $0.write(text)
     }
+    scheduleFlush()
   }
 
-  /// Sends a frame to all connected nodes of the cluster.
+  /// Sends a frame to all connected nodes of the cluster, with the next flush.
   func tellFellows(_ kind: FrameKind, _ body: (inout ByteWriter) -> Void) {
     for peer in cluster.around.linked where peer.cluster == identity.cluster { tell(peer.node, kind, body) }
   }
@@ -107,8 +108,6 @@ extension ReplicaHost {
   func tell(_ peer: NodeID, _ kind: FrameKind, _ body: (inout ByteWriter) -> Void) {
     let header = FrameHeader(
       kind: kind, trafficClass: .consensus, target: peer, sender: identity.node, boot: identity.boot)
-    var writer = ByteWriter(capacity: FrameHeader.byteCount + 16)
-    writer.writeFrame(header) { body(&$0) }
-    _ = transport.send(writer.bytes, to: peer, class: .consensus)
+    running?.driver.effects.write(to: peer, .consensus) { $0.writeFrame(header) { body(&$0) } }
   }
 }

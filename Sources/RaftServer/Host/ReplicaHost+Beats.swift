@@ -9,21 +9,32 @@ extension FrameKind {
 extension ReplicaHost {
   /// Starts sending a beat to all connected nodes of the cluster several times a second, because followers
   /// otherwise have no traffic between them. Also lets the driver check for nodes that have gone silent.
+  /// A flush must follow.
   func beat() {
     guard !isStopped else { return }
     // At round times, the timers of an idle node share their wake-ups.
-    let due = (loop.milliseconds / LinkTable.beatMilliseconds &+ 1) &* LinkTable.beatMilliseconds
+    let due = (max(readClock(), nextBeat) / LinkTable.beatMilliseconds &+ 1) &* LinkTable.beatMilliseconds
+    let isNewSecond = nextBeat % 1_000 == 0 || (due - 1) / 1_000 > nextBeat / 1_000
+    let sharesVitals = exchange(&nextBeat, with: due) > 0 && isNewSecond
+    beatTimer?.cancel()
     beatTimer = loop.schedule(at: due) { [weak self] in
       guard let self else { return }
       measurements.metrics.loopDelays.record(loop.nanoseconds &- min(due &* 1_000_000, loop.nanoseconds))
+      _ = withDriver { _ in }
       beat()
     }
-    measurements.beats &+= 1
-    if measurements.beats % (1_000 / LinkTable.beatMilliseconds) == 0 { shareVitals() }
-    guard withDriver({ _ in }) != nil else { return }
+    if sharesVitals { shareVitals() }
+    guard running != nil else { return }
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()
     tellFellows(.beat) { if let bytes = space.room.own { $0.write(UInt64(bytes)) } }
+  }
+
+  /// Sends the next beat now if it is due soon, so that it shares the wake-up and the packet of a heartbeat or its reply. The beat
+  /// of a full second is never early, because it measures that second.
+  func beatEarly() {
+    let now = latestTime / 1_000_000
+    if now < nextBeat, nextBeat - now <= LinkTable.beatMilliseconds / 2, nextBeat % 1_000 != 0 { beat() }
   }
 
   func receiveBeat(_ frame: Frame, from peer: NodeID) {

@@ -44,6 +44,8 @@ final class ReplicaHost: @unchecked Sendable {
   private(set) var driversEnded = 0
   let shutdown = Shutdown()
   var beatTimer: LoopTimer?
+  /// The time of that timer, in milliseconds.
+  var nextBeat: UInt64 = 0
   let space: DiskSpace
   /// The committed ``FeatureLevel`` as of the last flush.
   var committedLevel = FeatureLevel.lowest
@@ -244,6 +246,7 @@ final class ReplicaHost: @unchecked Sendable {
   func flushAtKnownTime(mayUseMachine: Bool) {
     let usesMachine = mayUseMachine && !isMachineBusy
     guard let running else { return }
+    beatEarly()
     // All at once, because each call goes through every pending request.
     if !cancelled.isEmpty {
       let tickets = exchange(&cancelled, with: [])
@@ -342,7 +345,10 @@ final class ReplicaHost: @unchecked Sendable {
 
   private func schedule(at deadline: Ticks) {
     let instant = deadline.rawValue.multipliedReportingOverflow(by: UInt64(options.tickMilliseconds))
-    if !instant.overflow { flushAlarm.fire(by: instant.partialValue, on: loop) }
+    // The beat flushes too. So a follower isn't woken for an election that the next heartbeat will have postponed.
+    if !instant.overflow, instant.partialValue < nextBeat {
+      flushAlarm.fire(by: instant.partialValue, on: loop)
+    }
   }
 
   /// Completes all of the driver's pending requests, then discards the driver.

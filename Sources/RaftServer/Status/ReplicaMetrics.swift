@@ -57,8 +57,6 @@ public struct PeerMetrics: Hashable, Sendable {
 /// It is an object so that closures waiting for a response can hold it without holding the replica.
 final class Measurements {
   var metrics = ReplicaMetrics()
-  /// The number of beats that the replica has sent.
-  var beats: UInt64 = 0
   var vitals = VitalsTable()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?
