@@ -12,6 +12,7 @@ extension Consensus {
   ///
   /// If all nodes vote for one candidate, no log is better than the candidate's, whatever was lost. So a
   /// cluster can recover even if all its machines failed at once.
+  @usableFromInline
   struct Regaining: Hashable, Sendable {
     /// The number of requests sent to leaders.
     var questions: UInt64 = 0

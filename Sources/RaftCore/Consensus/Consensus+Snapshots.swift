@@ -183,10 +183,8 @@ extension Consensus {
   }
 
   /// Whether a live peer is waiting for a snapshot that the driver hasn't provided yet.
-  var wantsSnapshot: Bool {
-    progress.peers.contains { peer in
-      peer.state == .needsSnapshot && peer.lastHeard + options.electionTimeoutTicksMin > now
-    }
+  @inlinable var wantsSnapshot: Bool {
+    progress.wantsSnapshot(at: now, silenceMax: options.electionTimeoutTicksMin)
   }
 
   // MARK: - Receiving
@@ -301,5 +299,12 @@ extension Consensus {
     sendOnceDurable(
       .installSnapshotReply(.covered(through: snapshot.last.index)), to: leader, after: .everything,
       into: &outputs)
+  }
+}
+
+extension ProgressTable {
+  @usableFromInline
+  func wantsSnapshot(at now: Ticks, silenceMax: Int) -> Bool {
+    peers.contains { peer in peer.state == .needsSnapshot && peer.lastHeard + silenceMax > now }
   }
 }

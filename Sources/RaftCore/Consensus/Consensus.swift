@@ -3,40 +3,41 @@
 ///
 /// ``RaftNode`` combines it with the payloads, and is the type that drivers use. Each `Consensus+….swift`
 /// file covers one concern. This file holds the state and the entry points.
+@usableFromInline
 struct Consensus: Sendable {
-  let id: NodeID
-  let options: RaftOptions
+  @usableFromInline let id: NodeID
+  @usableFromInline let options: RaftOptions
   let token: ReplicaToken
   var randomSource: RandomSource
 
   // Durable state, thesis fig. 3.1 ("persistent state on all servers").
   /// The current term and vote. While a write is in flight, they are ahead of the durable ones.
-  var hardState: HardState
+  @usableFromInline var hardState: HardState
   /// The shape of the log. While a write is in flight, its end is ahead of the durable log.
-  var log: LogPositions
+  @usableFromInline var log: LogPositions
   /// The configurations in the log. The last one is in force as soon as it is appended (thesis §4.1).
-  var configurations: ConfigurationLog
+  @usableFromInline var configurations: ConfigurationLog
   /// The newest snapshot that the driver can send.
   var snapshot: Snapshot?
   /// The snapshot that this node is receiving from a leader, and its progress.
   var incoming: IncomingSnapshot?
 
   // Volatile state on all nodes.
-  var role = Role.follower(leader: nil)
+  @usableFromInline var role = Role.follower(leader: nil)
   /// The highest index known to be committed. Never decreases.
-  var commitIndex: LogIndex
+  @usableFromInline var commitIndex: LogIndex
   /// The highest index passed to the applier. It never decreases, and is at most the commit index. Unless the
   /// caller asks to apply ahead of the disk, it is also at most the durable index.
   var handedOutIndex: LogIndex
   /// The highest index that the applier has reported. Never decreases.
-  var appliedIndex: LogIndex
+  @usableFromInline var appliedIndex: LogIndex
   /// The highest index that this node knows every member to hold durably. Never decreases.
-  var heldByAll: LogIndex
+  @usableFromInline var heldByAll: LogIndex
   /// The writes in flight, and the messages waiting for them.
-  var writes: WriteQueue
+  @usableFromInline var writes: WriteQueue
 
   // Time.
-  var now: Ticks
+  @usableFromInline var now: Ticks
   /// The time at which a node that isn't the leader campaigns.
   var electionDeadline: Ticks
   /// The current election timeout. Redrawn for each campaign and whenever the node loses its leader
@@ -53,7 +54,7 @@ struct Consensus: Sendable {
   // Volatile state of candidates and leaders.
   var votes = VoteTally()
   /// The leader's view of its peers. Empty on other nodes.
-  var progress = ProgressTable()
+  @usableFromInline var progress = ProgressTable()
   var reads = ReadQueue()
   var transfer: Transfer?
   var lease = Lease()
@@ -76,11 +77,7 @@ struct Consensus: Sendable {
   var scratch: [UInt64] = []
 
   /// The recovery of lost entries; set while the log may lack entries that this node has acknowledged.
-  var regaining: Regaining?
-
-  /// Always nil. Swift keeps a value that has such a property in place, and passes its address. Counter-example: without it,
-  /// every call of a getter from another module first copies the whole engine.
-  private let anchor: (any Sendable)? = nil
+  @usableFromInline var regaining: Regaining?
 
   /// The maximum number of quick retries after a lost connection. After that, whole timeouts apply again.
   static let hastyCampaignLimit = 5
@@ -114,12 +111,12 @@ struct Consensus: Sendable {
   }
 
   /// The configuration in force.
-  var configuration: Configuration { configurations.current.configuration }
+  @inlinable var configuration: Configuration { configurations.current.configuration }
 
-  var isLeader: Bool { if case .leader = role { true } else { false } }
+  @inlinable var isLeader: Bool { if case .leader = role { true } else { false } }
 
   /// The known leader, which may be this node.
-  var leader: NodeID? {
+  @inlinable var leader: NodeID? {
     switch role {
     case .follower(let leader): leader
     case .leader: id
@@ -307,7 +304,7 @@ struct Consensus: Sendable {
   }
 
   /// The next time at which this node acts on time alone. It never comes for a node that isn't a member.
-  var nextDeadline: Ticks {
+  @usableFromInline var nextDeadline: Ticks {
     guard isLeader else { return campaignDeadline ?? Ticks(.max) }
     return transfer.map { min($0.deadline, heartbeatDeadline) } ?? heartbeatDeadline
   }

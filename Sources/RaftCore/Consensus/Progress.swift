@@ -233,6 +233,7 @@ struct Inflights: Sendable {
 }
 
 /// A leader's view of all other members, ordered by ID.
+@usableFromInline
 struct ProgressTable: Sendable {
   private(set) var peers: [Progress] = []
 

@@ -3,6 +3,7 @@
 /// The core never asks whether a write is done. It numbers writes as they are taken, and holds each message
 /// that depends on a write under that number until the proof comes back. Writes complete in the order in
 /// which they were taken.
+@usableFromInline
 struct WriteQueue: Sendable {
   /// The state that a message depends on, which determines the write it waits for.
   enum Basis {
@@ -27,9 +28,9 @@ struct WriteQueue: Sendable {
   }
 
   /// The highest index known to be durable in the current log.
-  private(set) var durableIndex: LogIndex
+  @usableFromInline private(set) var durableIndex: LogIndex
   /// Whether there are changes since the last write was taken.
-  private(set) var isDirty = false
+  @usableFromInline private(set) var isDirty = false
   /// The time since which changes have been waiting for the next write to be taken, as far as the queue has
   /// noticed.
   private var dirtySince: Ticks?

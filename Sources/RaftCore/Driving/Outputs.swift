@@ -26,7 +26,7 @@ public struct Outputs: Sendable {
   /// - Parameter isTracing: Whether to collect ``events``. They cost nothing if it is false.
   public init(isTracing: Bool = false) { self.isTracing = isTracing }
 
-  package var isEmpty: Bool {
+  @inlinable package var isEmpty: Bool {
     messages.isEmpty && reads.isEmpty && chunks.isEmpty && discardedSnapshots.isEmpty && events.isEmpty
   }
 

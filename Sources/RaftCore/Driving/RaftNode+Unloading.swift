@@ -3,10 +3,11 @@
 extension RaftNode {
   /// The index after which the node has its entries in memory. Of the retained ones up to there, it knows only the terms
   /// and sizes.
-  package var loadedBase: LogIndex { tail.base }
+  @inlinable package var loadedBase: LogIndex { tail.base }
 
   /// Frees the entries through `index`, as far as they are applied and durable. They stay in the log, so messages still
   /// name them.
+  @specialized(where Payload == Bytes)
   package mutating func unload(through index: LogIndex) {
     tail.trim(through: min(index, appliedIndex, durableIndex))
   }

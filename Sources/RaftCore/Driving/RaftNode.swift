@@ -18,8 +18,8 @@
 /// The recovered state must be durable before the first input, because no write contains it. The node itself
 /// enforces "persist before you answer": it holds back each message until the writes it needs are durable.
 public struct RaftNode<Payload: Sendable>: Sendable {
-  var engine: Consensus
-  var tail: LogTail<Payload>
+  @usableFromInline var engine: Consensus
+  @usableFromInline var tail: LogTail<Payload>
 
   /// Creates a node from recovered state.
   ///
@@ -57,63 +57,65 @@ public struct RaftNode<Payload: Sendable>: Sendable {
 
   // MARK: - State
 
+  // The getters that a driver calls in every turn are inlinable, because a call would first copy the whole node.
+
   /// This incarnation of the node.
   public var id: NodeID { engine.id }
   /// The node's current role.
-  public var role: Role { engine.role }
+  @inlinable public var role: Role { engine.role }
   /// Whether this node is the leader.
-  public var isLeader: Bool { engine.isLeader }
+  @inlinable public var isLeader: Bool { engine.isLeader }
   /// The known leader, which may be this node.
-  public var leader: NodeID? { engine.leader }
+  @inlinable public var leader: NodeID? { engine.leader }
   /// Whether this node is transferring leadership. Until the transfer ends, it rejects proposals.
   public var isTransferring: Bool { engine.transfer != nil }
   /// The best transfer target: of the voters heard from recently, the one with the most complete log. Nil if
   /// this node isn't the leader or hears from no other voter.
   public var bestTransferTarget: NodeID? { engine.bestTransferTarget }
   /// The current term.
-  public var term: Term { engine.hardState.term }
+  @inlinable public var term: Term { engine.hardState.term }
   /// The highest index known to be committed. Never decreases.
-  public var commitIndex: LogIndex { engine.commitIndex }
+  @inlinable public var commitIndex: LogIndex { engine.commitIndex }
   /// The highest index that the driver has reported as applied. Never decreases.
-  public var appliedIndex: LogIndex { engine.appliedIndex }
+  @inlinable public var appliedIndex: LogIndex { engine.appliedIndex }
   /// The last entry in the log, durable or not.
-  public var lastEntry: EntryID { engine.log.last }
+  @inlinable public var lastEntry: EntryID { engine.log.last }
   /// The index of the entry before the first retained one.
-  public var baseIndex: LogIndex { engine.log.base.index }
+  @inlinable public var baseIndex: LogIndex { engine.log.base.index }
   /// The configuration in force: the latest one in the log, committed or not.
-  public var configuration: Configuration { engine.configuration }
+  @inlinable public var configuration: Configuration { engine.configuration }
   /// The index of that configuration.
-  package var configurationIndex: LogIndex { engine.configurations.current.index }
+  @inlinable package var configurationIndex: LogIndex { engine.configurations.currentIndex }
   /// A status summary for operators.
   public var status: RaftStatus { engine.status }
   /// The highest index that this node has applied and every member is known to hold durably. Compacting the
   /// log up to here never makes a member need a snapshot.
-  public var compactableIndex: LogIndex { min(engine.heldByAll, engine.appliedIndex) }
+  @inlinable public var compactableIndex: LogIndex { min(engine.heldByAll, engine.appliedIndex) }
   /// The number of snapshots that this node, as leader, has sent to peers.
   public var sentSnapshots: UInt64 { engine.sentSnapshots }
   /// The total size of the retained applied entries, in bytes.
-  public var appliedBytes: UInt64 {
+  @inlinable public var appliedBytes: UInt64 {
     engine.log.bytes(after: engine.log.base.index, through: engine.appliedIndex)
   }
   /// The total size of the entries that are committed but not applied, in bytes.
-  package var unappliedBytes: UInt64 {
+  @inlinable package var unappliedBytes: UInt64 {
     let base = engine.log.base.index
     return engine.log.bytes(after: max(engine.appliedIndex, base), through: max(engine.commitIndex, base))
   }
   /// Returns the lowest index to compact through so that the applied entries left take at most `bytes` bytes.
-  @specialized(where Payload == Bytes)
+  @inlinable
   public func compactionIndex(keepingAppliedBytes bytes: UInt64) -> LogIndex {
     engine.log.firstIndex(through: engine.appliedIndex, bytesAtMost: bytes)
   }
   /// The number of ticks until the node next acts on time alone. A driver can sleep that long.
-  public var ticksUntilNextDeadline: UInt64 {
+  @inlinable public var ticksUntilNextDeadline: UInt64 {
     let deadline = engine.nextDeadline
     return deadline > engine.now ? deadline.rawValue - engine.now.rawValue : 0
   }
 
   /// Whether the log may lack entries that this node has acknowledged. Until the node has caught up with what
   /// was committed when it noticed, its vote counts only if all other voters grant theirs too.
-  public var isRegaining: Bool { engine.regaining != nil }
+  @inlinable public var isRegaining: Bool { engine.regaining != nil }
 
   /// Whether a change has been waiting to become durable for longer than ``RaftOptions/writeOverdueTicks``.
   public var isWriteOverdue: Bool { engine.isWriteOverdue }
@@ -126,7 +128,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   package mutating func restWhenIdle() { engine.restsWhenIdle = true }
 
   /// Whether there are changes for ``takeWrite()`` to return.
-  public var hasUnsavedChanges: Bool { engine.writes.isDirty }
+  @inlinable public var hasUnsavedChanges: Bool { engine.writes.isDirty }
 
   // MARK: - Inputs
 
@@ -293,7 +295,12 @@ public struct RaftNode<Payload: Sendable>: Sendable {
 
   /// Whether a live peer is waiting for a snapshot, and there is none that the log continues. The driver
   /// should take one and report it with ``didTakeSnapshot(_:into:)``.
-  public var wantsSnapshot: Bool { engine.wantsSnapshot }
+  @inlinable public var wantsSnapshot: Bool { engine.wantsSnapshot }
+
+  /// The peers that need compacted entries, while no snapshot is available for them.
+  package var peersLeftBehind: [NodeID] {
+    engine.progress.peers.filter { $0.state == .needsSnapshot }.map(\.id)
+  }
 
   /// The snapshots being sent. The driver must keep their bytes, and those of the newest snapshot.
   public var snapshotsInUse: [Snapshot] { engine.snapshotsUnderWay.map(\.snapshot) }
@@ -305,12 +312,14 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   public var isInstallDue: Bool { engine.writes.mustInstall }
 
   /// Returns the term at `index`, or nil if `index` is compacted away or beyond the log.
+  @inlinable
   public func term(at index: LogIndex) -> Term? { engine.log.term(at: index) }
 
   /// Returns the configuration in force at `index` and its position, as recorded by a snapshot that ends
   /// there. Nil if `index` is compacted away or beyond the log.
+  @inlinable
   public func configuration(at index: LogIndex) -> IndexedConfiguration? {
-    guard index >= baseIndex, index <= lastEntry.index else { return nil }
+    guard index >= baseIndex, index <= engine.log.lastIndex else { return nil }
     return engine.configurations.inForce(at: index)
   }
 
@@ -362,7 +371,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   /// Returns the entries `(after, through]` with their payloads, or nil if the log doesn't hold all of them.
   ///
   /// - Complexity: O(1). Use the slice before the next input; keeping it longer forces a copy of the log.
-  @specialized(where Payload == Bytes)
+  @inlinable
   public func entries(after: LogIndex, through: LogIndex) -> ArraySlice<Entry<Payload>>? {
     tail.slice(after: after, through: through)
   }
@@ -414,7 +423,7 @@ public struct RaftNode<Payload: Sendable>: Sendable {
   }
 
   /// The highest index through which this node's log is durable.
-  public var durableIndex: LogIndex { engine.writes.durableIndex }
+  @inlinable public var durableIndex: LogIndex { engine.writes.durableIndex }
 
   /// Reports that the state machine has applied everything through `index`.
   ///

@@ -2,11 +2,12 @@
 /// and never reads from storage.
 ///
 /// It covers `(base.index, lastIndex]`. The term of `base`, the last compacted entry, is still known.
+@usableFromInline
 struct LogPositions: Sendable {
   /// The entry before the first retained one.
-  private(set) var base: EntryID
+  @usableFromInline private(set) var base: EntryID
   /// The index of the last entry, or `base.index` if none is retained.
-  private(set) var lastIndex: LogIndex
+  @usableFromInline private(set) var lastIndex: LogIndex
   /// The start of each term. First indexes and terms both ascend.
   private var runs: [Run] = []
   /// The cumulative sizes in bytes. `totals[head + i]` covers all entries in `(origin, base.index + i]`.
@@ -24,9 +25,10 @@ struct LogPositions: Sendable {
   }
 
   /// The last entry, or `base` if none is retained.
-  var last: EntryID { EntryID(term: runs.last?.term ?? base.term, index: lastIndex) }
+  @usableFromInline var last: EntryID { EntryID(term: runs.last?.term ?? base.term, index: lastIndex) }
 
   /// Returns the term of the entry at `index`, which may be `base`. Nil if it isn't retained.
+  @usableFromInline
   func term(at index: LogIndex) -> Term? {
     guard index >= base.index, index <= lastIndex else { return nil }
     guard index > base.index else { return base.term }
@@ -70,6 +72,7 @@ struct LogPositions: Sendable {
   }
 
   /// Returns the size in bytes of the entries in `(after, through]`, which must be retained.
+  @usableFromInline
   func bytes(after: LogIndex, through: LogIndex) -> UInt64 {
     totals[slot(of: through)] - totals[slot(of: after)]
   }
@@ -89,6 +92,7 @@ struct LogPositions: Sendable {
   }
 
   /// Returns the lowest index for which `(index, through]` takes at most `limit` bytes.
+  @usableFromInline
   func firstIndex(through: LogIndex, bytesAtMost limit: UInt64) -> LogIndex {
     let end = totals[slot(of: through)]
     var low = base.index

@@ -1,8 +1,9 @@
 /// The retained entries with their payloads, `(base, last]`. This window grows at the end and is trimmed at
 /// the front.
+@usableFromInline
 struct LogTail<Payload: Sendable>: Sendable {
   /// The index of the entry before the first one held.
-  private(set) var base: LogIndex
+  @usableFromInline private(set) var base: LogIndex
   private var entries: [Entry<Payload>] = []
   /// The number of trimmed entries at the front of `entries`.
   private var head = 0
@@ -14,6 +15,8 @@ struct LogTail<Payload: Sendable>: Sendable {
   /// Returns the entries `(after, through]`, or nil if some of them aren't held.
   ///
   /// - Complexity: O(1). Don't keep the slice while the log changes, or the change copies all entries.
+  @usableFromInline
+  @specialized(where Payload == Bytes)
   func slice(after: LogIndex, through: LogIndex) -> ArraySlice<Entry<Payload>>? {
     guard after >= base, through <= lastIndex, after <= through else { return nil }
     let start = head + base.distance(to: after)

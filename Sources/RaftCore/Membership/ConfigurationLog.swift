@@ -1,5 +1,6 @@
 /// The configurations in the retained log. The last one is in force, committed or not (thesis §4.1). If it is
 /// truncated, the one before it is in force again.
+@usableFromInline
 struct ConfigurationLog: Sendable {
   /// The configurations, in ascending order by index. The first one is at or before the log's base, so the
   /// list is never empty.
@@ -8,7 +9,8 @@ struct ConfigurationLog: Sendable {
   init(base: IndexedConfiguration) { entries = [base] }
 
   /// The configuration in force, and its position.
-  var current: IndexedConfiguration { entries[entries.count - 1] }
+  @usableFromInline var current: IndexedConfiguration { entries[entries.count - 1] }
+  @usableFromInline var currentIndex: LogIndex { current.index }
 
   /// Returns the configuration in the entry at exactly `index`, if there is one.
   func configuration(at index: LogIndex) -> Configuration? {
@@ -16,6 +18,7 @@ struct ConfigurationLog: Sendable {
   }
 
   /// Returns the configuration in force at `index`, which must not be before the first one.
+  @usableFromInline
   func inForce(at index: LogIndex) -> IndexedConfiguration? { entries.last { $0.index <= index } }
 
   /// Returns whether `id` votes in the configuration in force at `index` or in any later one.

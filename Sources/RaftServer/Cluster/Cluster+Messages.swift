@@ -48,7 +48,8 @@ extension Cluster {
   /// beginning, and the leader may have been added later. That leader counts once this node has dialed its
   /// address and found it there. Likewise, a member that is being removed belongs to the cluster until the
   /// removal is committed.
-  package func isFellow(_ peer: NodeID) -> Bool {
+  /// It is `mutating` because it is called for each frame, and would otherwise copy the cluster.
+  package mutating func isFellow(_ peer: NodeID) -> Bool {
     if around.seen?.contains(peer) == true { return true }
     if around.linked.contains(where: { $0.node == peer && $0.cluster == identity.cluster }) { return true }
     return standing?.committed?.configuration.member(peer) != nil

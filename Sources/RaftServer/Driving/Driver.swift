@@ -96,6 +96,8 @@ package struct Driver: Sendable {
   var configuration: Configuration { mutating get { core.node.configuration } }
   var isLeader: Bool { mutating get { core.node.isLeader } }
   var silenceMilliseconds: UInt64? { mutating get { core.silence(core.node.status) } }
+  /// Whether the store has planned work besides writes.
+  var hasDiskWork: Bool { mutating get { !core.disk.waiting.isEmpty } }
   /// Whether there is a known leader.
   var hasLeader: Bool { mutating get { core.node.leader != nil } }
   /// The index of the last entry that was applied.

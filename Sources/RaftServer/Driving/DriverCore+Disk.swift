@@ -29,7 +29,8 @@ extension DriverCore {
 
   /// Whether the next work item concerns the state, which must then be between two entries.
   var isStateNext: Bool {
-    switch disk.waiting.first {
+    guard !disk.waiting.isEmpty else { return false }
+    return switch disk.waiting[0] {
     case .flush, .save, .lend: true
     default: false
     }

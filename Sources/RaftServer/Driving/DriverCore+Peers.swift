@@ -39,7 +39,7 @@ extension DriverCore {
       effects.report(.memberUnreachable(address: name(of: peer)))
     }
     if node.isLeader {
-      for peer in reported.update(leftBehind: node.status.peers.filter(\.isLeftBehind).map(\.id)) {
+      for peer in reported.update(leftBehind: node.peersLeftBehind) {
         effects.report(.memberLeftBehind(address: name(of: peer)))
       }
     }

@@ -66,16 +66,20 @@ package struct DriverEffects: Sendable {
     return exchange(&outboxes, with: [])
   }
 
-  /// Takes back the sent outboxes, and gives them new buffers.
+  /// Takes back the sent outboxes, and empties them. Only small buffers are kept.
   ///
-  /// Counter-example to keeping their capacity: a buffer that is still shared is allocated again, and the
+  /// Counter-example to keeping any capacity: a buffer that is still shared is allocated again, and the
   /// allocator rounds a large one up by a page. After one large frame, it grows by a page in every turn,
   /// until the system refuses the memory and the node dies.
   package mutating func reuse(_ sent: consuming [Outbox]) {
     guard outboxes.isEmpty else { return }
-    outboxes = sent
+    outboxes = consume sent
     for position in outboxes.indices where outboxes[position].writer.count > 0 {
-      outboxes[position].writer = ByteWriter(capacity: 512)
+      if outboxes[position].writer.bytes.capacity <= 2_048 {
+        outboxes[position].writer.bytes.removeAll(keepingCapacity: true)
+      } else {
+        outboxes[position].writer = ByteWriter(capacity: 512)
+      }
     }
   }
 

@@ -295,7 +295,7 @@ final class ReplicaHost: @unchecked Sendable {
         fail(failure)
         return false
       }
-    } while (hasApplied || !running.driver.core.disk.waiting.isEmpty) && serveStore(running)
+    } while (hasApplied || running.driver.hasDiskWork) && serveStore(running)
     return self.running === running
   }
 

@@ -4,7 +4,7 @@ import RaftStore
 /// The record in a stored state that says how far the state has come.
 package enum StateProgress {
   /// Its key. The sessions are stored next to it, one by one.
-  static var key: Bytes { [1] }
+  static let key: Bytes = [1]
 
   /// Returns the reason why a node can't continue, for an operator.
   static func isTooOld(for level: UInt8, _ levelRead: UInt8) -> String {
