@@ -17,7 +17,7 @@ package protocol DrivenApplier: StorableApplier {
   var hasOwnFiles: Bool { get }
   /// The backup state that the replica keeps for the machine.
   var backupState: BackupState? { get }
-  var label: SnapshotLabel { get }
+  var snapshotLabel: SnapshotLabel { get }
   /// A function that returns whether a command can be decoded.
   var commandCheck: @Sendable (ByteReader) -> Bool { get }
 
@@ -52,7 +52,7 @@ extension DrivenApplier {
 extension Applier: DrivenApplier {
   package var hasOwnFiles: Bool { Machine.hasOwnFiles }
   package var backupState: BackupState? { backups.current }
-  package var label: SnapshotLabel { SnapshotLabel(of: self) }
+  package var snapshotLabel: SnapshotLabel { SnapshotLabel(of: self) }
 
   package var commandCheck: @Sendable (ByteReader) -> Bool {
     { reader in

@@ -21,7 +21,7 @@ protocol HostedMachine: AnyObject, Sendable {
   func interruptChanges()
   func endChanges()
 
-  /// Returns the backup state, whoever keeps it.
+  /// Returns the backup state that the machine or the replica keeps.
   func backups(in applier: any DrivenApplier) -> BackupState?
   /// Returns whether an encoded command is one that even an idle cluster proposes.
   func isHousekeeping(_ command: ByteReader) -> Bool

@@ -40,7 +40,7 @@ extension ReplicaHost {
     guard isWhole, !held.isFull, let state = withDriver({ $0.frozenState() }) ?? nil else {
       return handler(.failure(.notExecuted(.busy)))
     }
-    let label = isLabelled ? running?.driver.freeApplier.label.encoded() : nil
+    let label = isLabelled ? running?.driver.freeApplier.snapshotLabel.encoded() : nil
     held.hold(state, of: cluster, label: label, then: handler)
   }
 
