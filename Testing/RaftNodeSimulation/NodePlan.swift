@@ -19,6 +19,10 @@ package struct NodePlan: Sendable {
   let socketBytes: Int
   /// One in this many commands and queries takes so long that the stand-in runs the loop.
   let standInRarity: Int
+  /// The time that bytes take from node to node, besides short random delays, in nanoseconds.
+  private(set) var distance: UInt64 = 0
+  /// Whether the nodes have their real limits, and no packet or disk is ever held up.
+  private(set) var isCalm = false
 
   static let hosts = 3
 
@@ -34,6 +38,15 @@ package struct NodePlan: Sendable {
     standInRarity = random.pick([15, 60, 400])
     (hasPassword, longReads) = (random.oneIn(50), random.pick([0, 0, 1, 4]))
     if allowsLargeRequests, random.oneIn(16) { largeRequests = 1 }
+  }
+
+  /// Creates a calm plan, in which time goes almost only to the distance. Any four seeds in a row have both stores, with
+  /// and without leases.
+  init(seed: UInt64, distance: UInt64) {
+    self.seed = seed
+    (hasDisks, usesLeases, policy) = (seed & 1 != 0, seed & 2 != 0, nil)
+    (socketBytes, standInRarity, hasPassword, longReads) = (64 << 10, .max, false, 0)
+    (self.distance, isCalm) = (distance, true)
   }
 
   /// Whether the sockets suit requests of megabytes. Through small ones, each would take thousands of turns.

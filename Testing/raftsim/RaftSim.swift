@@ -12,7 +12,8 @@ struct RaftSim: AsyncParsableCommand {
       Each seed decides everything that happens in its run: the same seed is the same run, on every machine and in \
       every build of the same version.
       """,
-    subcommands: [Run.self, Replay.self, Nodes.self, Explore.self, Trace.self], defaultSubcommand: Run.self)
+    subcommands: [Run.self, Replay.self, Nodes.self, Pipelines.self, Explore.self, Trace.self],
+    defaultSubcommand: Run.self)
 }
 
 /// The command-line options that describe a run.

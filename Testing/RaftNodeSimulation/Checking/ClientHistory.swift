@@ -12,10 +12,11 @@ enum Keys {
   static let pair = ["pair", "twin"]
   static let counter = "n"
   static let queue = "q"
+  static let stream = "s"
   static let channel = "news"
   /// The name under which the history has the guest's right to write.
   static let rights = "rights"
-  static let all = registers + fleeting + cache + pair + [counter, queue]
+  static let all = registers + fleeting + cache + pair + [counter, queue, stream]
 }
 
 /// A value that a client has sent. Each is unique, and names its key, so a reply shows which write it stems from.

@@ -79,7 +79,9 @@ final class ClientCache {
       if cached != value { stale.insert(key) }
       return true
     }
-    return options.contains("OPTIN") ? [client.command(["CLIENT", "CACHING", "YES"]), get] : [get]
+    // Some libraries also ask for how long they may keep the value.
+    let requests = client.random.oneIn(4) ? client.transaction([["PTTL", key]], endingWith: get) : [get]
+    return options.contains("OPTIN") ? [client.command(["CLIENT", "CACHING", "YES"])] + requests : requests
   }
 
   /// Sends requests. If they show stale keys, it then checks that those get invalidated.

@@ -26,6 +26,7 @@ extension SimulatedClient {
   }
 
   private func pipeline() -> [Request] {
+    if !stage.plan.evictsAnyKey, random.oneIn(7) { return orderedPipeline() }
     let count = random.oneIn(2) ? 1 : random.draw(2...(random.oneIn(12) ? 24 : 4))
     return (1...count).flatMap { _ in
       !isJSON && random.oneIn(3) ? redisRequests() : [commonRequest()]

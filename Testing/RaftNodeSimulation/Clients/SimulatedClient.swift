@@ -41,6 +41,8 @@ final class SimulatedClient {
   var isBusy = false
   /// The acknowledged writes of the current pipeline.
   var pipelineWrites: [SentValue] = []
+  /// The counters in the databases 0 and 1 that no other client uses.
+  let ownCounters = [OwnCounter(), OwnCounter()]
   private let user: String?
 
   var timeline: Timeline { stage.timeline }

@@ -16,7 +16,7 @@ final class SimulatedHosts {
 
   init(_ plan: NodePlan, on timeline: Timeline, random: RandomSource) {
     (self.plan, self.timeline, self.random) = (plan, timeline, random)
-    (network, audit) = (SocketNetwork(timeline), NodeAudit(on: timeline))
+    (network, audit) = (SocketNetwork(plan, on: timeline), NodeAudit(on: timeline))
     for host in 0..<NodePlan.hosts {
       disks.append(plan.hasDisks ? SimulatedDisk(seed: self.random.next()) : nil)
       processes.append(start(host))
@@ -25,8 +25,7 @@ final class SimulatedHosts {
   }
 
   private func start(_ host: Int) -> SimulatedProcess {
-    let system = SimulatedSystem(
-      host: host, in: network, standInRarity: plan.standInRarity, random: random.split())
+    let system = SimulatedSystem(host: host, in: network, random: random.split())
     return SimulatedProcess(system, disk: disks[host], plan: plan, audit: audit)
   }
 

@@ -34,13 +34,14 @@ final class SimulatedProcess: @unchecked Sendable {
     }
   }
 
-  /// Returns limits so low that a few seconds reach them.
+  /// Returns limits so low that a few seconds reach them, unless the plan is calm.
   private static func options(_ plan: NodePlan) -> ReplicaOptions {
     var options = ReplicaOptions()
+    options.foundsWithLeaseReads = plan.usesLeases
+    if plan.isCalm { return options }
     (options.commandBytesMax, options.largeCommandBytesMax) = (commandBytesMax, 1 << 20)
     (options.retainedEntries, options.logEntriesMax, options.snapshotEntries) = (20, 100, 150)
     (options.stateBytes, options.requestMilliseconds) = (32 << 10, 1_500)
-    options.foundsWithLeaseReads = plan.usesLeases
     return options
   }
 

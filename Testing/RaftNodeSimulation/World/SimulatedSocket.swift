@@ -6,12 +6,13 @@ import RaftTransport
 /// The hosts that sockets connect. Those of nodes have the first numbers, and each client has a further one.
 final class SocketNetwork {
   let timeline: Timeline
+  let plan: NodePlan
   /// The listening socket of each node.
   var listeners = [SimulatedSocket?](repeating: nil, count: NodePlan.hosts)
   /// The directions in which nothing arrives.
   var cuts: [(from: Int, to: Int)] = []
 
-  init(_ timeline: Timeline) { self.timeline = timeline }
+  init(_ plan: NodePlan, on timeline: Timeline) { (self.plan, self.timeline) = (plan, timeline) }
 
   static func address(of host: Int) -> String { "10.0.0.\(host + 1):5000" }
 }
@@ -133,7 +134,7 @@ final class SimulatedSocket {
 
   private func transmit(_ segment: Segment) {
     travelling.append((segment, network.timeline.now))
-    if travelling.count == 1 { travel(random.oneIn(100) ? 1_000...15_000 : 50...400) }
+    if travelling.count == 1 { travel(!network.plan.isCalm && random.oneIn(100) ? 1_000...15_000 : 50...400) }
   }
 
   private func travel(_ microseconds: ClosedRange<Int>) {
@@ -142,6 +143,8 @@ final class SimulatedSocket {
 
   private func arrive() {
     guard let (segment, sentAt) = travelling.first else { return }
+    let arrival = sentAt + (max(host, remoteHost) < NodePlan.hosts ? network.plan.distance : 0)
+    guard arrival <= network.timeline.now else { return network.timeline.at(arrival) { self.arrive() } }
     guard !network.cuts.contains(where: { $0 == (host, remoteHost) }) else {
       if error == 0, network.timeline.now - sentAt > unacknowledgedMax { fail(ETIMEDOUT) }
       return travel(20_000...60_000)

@@ -72,7 +72,8 @@ final class SimulatedThread: LoopWorld {
 
   func offload(to label: String, _ body: @escaping @Sendable () -> Void) {
     if label == "raftnode.replies" { timeline.count(.longReply) }
-    let delay = system.random.duration(microseconds: system.random.oneIn(60) ? 5_000...80_000 : 100...2_000)
+    let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
+    let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : 100...2_000)
     let time = max(timeline.now, system.queueEnds[label] ?? 0) + delay
     system.queueEnds[label] = time
     timeline.at(time, body)
@@ -80,7 +81,7 @@ final class SimulatedThread: LoopWorld {
 
   /// Lets the world go on inside this call. The work itself takes no time, and runs at the beginning or at the end.
   func stepAside(for work: () -> Void, standIn: () -> Void) {
-    guard system.hasPower, system.random.oneIn(system.standInRarity) else { return work() }
+    guard system.hasPower, system.random.oneIn(system.network.plan.standInRarity) else { return work() }
     let end =
       timeline.now + system.random.duration(milliseconds: system.random.oneIn(50) ? 100...500 : 6...30)
     withoutActuallyEscaping(work) { work in
@@ -188,7 +189,6 @@ final class SimulatedThread: LoopWorld {
 final class SimulatedSystem {
   let host: Int
   let network: SocketNetwork
-  let standInRarity: Int
   /// The lead of the monotonic clock over the time of the run.
   let clockOffset: UInt64
   var random: RandomSource
@@ -199,10 +199,10 @@ final class SimulatedSystem {
   /// Whether the threads have ended.
   var isGone = false
 
-  init(host: Int, in network: SocketNetwork, standInRarity: Int, random: RandomSource) {
+  init(host: Int, in network: SocketNetwork, random: RandomSource) {
     var random = random
     clockOffset = random.duration(milliseconds: 0...100_000)
-    (self.host, self.network, self.standInRarity, self.random) = (host, network, standInRarity, random)
+    (self.host, self.network, self.random) = (host, network, random)
   }
 
   subscript(descriptor: Int32) -> SimulatedSocket { sockets[-2 - Int(descriptor)] }

@@ -1,0 +1,100 @@
+import RaftCore
+import RaftJSON
+import RaftKVMachine
+
+// Pipelines whose requests depend on each other, although a node doesn't wait between them.
+
+extension SimulatedClient {
+  func orderedPipeline() -> [Request] {
+    // Without a write, the pipeline stays out of the log.
+    let onlyReads = random.oneIn(4)
+    return (0...random.draw(1...(random.oneIn(8) ? 16 : 5))).flatMap { _ -> [Request] in
+      let writes = !onlyReads && random.oneIn(2)
+      guard random.oneIn(2) else { return countOwn(adding: writes ? 1 : 0) }
+      switch isJSON ? 1 : random.draw(1...3) {
+      case 1:
+        let key = random.pick(Keys.registers)
+        return (writes ? disguise(set(key)) : []) + disguise(get(key))
+      case 2: return writes ? writePair() : readPairInTransaction()
+      default: return [writes ? replaceEntry() : readEntry()]
+      }
+    }
+  }
+
+  /// Returns a transaction that runs some commands, and then a request.
+  func transaction(_ commands: [[String]] = [], endingWith request: Request) -> [Request] {
+    guard case .redis(let last) = request.form else { preconditionFailure("MULTI is a command of Redis") }
+    return transaction(of: commands + [last]) { answer in
+      guard let items = answer.items else { return !answer.isReply && request.take(answer) }
+      return items.count == commands.count + 1 && request.take(.reply(items[commands.count]))
+    }
+  }
+
+  private func transaction(of commands: [[String]], _ take: @escaping (Answer) -> Bool) -> [Request] {
+    [command(["MULTI"])] + commands.map { command($0, expecting: .status("QUEUED")) }
+      + [Request(form: .redis(["EXEC"]), take: take)]
+  }
+
+  /// Returns a request for one key as it is, as a transaction, or as a script.
+  private func disguise(_ request: Request) -> [Request] {
+    guard case .redis(let words) = request.form, !random.oneIn(3) else { return [request] }
+    guard random.oneIn(3) else { return transaction(endingWith: request) }
+    let name = words[0] == "GET" && random.oneIn(2) ? "EVAL_RO" : "EVAL"
+    let script = [name, "return redis.call('\(words[0])', KEYS[1], unpack(ARGV))", "1"]
+    return [Request(form: .redis(script + words.dropFirst()), take: request.take)]
+  }
+
+  /// Reads or increments the client's own counter, in one of two namespaces.
+  private func countOwn(adding amount: Int) -> [Request] {
+    let (key, database) = ("own\(number)", random.oneIn(3) ? 1 : 0)
+    let take = { [timeline, counter = ownCounters[database]] (answer: Answer) -> Bool in
+      if answer.isReply { timeline.count(.ownCount) }
+      var answer = answer == .reply(.null) ? Answer.reply(.integer(0)) : answer
+      if case .reply(.bulk(let digits)) = answer, let sum = Int64(String(decoding: digits, as: UTF8.self)) {
+        answer = .reply(.integer(sum))
+      }
+      return counter.take(answer, adding: amount)
+    }
+    guard isJSON else {
+      let requests = disguise(Request(form: .redis([amount == 0 ? "GET" : "INCR", key]), take: take))
+      return database == 0 ? requests : [select(1)] + requests + [select(0)]
+    }
+    let convert = { (object: JSONValue) -> Reply? in
+      guard let value = amount == 0 ? object["data"]?["value"] : object["value"] else { return nil }
+      return value == .null ? .null : value.integer(Int64.self).map(Reply.integer)
+    }
+    let fields = #""namespace":"\#(database == 0 ? "default" : "1")","key":"\#(key)""#
+    return [Request(form: .json(amount == 0 ? "get" : "incr", fields: fields, convert), take: take)]
+  }
+
+  private func select(_ database: Int) -> Request {
+    Request(form: .redis(["SELECT", "\(database)"])) { $0 == .unknown || $0 == .reply(.ok) }
+  }
+
+  private func readPairInTransaction() -> [Request] {
+    let read = readPair(times: 1)
+    return transaction(of: Keys.pair.map { ["GET", $0] }) { [timeline] answer in
+      if answer.isReply { timeline.count(.readingTransaction) }
+      return read.take(answer)
+    }
+  }
+
+  /// Returns a write to the stream. It keeps one entry, so to the history it is a key with a value.
+  private func replaceEntry() -> Request {
+    let value = history.makeValue(for: Keys.stream, by: number)
+    let words = ["XADD", Keys.stream, "MAXLEN", "1", "*", "value", value.text]
+    return operation(.redis(words), Keys.stream, .put(KeyModel.State(value: value.number)), writing: value) {
+      if case .bulk = $0 { 0 } else { nil }
+    }
+  }
+
+  private func readEntry() -> Request {
+    let sentBefore = history.values.count
+    return operation(.redis(["XREAD", "STREAMS", Keys.stream, "0"]), Keys.stream, .get) { [self] reply in
+      var last = reply
+      while case .array(let items) = last, let item = items.last { last = item }
+      timeline.count(.streamRead)
+      return value(in: last, of: Keys.stream, sentBefore: sentBefore)
+    }
+  }
+}
