@@ -16,7 +16,7 @@ class Target:
 
 
 LEAST, MOST = "at least", "at most"
-OLD_RELEASE = "0.4.0"
+OLD_RELEASE = "0.5.0"
 
 ALL_RIGHTS = "all rights", ("raftnode", "all-rights")
 OLD_ALL_RIGHTS = OLD_RELEASE, ("all-rights", "old")
@@ -28,20 +28,25 @@ ETCD = "etcd", ("raftnode", "etcd")
 RIGHTS = {"rights-set": "`SET`", "rights-set-deep": "`SET`, 32 deep", "rights-get-deep": "`GET`, 32 deep"}
 
 TARGETS = [
-    *(Target(row, f"one memory node: {what}", "/s", *ALL_RIGHTS, LEAST, 0.9) for row, what in RIGHTS.items()),
-    *(Target(row, f"one memory node, all rights: {what}", "/s", *OLD_ALL_RIGHTS, LEAST, 1)
-      for row, what in RIGHTS.items()),
-    Target("user-incr", "one memory node: user time of `INCR`, 32 deep", "µs", *REDIS, MOST, 2),
-    Target("user-lpush", "one memory node: user time of `LPUSH`, 32 deep", "µs", *REDIS, MOST, 2.5),
-    Target("user-zadd", "one memory node: user time of `ZADD`, 32 deep", "µs", *REDIS, MOST, 2.5),
-    Target("user-zrange", "one memory node: user time of `ZRANGE` of 100", "µs", *REDIS, MOST, 2.5),
-    Target("user-set-1", "one memory node: user time of `SET`, 1 client", "µs", *REDIS, MOST, 3),
-    Target("synced-set-1", "three nodes that store on disk: `SET`, 1 client", "/s", *SYNCED, LEAST, 0.45),
-    Target("synced-set", "three nodes that store on disk: `SET`, 50 clients", "/s", *SYNCED, LEAST, 0.6),
-    Target("idle", "three nodes that store on disk: processor time in an idle second", "ms", *OLD, MOST, 1 / 3),
+    Target("release-set-1", "three nodes that store on disk: `SET`, 1 client", "/s", *OLD, LEAST, 1.8),
+    Target("release-set", "three nodes that store on disk: `SET`, 50 clients", "/s", *OLD, LEAST, 1.6),
+    Target("release-set-deep", "three nodes that store on disk: `SET`, 50 clients, 32 deep", "/s", *OLD, LEAST, 1.5),
+    Target("release-put", "three nodes that store on disk: `put` in JSON, 50 clients", "/s", *OLD, LEAST, 1.5),
+    Target("propose-1", "three nodes that store on disk: `Replica.propose`, 1 task", "/s", *OLD, LEAST, 1.5),
+    Target("propose-50", "three nodes that store on disk: `Replica.propose`, 50 tasks", "/s", *OLD, LEAST, 1.5),
+    Target("idle", "three nodes that store on disk: processor time in an idle second", "ms", *OLD, MOST, 0.5),
 ]
 
 COMPARISONS = [
+    *(Target(row, f"one memory node: {what}", "/s", *ALL_RIGHTS) for row, what in RIGHTS.items()),
+    *(Target(row, f"one memory node, all rights: {what}", "/s", *OLD_ALL_RIGHTS) for row, what in RIGHTS.items()),
+    Target("user-incr", "one memory node: user time of `INCR`, 32 deep", "µs", *REDIS),
+    Target("user-lpush", "one memory node: user time of `LPUSH`, 32 deep", "µs", *REDIS),
+    Target("user-zadd", "one memory node: user time of `ZADD`, 32 deep", "µs", *REDIS),
+    Target("user-zrange", "one memory node: user time of `ZRANGE` of 100", "µs", *REDIS),
+    Target("user-set-1", "one memory node: user time of `SET`, 1 client", "µs", *REDIS),
+    Target("synced-set-1", "three nodes that store on disk: `SET`, 1 client", "/s", *SYNCED),
+    Target("synced-set", "three nodes that store on disk: `SET`, 50 clients", "/s", *SYNCED),
     Target("user-hset", "one memory node: user time of `HSET` of eight fields, 32 deep", "µs", *REDIS),
     Target("user-hgetall", "one memory node: user time of `HGETALL` of those, 32 deep", "µs", *REDIS),
     Target("synced-set-deep", "three nodes that store on disk: `SET`, 50 clients, 32 deep", "/s", *SYNCED),

@@ -30,8 +30,8 @@ import scaling
 import servers
 
 # The groups of the table of targets, all those of a full run, and those that only run on request.
-TARGETS = ["rights", "commands", "synced", "idle"]
-FULL = TARGETS + ["hashes", "rates", "rows", "failover"]
+TARGETS = ["release", "proposals", "idle", "failover"]
+FULL = TARGETS + ["rights", "commands", "synced", "hashes", "rates", "rows"]
 FURTHER = ["conditions", "outage", "recovery", "start", "scaling"]
 GROUPS = FULL + FURTHER
 
@@ -200,7 +200,7 @@ def main():
             packages.install(packages.NEEDS + packages.IPTABLES * ("outage" in options.only))
             if not os.access(options.raftnode, os.X_OK):
                 raise packages.Missing(f"{options.raftnode} is not there: `make bench` builds it")
-        if {"rights", "idle", "failover"} & set(options.only):
+        if {"rights", *TARGETS} & set(options.only):
             version = options.old and subprocess.run([options.old, "--version"], capture_output=True, text=True).stdout
             if version != f"raftnode {bounds.OLD_RELEASE}\n":
                 raise packages.Missing(f"--old must name raftnode {bounds.OLD_RELEASE}: `make bench` builds it")

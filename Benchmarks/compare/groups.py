@@ -1,12 +1,17 @@
-"""The groups of rows that redis-benchmark measures, and the idle row. Each yields its rows' IDs with their figures."""
+"""The groups of rows whose sides take turns. Each yields its rows' IDs with their figures."""
 
+import math
+import subprocess
+import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Any
 
+import packages
 import rows
 import servers
 import turns
@@ -32,6 +37,22 @@ def idle_milliseconds(server: Any, seconds: float) -> float:
     return float(server.processor_seconds() - before) / (time.monotonic() - began) * 1e3
 
 
+def proposal_rate(raftnode: str, tasks: int, seconds: float) -> float:
+    """Runs the benchmark of `Replica.propose` that was built together with an executable."""
+    program = Path(raftnode).with_name("raftbench-codable")
+    if not program.exists():
+        raise packages.Missing(f"{program} is not there: `make bench` builds it")
+    # It needs three ports in a row.
+    while (ports := [servers.free_port() for _ in range(3)])[2] != ports[0] + 2:
+        pass
+    with tempfile.TemporaryDirectory(dir=packages.BUILT) as folder:
+        words = [str(word) for word in (program, "propose", folder, ports[0], math.ceil(seconds), tasks)]
+        ended = subprocess.run(words, capture_output=True, text=True, timeout=60 + seconds)
+    if ended.returncode or not ended.stdout.startswith(f"propose-{tasks} "):
+        raise servers.Failed(f"{program} has measured no proposals: {(ended.stdout + ended.stderr).strip()[:200]}")
+    return float(ended.stdout.split()[1])
+
+
 @dataclass
 class Groups:
     """The executables to measure, and how long to do so."""
@@ -51,12 +72,39 @@ class Groups:
                 raise servers.Failed(f"{server.name} answers '{command}' with errors: {errors}")
             server.await_idle()
 
+    def rate(self, systems: dict[str, Any], workload: Workload) -> Figures:
+        rates = {name: Client(server, workload, self.seconds).rate for name, server in systems.items()}
+        return in_turns(self.repeats, rates)
+
     def user_time(self, systems: dict[str, Any], workload: Workload, length: float = 1) -> Figures:
         clients = {name: Client(server, workload, length * self.seconds) for name, server in systems.items()}
         return in_turns(self.repeats, {name: client.user_microseconds for name, client in clients.items()})
 
     def memory_node_and_redis(self) -> dict[str, Any]:
         return {"raftnode": servers.Raftnode(self.raftnode, "memory", count=1), "redis": servers.Redis(False)}
+
+    def release(self) -> Rows:
+        new, old = (servers.Raftnode(binary, "database") for binary in (self.raftnode, self.old))
+        with running(raftnode=new, old=old) as systems:
+            self.fill(systems)
+            for row, workload in ("set-1", turns.SET_ALONE), ("set", turns.SET), ("set-deep", turns.SET_DEEP):
+                yield f"release-{row}", self.rate(systems, workload)
+            rates = {name: partial(self.put_rate, server) for name, server in systems.items()}
+            yield "release-put", in_turns(self.repeats, rates)
+
+    def put_rate(self, server: Any) -> float:
+        load = {"protocol": "json", "clients": 50, "keys": turns.KEYS, "value-bytes": turns.VALUE_BYTES}
+        result = self.loads.run(server, load, "leader")
+        if result["errors"]:
+            raise servers.Failed(f"{server.name} answers 'put' with errors: {result['errors']}")
+        server.await_idle()
+        return float(result["succeeded"] / result["seconds"])
+
+    def proposals(self) -> Rows:
+        sides = {"raftnode": self.raftnode, "old": self.old}
+        for tasks in 1, 50:
+            rates = {name: partial(proposal_rate, binary, tasks, self.seconds) for name, binary in sides.items()}
+            yield f"propose-{tasks}", in_turns(self.repeats, rates)
 
     def rights(self) -> Rows:
         new, old = (servers.Raftnode(binary, "memory", count=1) for binary in (self.raftnode, self.old))
@@ -108,5 +156,4 @@ class Groups:
         with running(raftnode=servers.Raftnode(self.raftnode, "database"), redis=servers.Redis(True)) as systems:
             self.fill(systems)
             for row, workload in workloads.items():
-                rates = {name: Client(server, workload, self.seconds).rate for name, server in systems.items()}
-                yield row, in_turns(self.repeats, rates)
+                yield row, self.rate(systems, workload)

@@ -1,7 +1,6 @@
 """Writes the results as a Markdown report, and as sections of the README and of Docs/reference/benchmarks.md."""
 import json
 import os
-import shutil
 
 import bounds
 import packages
@@ -31,7 +30,6 @@ def write(results, folder):
 
 def record(results, repository):
     """Replaces the recorded run: its figures, and the sections of the documents that show them."""
-    shutil.rmtree(os.path.join(repository, RESULTS), ignore_errors=True)
     save(results, os.path.join(repository, RESULTS))
     for document, lines in ((README, headline(results)), (MANUAL, manual(results))):
         head, tail = around_section(os.path.join(repository, document))
