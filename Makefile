@@ -61,6 +61,7 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 	@Scripts/prerequisites.sh python3 python3-venv
 	Scripts/lint-python.sh
 	cd Benchmarks/compare && python3 -m unittest
+	Scripts/python.sh -m unittest Benchmarks.costs.test_costs
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them
@@ -180,7 +181,7 @@ classics: ## Check that the explorer of small worlds finds five classic bugs, an
 
 ##@ Measure
 
-bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections; ARGUMENTS
+bench: ## Compare with etcd and Redis (QUICK=1, RECORD=1), or measure WHAT: costs, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections; ARGUMENTS
 	@Benchmarks/bench.sh $(or $(WHAT),peers) $(if $(QUICK),--quick) $(if $(RECORD),--record) $(ARGUMENTS)
 
 # `make bench-core` is short for `make bench WHAT=core`.

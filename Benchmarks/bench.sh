@@ -9,30 +9,23 @@ raftnode=.build/release/raftnode
 
 build() { for product in "$@"; do Scripts/build.sh --configuration release --product "$product"; done; }
 
-# Builds release 0.4.0 from the history, unless an earlier run has.
-old_commit=11ef28f1
-old_folder=.build/release-$old_commit
-build_old() {
-  [ ! -x $old_folder/$raftnode ] || return 0
-  if ! git cat-file -e $old_commit 2>/dev/null; then
-    echo "the history lacks commit $old_commit: run 'git fetch --unshallow', or name its executable with --old" >&2
-    exit 1
-  fi
-  mkdir -p $old_folder
-  git archive $old_commit | tar -x -C $old_folder
-  # CI makes warnings errors, and a release can't follow newer compilers.
-  (cd $old_folder && env -u CI ../../Scripts/build.sh --configuration release --product raftnode)
-}
+# Release 0.5.0.
+old_commit=bef4f81b
 
 case $name in
   peers)
     Scripts/prerequisites.sh python3
-    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode raftbench-codable
     if [[ " $*" != *" --old"[\ =]* ]]; then
-      build_old
-      set -- --old $old_folder/$raftnode "$@"
+      old=$(Benchmarks/build-commit.sh $old_commit raftnode raftbench-codable)
+      set -- --old "$old/raftnode" "$@"
     fi
     python3 Benchmarks/compare/compare.py "$@"
+    ;;
+  costs)
+    Scripts/prerequisites.sh python3 valgrind cc=gcc
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    Scripts/python.sh -m Benchmarks.costs "$@"
     ;;
   core)
     Scripts/prerequisites.sh
@@ -64,7 +57,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
     exit 64
     ;;
 esac

@@ -156,6 +156,10 @@ def processes(tests: list[Test]) -> list[Check]:
     ]
 
 
+def costs(_: list[Test]) -> list[Check]:
+    return [tool("costs", f"Benchmarks/bench.sh costs --raftnode {RELEASE} --check")]
+
+
 def build_more(tests: list[Test]) -> list[Check]:
     return [
         tool("build for sanitizers", "Scripts/test-sanitized.sh --build address thread"),
@@ -205,5 +209,5 @@ def soaks(tests: list[Test]) -> list[Check]:
 
 PHASES = {
     phase.__name__.replace("_", "-"): phase
-    for phase in (build, compute, processes, build_more, sanitizers, upgrades, packages, processes_more, soaks)
+    for phase in (build, compute, processes, costs, build_more, sanitizers, upgrades, packages, processes_more, soaks)
 }

@@ -95,12 +95,16 @@ class RedisClient(Connection):
         return reply
 
     def pipeline(self, commands: Iterable[Command]) -> list[Reply]:
+        return [self.read() for _ in range(self.send(commands))]
+
+    def send(self, commands: Iterable[Command]) -> int:
+        """Returns the number of commands, without waiting for their replies."""
         requests = [
             b"*%d\r\n" % len(command) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in map(encoded, command))
             for command in commands
         ]
         self.socket.sendall(b"".join(requests))
-        return [self.read() for _ in requests]
+        return len(requests)
 
     def transaction(self, commands: Iterable[Command]) -> Reply:
         """Returns the reply to EXEC."""

@@ -1,0 +1,1 @@
+"""Counts what a request costs. See Docs/internals/profiling.md."""
