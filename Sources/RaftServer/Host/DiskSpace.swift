@@ -35,7 +35,10 @@ final class DiskSpace: @unchecked Sendable {
         volume = space
         room.measure(space, folderBytes: used, options, at: loop.milliseconds)
         handler(used)
-        timer = loop.schedule(after: 2_000) { [weak self] in self?.watch(path, then: handler) }
+        // At round times, the timers of an idle node share their wake-ups.
+        timer = loop.schedule(at: (loop.milliseconds / 1_000 + 2) * 1_000) { [weak self] in
+          self?.watch(path, then: handler)
+        }
       }
     }
   }
