@@ -52,10 +52,12 @@ struct Twins {
   }
 
   /// Sends a query to both replicas. It also fills the caches of the warm one.
-  func read(_ query: KeyValueQuery, by login: Login?) throws(FuzzFailure) -> KeyValueAnswer {
+  mutating func read(_ query: KeyValueQuery, by login: Login?) throws(FuzzFailure) -> KeyValueAnswer {
     var answer = KeyValueAnswer.notText
     let sent = login.map { KeyValueQuery.by($0, query) } ?? query
     watch { answer = warm.machine.read(sent) }
+    // This one runs on the machine itself. If it left a trace, the replicas would differ after the next entry.
+    watch { _ = warm.machine.readBriefly(sent) }
     if case .replies(let replies) = answer { try ReplyCheck.check(replies) }
     if isAlone { return answer }
     // The replicas don't remember the same changes.

@@ -17,7 +17,7 @@ struct SharedReadContextTests {
   @Test("RANDOMKEY takes the same walk, whether the machine answers or a copy does")
   func walk() {
     let query = KeyValueQuery.run([MachineLog.call("RANDOMKEY")])
-    let (alone, copied) = (filledMachine(), filledMachine())
+    var (alone, copied) = (filledMachine(), filledMachine())
     let expected = (0..<20).map { _ in alone.readBriefly(query) }
     let answers = (0..<20).map { turn -> KeyValueAnswer? in
       turn.isMultiple(of: 2) ? copied.detached(in: nil).read(query) : copied.readBriefly(query)

@@ -93,9 +93,8 @@ extension KeyValueMachine: MachineWithShortcuts {
   package static func makeShortcuts() -> any MachineShortcuts<Self> { KeyValueShortcuts() }
 
   /// Answers a query, or the first calls of one, within the small budget. Returns nil if the first call exceeds it.
-  package func readBriefly(_ query: KeyValueQuery) -> KeyValueAnswer? {
-    var copy = self
-    let answer = copy.ask(query, isBrief: true)
+  package mutating func readBriefly(_ query: KeyValueQuery) -> KeyValueAnswer? {
+    let answer = ask(query, isBrief: true)
     if case .replies(let replies) = answer, replies.isEmpty { return nil }
     return answer
   }
