@@ -5,7 +5,7 @@ import RaftStore
 import RaftSystem
 
 /// Measures the memory of a snapshot of `Codable` records, and the time of a command with `Data`. It ends with status 1
-/// if a ratio exceeds its bound.
+/// if a ratio exceeds its bound. With arguments, it measures ``Proposals`` instead.
 @main
 enum BenchCodable {
   private struct Customers: CodableStateMachine {
@@ -44,6 +44,8 @@ enum BenchCodable {
   }
 
   static func main() async throws {
+    let arguments = Array(CommandLine.arguments.dropFirst())
+    guard arguments.isEmpty else { return try await Proposals.run(arguments) }
     let ratios = [
       (
         name: "memory of the snapshot / of the state", value: try measureSnapshot(records: 200_000),
