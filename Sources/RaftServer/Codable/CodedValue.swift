@@ -59,6 +59,9 @@ extension CodedValue {
   /// Bytes that no reader accepts. They stand for a value that couldn't be encoded.
   static let unreadable: Bytes = [0]
 
+  /// The number of elements for which a reader makes room before it has seen them.
+  private static let reservedMax = 16
+
   func write(into writer: inout ByteWriter) {
     switch self {
     case .null: writer.write(Tag.null.rawValue)
@@ -70,7 +73,7 @@ extension CodedValue {
       writer.write(value.bitPattern)
     case .string(let text):
       Self.write(.string, UInt64(text.utf8.count), into: &writer)
-      writer.writeRaw(text.utf8)
+      writer.bytes.append(contentsOf: text.utf8)
     case .bytes(let bytes):
       Self.write(.bytes, UInt64(bytes.count), into: &writer)
       writer.writeRaw(bytes)
@@ -119,14 +122,18 @@ extension CodedValue {
       let bytes = try reader.readRaw(try Self.count(from: &reader))
       self = tag == .bytes ? .bytes(bytes) : .string(String(decoding: bytes, as: UTF8.self))
     case .list:
+      let count = try Self.count(from: &reader)
       var elements: [CodedValue] = []
-      for _ in 0..<(try Self.count(from: &reader)) {
+      elements.reserveCapacity(min(count, Self.reservedMax))
+      for _ in 0..<count {
         elements.append(try Self(from: &reader, depth: depth - 1))
       }
       self = .list(elements)
     case .fields:
+      let count = try Self.count(from: &reader)
       var fields: [Field] = []
-      for _ in 0..<(try Self.count(from: &reader)) {
+      fields.reserveCapacity(min(count, Self.reservedMax))
+      for _ in 0..<count {
         guard case .string(let name) = try Self(from: &reader, depth: 0) else {
           throw MalformedBytes("the name of a field is not a string", offset: reader.offset)
         }

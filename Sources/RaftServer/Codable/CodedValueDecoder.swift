@@ -5,7 +5,7 @@ extension CodedValue {
   ///
   /// - Throws: `DecodingError`, or whatever the type's `init(from:)` throws.
   package func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    try ValueReader(value: self, defaults: nil, attempt: DecodingAttempt(gaps: []), place: .root).decode(type)
+    try ValueReader(self, in: DecodingAttempt(gaps: [])).decode(type)
   }
 
   /// Decodes a value that an earlier version of its type may have written. A missing field takes its value from
@@ -20,8 +20,7 @@ extension CodedValue {
     while true {
       do {
         let attempt = DecodingAttempt(gaps: gaps)
-        let value = try ValueReader(value: self, defaults: defaults, attempt: attempt, place: .root).decode(
-          type)
+        let value = try ValueReader(self, defaults: defaults, in: attempt).decode(type)
         return EarlierValue(
           value: value, emptied: attempt.emptied.map(\.name), knowsAnyField: attempt.knowsAnyField)
       } catch DecodingError.keyNotFound(let key, _)
@@ -48,6 +47,7 @@ private final class DecodingAttempt {
   let gaps: [Gap]
   var emptied: [(gap: Gap, name: String)] = []
   var knowsAnyField = false
+  let substitution = CodedSubstitution.current.get()
   private var declared: [ObjectIdentifier: CodedValue?] = [:]
 
   init(gaps: [Gap]) { self.gaps = gaps }
@@ -86,20 +86,39 @@ extension DecodingError {
   }
 }
 
-private struct ValueReader: Decoder, SingleValueDecodingContainer {
+/// A class, because `any Decoder` and each container would otherwise copy it into a box.
+private final class ValueReader: Decoder, SingleValueDecodingContainer {
   /// The value; nil for a missing field, which reads as empty.
   let value: CodedValue?
-  var defaults: CodedValue?
+  let defaults: CodedValue?
   let attempt: DecodingAttempt
-  let place: CodingPlace
+  /// The reader of the enclosing value, and this value's key in it; nil at the root.
+  private var parent: ValueReader?
+  private var key: (any CodingKey)?
   /// The type that is reading, for warnings.
-  var owner: Any.Type = Never.self
+  private(set) var owner: Any.Type = Never.self
+  /// The fields, once a keyed container is open.
+  private(set) var fields: [CodedValue.Field] = []
+  /// Nil for few fields, which are faster to search. Only accessed by key, never iterated.
+  private var positions: [String: Int]?
 
-  var codingPath: [any CodingKey] { place.path }
+  init(_ value: CodedValue?, defaults: CodedValue? = nil, in attempt: DecodingAttempt) {
+    (self.value, self.defaults, self.attempt) = (value, defaults, attempt)
+  }
+
+  var codingPath: [any CodingKey] { (parent?.codingPath ?? []) + (key.map { [$0] } ?? []) }
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
   func child(_ value: CodedValue?, defaults: CodedValue? = nil, at key: any CodingKey) -> ValueReader {
-    ValueReader(value: value, defaults: defaults, attempt: attempt, place: .below(place, key), owner: owner)
+    let child = ValueReader(value, defaults: defaults, in: attempt)
+    (child.parent, child.key, child.owner) = (self, key, owner)
+    return child
+  }
+
+  /// Returns the value of the last field with a name.
+  func field(_ name: String) -> CodedValue? {
+    if let positions { return positions[name].map { fields[$0].value } }
+    return fields.lastIndex { $0.name == name }.map { fields[$0].value }
   }
 
   func context(_ reason: String) -> DecodingError.Context {
@@ -112,11 +131,12 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
 
   func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
     guard case .fields(let fields) = value ?? .fields([]) else { throw mismatch(type, "an object") }
-    if case .root = place, fields.contains(where: { Key(stringValue: $0.name) != nil || $0.name == "super" })
-    {
-      attempt.knowsAnyField = true
+    self.fields = fields
+    if fields.count > 16 { positions = Dictionary(zip(fields.lazy.map(\.name), 0...)) { $1 } }
+    if parent == nil, !attempt.knowsAnyField {
+      attempt.knowsAnyField = fields.contains { Key(stringValue: $0.name) != nil || $0.name == "super" }
     }
-    return KeyedDecodingContainer(FieldReader(fields, in: self))
+    return KeyedDecodingContainer(FieldReader(parent: self))
   }
 
   func unkeyedContainer() throws -> any UnkeyedDecodingContainer {
@@ -181,19 +201,28 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
   func decode(_ type: UInt128.Type) throws -> UInt128 { try integer() }
 
   func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    if let substitute = CodedSubstitution.current.get()?.decode, let value,
+    if let substitute = attempt.substitution?.decode, let value,
       let own = try substitute(type, value, { codingPath })
     {
       return try own.decode(type)
     }
-    if type == Bytes.self, case .bytes(let bytes) = value, let whole = bytes as? Value { return whole }
-    if case .bytes(let bytes) = value, let data = Self.data(bytes, as: type) { return data }
-    return try attempt.gaps.isEmpty ? Value(from: self) : decodeWithGaps(type)
+    if case .bytes(let bytes) = value { return try decode(type, from: bytes) }
+    return try initialize(type)
+  }
+
+  // If this is inlined, every value pays for the look-up of its optional type.
+  @inline(never)
+  private func decode<Value: Decodable>(_ type: Value.Type, from bytes: Bytes) throws -> Value {
+    try (type == Bytes.self ? bytes as? Value : Self.data(bytes, as: type)) ?? initialize(type)
+  }
+
+  private func initialize<Value: Decodable>(_ type: Value.Type) throws -> Value {
+    try attempt.gaps.isEmpty ? Value(from: self) : decodeWithGaps(type)
   }
 
   private func decodeWithGaps<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    var reader = self
-    (reader.owner, reader.defaults) = (type, try defaults ?? attempt.defaults(of: type))
+    let reader = ValueReader(value, defaults: try defaults ?? attempt.defaults(of: type), in: attempt)
+    (reader.parent, reader.key, reader.owner) = (parent, key, type)
     do {
       return try Value(from: reader)
     } catch  where value == nil {
@@ -220,43 +249,45 @@ private struct ValueReader: Decoder, SingleValueDecodingContainer {
 }
 
 private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
-  private let fields: [CodedValue.Field]
-  private let parent: ValueReader
-  /// Empty for few fields, which are faster to search. Only accessed by key, never iterated.
-  private var positions: [String: Int] = [:]
-
-  init(_ fields: [CodedValue.Field], in parent: ValueReader) {
-    (self.fields, self.parent) = (fields, parent)
-    guard fields.count > 16 else { return }
-    for (position, field) in fields.enumerated() { positions[field.name] = position }
-  }
+  let parent: ValueReader
 
   var codingPath: [any CodingKey] { parent.codingPath }
-  var allKeys: [Key] { fields.compactMap { Key(stringValue: $0.name) } }
-
-  private func value(named name: String) -> CodedValue? {
-    positions.isEmpty ? fields.last { $0.name == name }?.value : positions[name].map { fields[$0].value }
+  var allKeys: [Key] {
+    // Each call of a generic method looks up types, so this takes far less time than `compactMap`.
+    var keys: [Key] = []
+    for field in parent.fields {
+      if let key = Key(stringValue: field.name) { keys.append(key) }
+    }
+    return keys
   }
 
   private func reader(for key: any CodingKey, of type: Any.Type = Never.self) throws -> ValueReader {
     let name = key.stringValue
     var defaults: CodedValue?
     if case .fields(let known) = parent.defaults { defaults = known.first { $0.name == name }?.value }
-    if let value = value(named: name) { return parent.child(value, defaults: defaults, at: key) }
+    if let value = parent.field(name) { return parent.child(value, defaults: defaults, at: key) }
+    return try reader(forMissing: key, of: type, defaults: defaults)
+  }
+
+  @inline(never)
+  private func reader(forMissing key: any CodingKey, of type: Any.Type, defaults: CodedValue?) throws
+    -> ValueReader
+  {
+    let name = key.stringValue
     let (attempt, gap) = (parent.attempt, Gap(key))
     guard attempt.gaps.contains(gap) else {
       throw DecodingError.keyNotFound(key, parent.context("'\(name)' is missing"))
     }
     // Counter-example to filling every gap: `jobs` is renamed to `tasks`. The node starts without any, and its next
     // snapshot loses them for good.
-    if let unknown = fields.first(where: { Key(stringValue: $0.name) == nil }) {
+    if let unknown = parent.fields.first(where: { Key(stringValue: $0.name) == nil }) {
       throw DecodingError.keyNotFound(
         key,
         parent.context(
           "'\(name)' is missing, and '\(unknown.name)' is unknown. If the field was renamed, keep its old name in "
             + "CodingKeys; if it is new, make it optional"))
     }
-    defaults = try defaults ?? attempt.defaults(of: type)
+    let defaults = try defaults ?? attempt.defaults(of: type)
     // The fields of a missing field need no warning of their own, and neither does an optional.
     if defaults == nil, parent.value != nil, !attempt.emptied.contains(where: { $0.gap == gap }),
       !(type is any ExpressibleByNilLiteral.Type)
@@ -266,13 +297,49 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
     return parent.child(defaults, at: key)
   }
 
-  func contains(_ key: Key) -> Bool { value(named: key.stringValue) != nil }
+  func contains(_ key: Key) -> Bool { parent.field(key.stringValue) != nil }
   func decodeNil(forKey key: Key) throws -> Bool { try reader(for: key).decodeNil() }
 
   func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
     try reader(for: key, of: type).decode(type)
   }
 
+  // A field that has the expected form needs no reader of its own. The reader handles conversions, gaps and errors.
+
+  func decode(_ type: String.Type, forKey key: Key) throws -> String {
+    if case .string(let text) = parent.field(key.stringValue) { text } else { try convert(key) }
+  }
+
+  func decode(_ type: Bool.Type, forKey key: Key) throws -> Bool {
+    if case .bool(let flag) = parent.field(key.stringValue) { flag } else { try convert(key) }
+  }
+
+  func decode(_ type: Double.Type, forKey key: Key) throws -> Double {
+    if case .double(let number) = parent.field(key.stringValue) { number } else { try convert(key) }
+  }
+
+  @inline(__always)
+  private func integer<Number: FixedWidthInteger & Decodable>(_ key: Key) throws -> Number {
+    switch parent.field(key.stringValue) {
+    case .natural(let number): try Number(exactly: number) ?? convert(key)
+    case .negative(let number): try Number(exactly: number) ?? convert(key)
+    default: try convert(key)
+    }
+  }
+
+  @inline(never)
+  private func convert<Value: Decodable>(_ key: Key) throws -> Value { try decode(Value.self, forKey: key) }
+
+  func decode(_ type: Int.Type, forKey key: Key) throws -> Int { try integer(key) }
+  func decode(_ type: Int8.Type, forKey key: Key) throws -> Int8 { try integer(key) }
+  func decode(_ type: Int16.Type, forKey key: Key) throws -> Int16 { try integer(key) }
+  func decode(_ type: Int32.Type, forKey key: Key) throws -> Int32 { try integer(key) }
+  func decode(_ type: Int64.Type, forKey key: Key) throws -> Int64 { try integer(key) }
+  func decode(_ type: UInt.Type, forKey key: Key) throws -> UInt { try integer(key) }
+  func decode(_ type: UInt8.Type, forKey key: Key) throws -> UInt8 { try integer(key) }
+  func decode(_ type: UInt16.Type, forKey key: Key) throws -> UInt16 { try integer(key) }
+  func decode(_ type: UInt32.Type, forKey key: Key) throws -> UInt32 { try integer(key) }
+  func decode(_ type: UInt64.Type, forKey key: Key) throws -> UInt64 { try integer(key) }
   func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 { try reader(for: key).decode(type) }
   func decode(_ type: UInt128.Type, forKey key: Key) throws -> UInt128 { try reader(for: key).decode(type) }
 

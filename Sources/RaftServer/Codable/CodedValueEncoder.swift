@@ -54,7 +54,7 @@ final class ValueDraft: Encoder {
     case done(CodedValue)
     case open(ValueDraft)
     /// A collection that a ``CodedStream`` encodes when it gets there.
-    case deferred(any StreamedCollection, CodingPlace)
+    indirect case deferred(any StreamedCollection, CodingPlace)
 
     var value: CodedValue {
       switch self {
@@ -94,14 +94,22 @@ final class ValueDraft: Encoder {
   }
 
   var sortedFields: [(name: String, part: Part)] {
-    var sorted: [(name: String, part: Part)] = []
     // By bytes, because the order of strings follows the Unicode version of the toolchain. The sort is stable, so of
     // two fields with one name, the later one stays.
-    for field in fields.sorted(by: { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }) {
-      if sorted.last?.name == field.name { sorted.removeLast() }
-      sorted.append(field)
+    guard fields.count > 1 else { return fields }
+    fields.sort { $0.name.utf8.lexicographicallyPrecedes($1.name.utf8) }
+    var last = 0
+    for position in 1..<fields.count {
+      if fields[position].name != fields[last].name { last += 1 }
+      fields.swapAt(last, position)
     }
-    return sorted
+    fields.removeLast(fields.count - last - 1)
+    return fields
+  }
+
+  func add(_ part: Part, named name: String) {
+    if fields.isEmpty { fields.reserveCapacity(4) }
+    fields.append((name, part))
   }
 
   /// Encodes a value. With `isDeferring`, the arrays, dictionaries and sets in it are left for a ``CodedStream``.
@@ -185,16 +193,31 @@ private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
   var codingPath: [any CodingKey] { draft.codingPath }
 
-  func encodeNil(forKey key: Key) { draft.fields.append((key.stringValue, .done(.null))) }
+  private func add(_ value: CodedValue, _ key: Key) { draft.add(.done(value), named: key.stringValue) }
+
+  func encodeNil(forKey key: Key) { add(.null, key) }
+  func encode(_ value: Bool, forKey key: Key) { add(.bool(value), key) }
+  func encode(_ value: String, forKey key: Key) { add(.string(value), key) }
+  func encode(_ value: Double, forKey key: Key) { add(.double(value), key) }
+  func encode(_ value: Int, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: Int8, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: Int16, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: Int32, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: Int64, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: UInt, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: UInt8, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: UInt16, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: UInt32, forKey key: Key) { add(ValueDraft.integer(value), key) }
+  func encode(_ value: UInt64, forKey key: Key) { add(ValueDraft.integer(value), key) }
 
   func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
     let encoded = try ValueDraft.part(value, at: .below(draft.place, key), isDeferring: draft.isDeferring)
-    draft.fields.append((key.stringValue, encoded))
+    draft.add(encoded, named: key.stringValue)
   }
 
   // The protocol's defaults for these two throw, and don't call the generic method.
-  func encode(_ value: Int128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
-  func encode(_ value: UInt128, forKey key: Key) throws { try encode("\(value)", forKey: key) }
+  func encode(_ value: Int128, forKey key: Key) { encode("\(value)", forKey: key) }
+  func encode(_ value: UInt128, forKey key: Key) { encode("\(value)", forKey: key) }
 
   private func open(_ key: any CodingKey) -> ValueDraft {
     let name = key.stringValue
@@ -202,7 +225,7 @@ private struct FieldWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
       return opened
     }
     let nested = ValueDraft(at: .below(draft.place, key), isDeferring: draft.isDeferring)
-    draft.fields.append((name, .open(nested)))
+    draft.add(.open(nested), named: name)
     return nested
   }
 
