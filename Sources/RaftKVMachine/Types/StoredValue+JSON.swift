@@ -24,10 +24,10 @@ extension StoredValue {
   private static func content(ofString text: Bytes) -> ArraySlice<UInt8>? {
     let quote = UInt8(ascii: "\"")
     guard text.count >= 2, text.first == quote, text.last == quote else { return nil }
-    let inside = text[1..<(text.count - 1)]
+    let inside = 1..<(text.count - 1)
     // Most strings have no escapes.
-    return inside.isPlainInJSON
-      ? inside : JSONSlice(text, at: text.indices).bytes?[...]
+    return text.endOfPlainRun(in: inside, isASCII: false) == inside.upperBound
+      ? text[inside] : JSONSlice(text, at: text.indices).bytes?[...]
   }
 
   /// The maximum size of the six-byte escapes in one string, which is the most that a JSON client can put.
@@ -40,9 +40,10 @@ extension StoredValue {
     case .json: return payload
     case .bloomFilter, .hash, .set, .sortedSet, .list, .stream: return nil
     case .string:
-      guard let text = String(validating: payload, as: UTF8.self) else { return nil }
+      let rest = payload.endOfPlainRun(in: payload.indices, isASCII: true)..<payload.count
+      guard let text = rest.isEmpty ? "" : String(validating: payload, as: UTF8.self) else { return nil }
       var writer = JSONWriter(capacity: payload.count + 2)
-      guard payload[...].isPlainInJSON else {
+      guard payload.endOfPlainRun(in: rest, isASCII: false) == payload.count else {
         let escapes = payload.count { $0 < 0x08 || $0 == 0x0B || (0x0E..<0x20).contains($0) }
         guard 6 * escapes <= Self.escapedBytesMax else { return nil }
         writer.write(text)
@@ -50,32 +51,6 @@ extension StoredValue {
       }
       writer.write(plain: payload)
       return writer.bytes
-    }
-  }
-}
-
-extension ArraySlice<UInt8> {
-  /// Whether these bytes need no escaping in a JSON string. They must have no quotes, backslashes, or control
-  /// characters. Checks eight bytes at a time.
-  fileprivate var isPlainInJSON: Bool {
-    withUnsafeBytes { bytes in
-      let ones: UInt64 = 0x0101_0101_0101_0101
-      let highs = ones << 7
-      var offset = 0
-      while offset + 8 <= bytes.count {
-        let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-        let quotes = word ^ (ones &* 0x22)
-        let backslashes = word ^ (ones &* 0x5C)
-        let controls = (word &- ones &* 0x20) & ~word
-        let found = controls | (quotes &- ones) & ~quotes | (backslashes &- ones) & ~backslashes
-        if found & highs != 0 { return false }
-        offset += 8
-      }
-      while offset < bytes.count {
-        if bytes[offset] < 0x20 || bytes[offset] == 0x22 || bytes[offset] == 0x5C { return false }
-        offset += 1
-      }
-      return true
     }
   }
 }

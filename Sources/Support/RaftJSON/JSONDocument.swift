@@ -10,6 +10,8 @@ public struct JSONDocument: Hashable, Sendable {
   public let text: Bytes
   /// The members of the outermost object, in order, repeated names included; empty for any other value.
   public let members: [Member]
+  /// One bit for each name among the members. Most look-ups are for optional fields that are absent, and end here.
+  private let nameBits: UInt64
 
   /// A member of an object, as ranges in the text.
   public struct Member: Hashable, Sendable {
@@ -32,6 +34,18 @@ public struct JSONDocument: Hashable, Sendable {
   package init(text: Bytes, members: [Member]) {
     self.text = text
     self.members = members
+    nameBits = members.reduce(0) { bits, member in
+      let (start, end) = (member.name.lowerBound + 1, member.name.upperBound - 1)
+      return bits | Self.bit(length: end - start) { text[start + $0] }
+    }
+  }
+
+  /// Returns the bit for a name. With these factors, the usual fields of requests have different bits.
+  @inline(__always)
+  private static func bit(length: Int, byte: (Int) -> UInt8) -> UInt64 {
+    guard length > 0 else { return 1 }
+    let (first, last) = (Int(byte(0)), Int(byte(length &- 1)))
+    return 1 &<< UInt64(truncatingIfNeeded: first &+ 2 &* last &+ 3 &* length)
   }
 
   /// Parses a whole text. Returns nil if it is invalid, or if `mayFollow` rejects a byte after its end.
@@ -50,11 +64,14 @@ public struct JSONDocument: Hashable, Sendable {
 
   /// Returns the value of the last member with a name, which must need no escapes.
   package subscript(name: StaticString) -> JSONSlice? {
-    members.last { text.has(name, at: $0.name) }.map { JSONSlice(text, at: $0.value) }
+    let bit = name.withUTF8Buffer { name in Self.bit(length: name.count) { name[$0] } }
+    guard nameBits & bit != 0 else { return nil }
+    return members.last { text.has(name, at: $0.name) }.map { JSONSlice(text, at: $0.value) }
   }
 
   /// The members without repeated names. Each name has its first position and its last value.
   package var distinctMembers: [Member] {
+    if nameBits.nonzeroBitCount == members.count { return members }
     var positions: [ArraySlice<UInt8>: Int] = [:]
     var distinct: [Member] = []
     for member in members {

@@ -2,23 +2,12 @@ import RaftCore
 import RaftText
 
 extension JSONParser {
-  /// Returns the end of a run of bytes that need no escaping or decoding. These are all ASCII characters
-  /// except controls, quotes, and backslashes.
-  static func endOfPlainRun(in bytes: Bytes, from start: Int, to end: Int) -> Int {
-    var index = start
-    while index < end {
-      let byte = bytes[index]
-      guard byte >= 0x20, byte < 0x80, byte != UInt8(ascii: "\""), byte != UInt8(ascii: "\\") else { break }
-      index += 1
-    }
-    return index
-  }
-
   mutating func takeString(_ byte: UInt8) throws(JSONError) {
     switch byte {
     case UInt8(ascii: "\\"):
       state = .escape
       return  // The second half of a surrogate pair may follow.
+    case 0x20..<0x80: break
     case 0..<0x20: throw unexpected(byte)
     // The first byte limits the range of the second one. This rejects overlong forms, surrogates, and
     // anything above U+10FFFF.
@@ -29,13 +18,12 @@ extension JSONParser {
     case 0xF0: beginCharacter(3, 0x90...0xBF)
     case 0xF1...0xF3: beginCharacter(3, 0x80...0xBF)
     case 0xF4: beginCharacter(3, 0x80...0x8F)
-    case 0x80...:
+    default:
       state = .character
       throw unexpected(byte)
-    default: break
     }
     flushPendingSurrogate()
-    text.append(byte)
+    keptCount &+= 1
     if byte == UInt8(ascii: "\"") { try endString() }
   }
 
@@ -47,7 +35,7 @@ extension JSONParser {
 
   mutating func takeCharacter(_ byte: UInt8) throws(JSONError) {
     guard characterRange.contains(byte) else { throw unexpected(byte) }
-    text.append(byte)
+    keptCount &+= 1
     characterRange = 0x80...0xBF
     characterBytesLeft -= 1
     if characterBytesLeft == 0 { state = .string }

@@ -50,12 +50,17 @@ public struct JSONParser: Sendable {
   public let limits: JSONLimits
   /// The number of bytes parsed so far, which is also the offset of the next one in the text.
   public private(set) var bytesTaken = 0
-  /// The number of steps, each of which looks at a byte or at a run of plain bytes in a string. It's at most
+  /// The number of steps, each of which looks at a byte, and in a string at the plain bytes before it. It's at most
   /// twice ``bytesTaken``, plus one.
   private(set) var stepCount = 0
 
   var state = State.value
   package var text: Bytes = []
+  /// The number of the latest bytes that belong to the text as they are, and aren't copied yet. A text without white space
+  /// and escapes is thus copied in one step.
+  var keptCount = 0
+  /// The length of the canonical text so far.
+  private var length: Int { text.count &+ keptCount }
   /// The expected closing brackets, outermost first.
   private var closings: Bytes = []
   private var members: [JSONDocument.Member] = []
@@ -72,8 +77,9 @@ public struct JSONParser: Sendable {
   var escapedDigits = 0
   var pendingHighSurrogate: UInt16?
 
-  /// The initial capacity. Most texts fit in it, and are copied without another allocation.
+  /// The initial capacities. Most texts fit in them, and are copied without another allocation.
   private static let textBytesExpected = 256
+  private static let membersExpected = 6
 
   /// Creates a parser at the start of a text.
   public init(limits: JSONLimits = JSONLimits()) { self.limits = limits }
@@ -93,24 +99,32 @@ public struct JSONParser: Sendable {
     while index < end, state != .complete {
       stepCount += 1
       if state == .string {
-        let runEnd = Self.endOfPlainRun(in: bytes, from: index, to: end)
+        let runEnd = bytes.endOfPlainRun(in: index..<end, isASCII: true)
         if runEnd > index {
           flushPendingSurrogate()
-          text.append(contentsOf: bytes[index..<runEnd])
+          keptCount &+= runEnd &- index
           bytesTaken += runEnd - index
           index = runEnd
-          continue
+          if index == end { break }
         }
       }
-      if try take(bytes[index]) {
-        index += 1
-        bytesTaken += 1
-      }
+      let keptBefore = keptCount
+      guard try take(bytes[index]) else { continue }
+      if keptCount == keptBefore { copyKept(from: bytes, before: index) }
+      index += 1
+      bytesTaken += 1
     }
+    copyKept(from: bytes, before: index)
     guard state == .complete || end == bytes.count else {
       throw JSONError(.tooLarge, "the text is longer than \(limits.bytesMax) bytes", offset: bytesTaken)
     }
     return index
+  }
+
+  private mutating func copyKept(from bytes: Bytes, before end: Int) {
+    guard keptCount > 0 else { return }
+    text.append(contentsOf: bytes[(end - keptCount)..<end])
+    keptCount = 0
   }
 
   /// Whether `text` is a single JSON text, of any length.
@@ -164,24 +178,25 @@ public struct JSONParser: Sendable {
     return true
   }
 
+  @inline(__always)
   private mutating func takeStructural(_ byte: UInt8) throws(JSONError) {
     switch (state, byte) {
     case (.firstValue, UInt8(ascii: "]")), (.firstName, UInt8(ascii: "}")), (.separator, closings.last):
-      text.append(byte)
+      keptCount &+= 1
       closings.removeLast()
       endValue()
     case (.value, _), (.firstValue, _):
       try beginValue(byte)
     case (.name, UInt8(ascii: "\"")), (.firstName, UInt8(ascii: "\"")):
       isInName = true
-      tokenStart = text.count
-      text.append(byte)
+      tokenStart = length
+      keptCount &+= 1
       state = .string
     case (.colon, UInt8(ascii: ":")):
-      text.append(byte)
+      keptCount &+= 1
       state = .value
     case (.separator, UInt8(ascii: ",")):
-      text.append(byte)
+      keptCount &+= 1
       state = closings.last == UInt8(ascii: "}") ? .name : .value
     default:
       throw unexpected(byte)
@@ -189,7 +204,7 @@ public struct JSONParser: Sendable {
   }
 
   private mutating func beginValue(_ byte: UInt8) throws(JSONError) {
-    if closings.count == 1 { memberValueStart = text.count }
+    if closings.count == 1 { memberValueStart = length }
     switch byte {
     case UInt8(ascii: "{"): try open(closing: UInt8(ascii: "}"), .firstName)
     case UInt8(ascii: "["): try open(closing: UInt8(ascii: "]"), .firstValue)
@@ -202,7 +217,7 @@ public struct JSONParser: Sendable {
     case UInt8(ascii: "n"): beginLiteral("null")
     default: throw unexpected(byte)
     }
-    text.append(byte)
+    keptCount &+= 1
   }
 
   private mutating func open(closing: UInt8, _ next: State) throws(JSONError) {
@@ -223,13 +238,14 @@ public struct JSONParser: Sendable {
       throw JSONError(
         .tooManyMembers, "the object has more than \(limits.membersMax) members", offset: bytesTaken)
     }
-    memberName = tokenStart..<text.count
+    memberName = tokenStart..<length
   }
 
   private mutating func endValue() {
     state = closings.isEmpty ? .complete : .separator
     guard closings.count == 1, closings[0] == UInt8(ascii: "}") else { return }
-    members.append(JSONDocument.Member(name: memberName, value: memberValueStart..<text.count))
+    if members.isEmpty { members.reserveCapacity(Self.membersExpected) }
+    members.append(JSONDocument.Member(name: memberName, value: memberValueStart..<length))
   }
 
   // MARK: - Literals and numbers
@@ -243,7 +259,7 @@ public struct JSONParser: Sendable {
   private mutating func takeLiteral(_ byte: UInt8) throws(JSONError) {
     let expected = literal.withUTF8Buffer { $0[literalTaken] }
     guard byte == expected else { throw unexpected(byte) }
-    text.append(byte)
+    keptCount &+= 1
     literalTaken += 1
     if literalTaken == literal.utf8CodeUnitCount { endValue() }
   }
@@ -275,7 +291,7 @@ public struct JSONParser: Sendable {
       default: nil
       }
     if let next {
-      text.append(byte)
+      keptCount &+= 1
       state = next
       return true
     }

@@ -12,6 +12,14 @@ package struct JSONSlice: Sendable {
   /// The value as JSON text.
   package var text: ArraySlice<UInt8> { source[range] }
 
+  /// The size of that text in bytes.
+  package var length: Int { range.count }
+
+  /// Whether the value is written exactly like this.
+  package func hasText(_ other: Bytes) -> Bool {
+    other.count == range.count && other.indices.allSatisfy { other[$0] == source[range.lowerBound + $0] }
+  }
+
   package var kind: JSONDocument.Kind {
     switch source[range.lowerBound] {
     case UInt8(ascii: "n"): .null
@@ -87,6 +95,9 @@ package struct JSONSlice: Sendable {
     guard kind == .string else { return nil }
     let end = range.upperBound - 1
     var index = range.lowerBound + 1
+    if index <= end, source.endOfPlainRun(in: index..<end, isASCII: false) == end {
+      return Bytes(source[index..<end])
+    }
     var decoded: Bytes = []
     decoded.reserveCapacity(max(end - index, 0))
     while index < end {
