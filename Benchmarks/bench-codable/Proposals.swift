@@ -3,8 +3,7 @@ import RaftServer
 
 /// Measures the rate of `Replica.propose` for a small `Codable` command, at the leader of three databases in this process.
 ///
-/// This file uses only the public API of version 0.5. With `-D PROPOSALS_ALONE`, it is a whole program, so it can also be
-/// built against that release.
+/// This file uses only the public API of version 0.5, so that it can also be built against that release.
 enum Proposals {
   private struct Accounts: CodableStateMachine {
     enum Command: Codable {
@@ -71,10 +70,3 @@ enum Proposals {
     return Double(total) / (start.duration(to: .now) / .seconds(1))
   }
 }
-
-#if PROPOSALS_ALONE
-@main
-enum ProposalsProgram {
-  static func main() async throws { try await Proposals.run(Array(CommandLine.arguments.dropFirst())) }
-}
-#endif

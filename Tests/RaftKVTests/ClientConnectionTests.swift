@@ -220,10 +220,9 @@ struct ClientConnectionTests {
     client.release(at: 1)
     client.release()
     #expect(client.takeLines() == [got("a", "1"), got("b", "1")])
-    #expect(client.held.map(\.number) == [4])
+    #expect(client.held.map(\.number) == [4, 5], "a question to the node doesn't wait")
     client.release()
-    #expect(
-      client.held.map(\.number) == [5, 6], "a question to the node holds up nothing, but waited itself")
+    #expect(client.held.map(\.number) == [5, 6], "and it holds up nothing")
     client.release()
     client.release()
     #expect(client.takeLines() == [done, pong, got("a", "2")])

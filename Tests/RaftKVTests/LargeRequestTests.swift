@@ -162,10 +162,11 @@ struct LargeRequestTests {
         + #"{"type":"put","value":"\#(long)"}{"type":"get","key":"k","keep":true}"#)
     for part in [#""data":true"#, "missing_key"] {
       #expect(client.takeLines().count == 1 && client.connection.heldBytes > 100)
-      let taken = client.connection.takeUnread()
+      let taken = client.connection.pipeline.takeUnread()
       let document = try #require(taken)
-      #expect(client.connection.takeUnread() == nil)
-      client.connection.didRead(JSONRequest.read(document, options: client.connection.options))
+      #expect(client.connection.pipeline.takeUnread() == nil)
+      client.connection.pipeline.didRead(
+        JSONRequest.read(document, options: client.connection.options), arrivedAt: 0)
       client.pump()
       #expect(String(decoding: client.output, as: UTF8.self).contains(part))
     }

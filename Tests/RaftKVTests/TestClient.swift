@@ -23,6 +23,8 @@ struct TestClient {
   var age: UInt64?
   /// Whether operations wait in ``held``.
   var isHolding = false
+  /// Whether short reads may go through the log, and run in large numbers.
+  var joinsReads = false
   /// The session stamps of all writes.
   private(set) var stamps: [SessionStamp] = []
   private(set) var held: [(number: UInt64, operation: ClientOperation)] = []
@@ -102,7 +104,7 @@ struct TestClient {
   mutating func pump() {
     var isWorking = true
     while isWorking {
-      while let (number, operation) = connection.nextOperation() {
+      while let (number, operation) = nextOperation() {
         if isHolding { held.append((number, operation)) } else { carryOut(operation, number) }
       }
       let bytes = connection.takeOutput(unsentBytes: unsentBytes, at: now)
@@ -114,6 +116,19 @@ struct TestClient {
     while unsentBytes < connection.options.outputBytesMax, let query = connection.nextChanges() {
       output += connection.takeChanges(machine.read(.changes(query)))
     }
+  }
+
+  private mutating func nextOperation() -> (UInt64, ClientOperation)? {
+    connection.nextOperation { query, _ in joinsReads && machine.expectsShortAnswer(to: query) }
+  }
+
+  /// Answers a query. In the log, it gets no revision of its own, so that versions are the same either way.
+  private func read(_ query: KeyValueQuery, _ number: UInt64) -> KeyValueAnswer {
+    guard connection.pipeline.isLogged(number), let read = LoggedRead(query) else {
+      return machine.read(query)
+    }
+    var copy = machine
+    return read.answer(in: copy.apply(read.command, at: ApplyContext(revision: index, time: time)))
   }
 
   /// Runs a command at the next index of the log.
@@ -134,9 +149,9 @@ struct TestClient {
     case .session(let id):
       connection.answer(number, with: .session(.success(id == nil ? 17 : nil)))
     case .read(let query):
-      connection.answer(number, with: .read(.success(machine.read(query))))
+      connection.answer(number, with: .read(.success(read(query, number))))
     case .readStale(let query):
-      connection.answer(number, with: .readStale(.success(machine.read(query)), age: age))
+      connection.answer(number, with: .readStale(.success(read(query, number)), age: age))
     case .watch(let request):
       connection.answer(number, with: .watching(request, .success(request.from ?? index + 1)))
     case .unwatch(let id): connection.answer(number, with: .unwatched(id: id))

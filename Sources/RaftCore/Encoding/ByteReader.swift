@@ -59,12 +59,15 @@ public struct ByteReader: Sendable {
   }
 
   /// Reads exactly `count` bytes.
-  public mutating func readRaw(_ count: Int) throws(MalformedBytes) -> Bytes {
+  public mutating func readRaw(_ count: Int) throws(MalformedBytes) -> Bytes { Bytes(try readSlice(count)) }
+
+  /// Reads exactly `count` bytes without copying them.
+  package mutating func readSlice(_ count: Int) throws(MalformedBytes) -> ArraySlice<UInt8> {
     guard count >= 0, count <= remaining else {
       throw MalformedBytes("\(count) bytes announced, \(remaining) left", offset: offset)
     }
     defer { place += count }
-    return Bytes(bytes[offset..<(offset + count)])
+    return bytes[offset..<(offset + count)]
   }
 
   /// Reads a length and that many bytes.

@@ -4,11 +4,12 @@ import RaftCore
 /// `ifAbsent`. Clients may send fields of their own, so the request still runs.
 enum FieldWarning {
   /// The fields that change what a request does, the most frequent first.
-  private static let fields = [
+  private static let fields: [StaticString] = [
     "type", "key", "value", "namespace", "keep", "ttl", "session", "seq", "acked", "version", "if_absent",
     "if_value", "if_version", "by", "ops", "consistency", "prefix", "from", "to", "limit", "cursor", "values",
     "progress", "auth",
-  ].map { Bytes($0.utf8) }
+  ]
+  private static let spellings = fields.map { (name: "\($0)", letters: letters(ArraySlice("\($0)".utf8))) }
 
   /// The names that other stores have for them, without capitals and separators.
   private static let synonyms = [
@@ -20,7 +21,7 @@ enum FieldWarning {
 
   /// Returns the warning for the first such field of a request or of its operations; nil if there is none.
   static func text(for document: JSONDocument, _ kind: JSONRequest.Kind) -> String? {
-    for member in document.members {
+    for member in document.members where !fields.contains(where: { document.text.has($0, at: member.name) }) {
       if let text = text(for: document.text[member.name].dropFirst().dropLast()) { return text }
     }
     guard kind == .batch else { return nil }
@@ -33,12 +34,12 @@ enum FieldWarning {
   }
 
   private static func text(for name: ArraySlice<UInt8>) -> String? {
-    guard name.count <= 16, !fields.contains(where: { $0.count == name.count && $0.elementsEqual(name) })
+    guard name.count <= 16, !fields.contains(where: { $0.withUTF8Buffer { $0.elementsEqual(name) } })
     else { return nil }
     let typed = letters(name)
     let meant =
       synonyms[String(decoding: typed, as: UTF8.self)]
-      ?? fields.first { isSlip(typed, of: letters($0[...])) }.map { String(decoding: $0, as: UTF8.self) }
+      ?? spellings.first { isSlip(typed, of: $0.letters) }?.name
     return meant.map {
       "the field '\(String(decoding: name, as: UTF8.self))' is ignored; did you mean '\($0)'?"
     }
@@ -51,6 +52,7 @@ enum FieldWarning {
   /// Whether the letters are the same, or those of a long name except for one mistake.
   private static func isSlip(_ typed: Bytes, of field: Bytes) -> Bool {
     typed == field
-      || (field.count >= 8 && typed.first == field.first && typed.difference(from: field).count <= 2)
+      || (field.count >= 8 && typed.first == field.first && abs(typed.count - field.count) <= 2
+        && typed.difference(from: field).count <= 2)
   }
 }

@@ -1,16 +1,16 @@
 import RaftCore
 import RaftServer
 
-/// The result of an operation, as reported by the node that ran it.
+/// The result of an operation, as reported by the node that ran it. The large and rare cases are indirect.
 package enum ClientAnswer: Sendable {
   /// The result of a ``ClientOperation/write(_:)``.
   case written(Result<KeyValueOutcome, ReplicaError>)
   /// The result of a ``ClientOperation/read(_:)``.
   case read(Result<KeyValueAnswer, ReplicaError>)
   /// The node's status, for a ``ClientOperation/status``.
-  case status(NodeStatus)
+  indirect case status(NodeStatus)
   /// The result of a ``ClientOperation/administer(_:)``.
-  case administered(Result<Void, MembershipError>)
+  indirect case administered(Result<Void, MembershipError>)
   /// The result of a ``ClientOperation/session(closing:)``, with the id of the session if one was opened.
   case session(Result<UInt64?, ReplicaError>)
   /// The result of a ``ClientOperation/readStale(_:)``, and its maximum age in milliseconds; nil if the age
@@ -18,21 +18,21 @@ package enum ClientAnswer: Sendable {
   case readStale(Result<KeyValueAnswer, ReplicaError>, age: UInt64?)
   /// The result of a ``ClientOperation/watch(_:)``, with the revision from which the client receives
   /// changes.
-  case watching(WatchRequest, Result<UInt64, ReplicaError>)
+  indirect case watching(WatchRequest, Result<UInt64, ReplicaError>)
   /// The result of a ``ClientOperation/unwatch(id:)``.
   case unwatched(id: Bytes?)
   /// The result of a ``ClientOperation/leases``.
   case leases(Bool)
   /// The result of a ``ClientOperation/snapshot(_:)``.
-  case snapshot(Result<SnapshotReply, ReplicaError>)
+  indirect case snapshot(Result<SnapshotReply, ReplicaError>)
   /// The result of a ``ClientOperation/logIn(_:)``.
   case loggedIn
   /// The result of a ``ClientOperation/users(_:)``, with the list of users if the client asked for it.
   case users(Result<[User]?, ReplicaError>)
   /// The result of a ``ClientOperation/backup(_:)``.
-  case backup(Result<BackupReply, ReplicaError>)
+  indirect case backup(Result<BackupReply, ReplicaError>)
   /// The result of a ``ClientOperation/verify(_:)``, with the `data` of the reply.
-  case verify(Result<JSONValue, MembershipError>)
+  indirect case verify(Result<JSONValue, MembershipError>)
 }
 
 extension ClientAnswer {
@@ -98,15 +98,20 @@ struct ReplyTemplate: Hashable, Sendable {
 extension JSONWriter {
   /// Writes the answer to a request.
   mutating func write(_ answer: ClientAnswer, for template: ReplyTemplate) {
-    switch (template.kind, answer) {
-    case (.config, .written(.success(.replies(let replies)))): write(configReplies: replies, for: template)
-    case (.config, .read(.success(.figures(let figures)))): write(figures.settings)
-    case (_, .written(.success(let outcome))): write(outcome, for: template)
-    case (_, .written(.failure(let error))), (_, .read(.failure(let error))),
-      (_, .readStale(.failure(let error), _)), (_, .watching(_, .failure(let error))):
+    switch answer {
+    case .written(.success(let outcome)): write(outcome, for: template)
+    case .read(.success(let answer)): write(answer, nil, for: template)
+    case .readStale(.success(let answer), let age): write(answer, .some(age), for: template)
+    case .written(.failure(let error)), .read(.failure(let error)), .readStale(.failure(let error), _),
+      .watching(_, .failure(let error)):
       write(error, for: template)
-    case (_, .readStale(.success(let answer), let age)): write(answer, .some(age), for: template)
-    case (_, .read(.success(let answer))): write(answer, nil, for: template)
+    default: write(withoutData: answer, for: template)
+    }
+    if let warning = template.warning { extendObject { $0.field("warning", warning) } }
+  }
+
+  private mutating func write(withoutData answer: ClientAnswer, for template: ReplyTemplate) {
+    switch (template.kind, answer) {
     case (.watch, .watching(let request, .success(let index))): write(request, from: index)
     case (.login, .loggedIn), (.user, .users(.success(nil))): writeDone(template.kind)
     case (.user, .users(.success(let users?))): write(users)

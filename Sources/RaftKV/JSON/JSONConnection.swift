@@ -20,9 +20,7 @@ import RaftCore
 /// client that reuses the connection does that.
 ///
 /// *Order.* Requests take effect in the order in which they arrive, and their answers have the same order,
-/// one line each. Consecutive writes can run concurrently, because a replica keeps their order, and so can
-/// consecutive reads. A read starts only after all earlier writes are answered, and a write only after all
-/// earlier reads. A request about the node itself starts after everything before it is answered.
+/// one line each. ``JSONPipeline`` has the rules.
 ///
 /// *Watches.* Changes that the client watches arrive on lines of their own between answers, and keep the
 /// connection open. Watches end when the client closes its side.
@@ -31,24 +29,11 @@ import RaftCore
 /// The connection then closes, because the start of the next request is unknown.
 ///
 /// The shell calls ``received(_:at:)``, ``inputEnded()``, and ``advance(to:)``. After each of these calls,
-/// and after each ``answer(_:with:)``, it runs every ``nextOperation()``, sends the result of
+/// and after each ``answer(_:with:)``, it runs every ``nextOperation(mayJoin:)``, sends the result of
 /// ``takeOutput(unsentBytes:at:)``, and follows ``wantsReading``, ``isFinished``, and ``nextDeadline``.
 package struct JSONConnection: Sendable {
   /// The limits.
   package let options: JSONProtocolOptions
-
-  private enum Slot {
-    /// The request is so large that the shell reads its fields on another thread; nil once the shell has taken it.
-    case unread(JSONDocument?, bytes: Int)
-    /// The request can't start yet.
-    case waiting(JSONRequest)
-    /// The request is running.
-    case running(ReplyTemplate)
-    /// The request has an answer that isn't written yet.
-    case answered(ReplyTemplate, ClientAnswer)
-    /// The request was rejected.
-    case refused(RequestRefusal)
-  }
 
   /// The state of the client's input.
   private enum Input {
@@ -76,28 +61,9 @@ package struct JSONConnection: Sendable {
   /// The time at which the connection closes if nothing more arrives.
   private var idleDeadline: UInt64?
 
-  /// The requests without written answers, in order.
-  private var slots: [Slot] = []
-  /// The number of the first of these requests. Numbers are consecutive.
-  private var firstNumber: UInt64 = 0
-  /// The number of these requests, counted from the first one, that have been started or don't need to be.
-  private var startedCount = 0
-  private var writesRunning = 0
-  /// Whether the latest operation is so large that it may travel in parts. The next write then waits for it.
-  /// Counter-example: a put of 3 MiB is followed by a small one of the same key, which passes it and is overwritten.
-  private var isLatestLarge = false
-  /// The size up to which a request certainly travels in one part.
-  var wholeBytesMax = 512 << 10
-  private var readsRunning = 0
-  /// The memory of waiting requests, in bytes.
-  private var waitingBytes = 0
-  /// The memory of started requests until their answers are written, in bytes.
-  private var startedBytes = 0
-  /// The approximate size of the answers that are not written yet, in bytes.
-  private var answeredBytes = 0
-  /// The maximum number of concurrent reads. Each of them may return a value of the maximum size.
-  private static let readsRunningMax = 16
-  /// The size from which a request is read on another thread, if the shell does that; see ``takeUnread()``.
+  /// The requests without written answers.
+  var pipeline: JSONPipeline
+  /// The size from which a request is read on another thread, if the shell does that; see ``JSONPipeline/takeUnread()``.
   var unreadBytesMin = Int.max
   /// The size from which a request gets room for the largest one, so that it's never copied again. Only the pages that it
   /// fills take memory.
@@ -118,6 +84,7 @@ package struct JSONConnection: Sendable {
   package init(options: JSONProtocolOptions = JSONProtocolOptions()) {
     self.options = options
     parser = JSONParser(limits: options.jsonLimits)
+    pipeline = JSONPipeline(options)
     watches = WatchTable(watchesMax: options.connectionWatchesMax)
   }
 
@@ -152,7 +119,7 @@ package struct JSONConnection: Sendable {
     }
     lastStaysOpen = false
     endInput()
-    if slots.isEmpty { isFinished = true }
+    if pipeline.isEmpty { isFinished = true }
   }
 
   /// The latest time for the next call to ``advance(to:)``; nil if nothing is due.
@@ -172,11 +139,7 @@ package struct JSONConnection: Sendable {
 
   /// Whether the shell should continue to read. False while too much is waiting, and after the last request.
   package var wantsReading: Bool {
-    input == .open && !isFinished && !isFull && unparsedStart == unparsed.count
-  }
-
-  private var isFull: Bool {
-    slots.count >= options.pipelinedRequestsMax || waitingBytes >= options.pipelinedBytesMax
+    input == .open && !isFinished && !pipeline.isFull && unparsedStart == unparsed.count
   }
 
   private mutating func parse(at now: UInt64) {
@@ -213,7 +176,7 @@ package struct JSONConnection: Sendable {
       unparsedStart += 1
     default:
       lastStaysOpen = true
-      guard !isFull else { return false }
+      guard !pipeline.isFull else { return false }
       guard byte == UInt8(ascii: "{") else {
         let encoding = byte >= 0xFE ? "; send UTF-8, not UTF-16" : ""
         refuse(RequestRefusal(.notAnObject, "a request is a JSON object and begins with '{'\(encoding)"))
@@ -231,44 +194,13 @@ package struct JSONConnection: Sendable {
     let document = parser.takeDocument()
     lastStaysOpen = document["keep"]?.bool == true
     if lastStaysOpen { isPersistent = true }
-    guard document.text.count < unreadBytesMin else {
-      waitingBytes += document.text.count
-      return slots.append(.unread(document, bytes: document.text.count))
-    }
-    slots.append(slot(for: JSONRequest.read(document, options: options)))
-  }
-
-  private mutating func slot(for result: Result<JSONRequest, RequestRefusal>) -> Slot {
-    switch result {
-    case .success(var request):
-      request.template.arrivedAt = arrivedAt
-      waitingBytes += request.bytes
-      return .waiting(request)
-    case .failure(let refusal): return .refused(refusal)
-    }
-  }
-
-  /// Returns the next request to start if its fields must be read first. The shell then calls ``didRead(_:)``.
-  ///
-  /// Counter-example to reading them on the loop: a batch of 128 MiB holds it up for a second.
-  mutating func takeUnread() -> JSONDocument? {
-    guard startedCount < slots.count, case .unread(let document?, let bytes) = slots[startedCount] else {
-      return nil
-    }
-    slots[startedCount] = .unread(nil, bytes: bytes)
-    return document
-  }
-
-  /// Takes the result for the document from ``takeUnread()``.
-  mutating func didRead(_ result: Result<JSONRequest, RequestRefusal>) {
-    guard startedCount < slots.count, case .unread(nil, let bytes) = slots[startedCount] else { return }
-    waitingBytes -= bytes
-    slots[startedCount] = slot(for: result)
+    guard document.text.count < unreadBytesMin else { return pipeline.add(unread: document) }
+    pipeline.add(JSONRequest.read(document, options: options), arrivedAt: arrivedAt)
   }
 
   /// Answers invalid bytes with an error, and ignores all further bytes. All watches end.
   private mutating func refuse(_ refusal: RequestRefusal) {
-    slots.append(.refused(refusal))
+    pipeline.add(.failure(refusal), arrivedAt: arrivedAt)
     lastStaysOpen = false
     endInput()
   }
@@ -286,86 +218,29 @@ package struct JSONConnection: Sendable {
   // MARK: - Operations out, answers in
 
   /// Returns the next operation that can start, if any, with the number for its answer.
-  package mutating func nextOperation() -> (number: UInt64, operation: ClientOperation)? {
-    while startedCount < slots.count, !isHeld {
-      guard case .waiting(let request) = slots[startedCount] else {
-        if case .unread = slots[startedCount] { return nil }
-        startedCount += 1
-        continue
-      }
-      guard mayStart(request.operation) else { return nil }
-      slots[startedCount] = .running(request.template)
-      startedCount += 1
-      waitingBytes -= request.bytes
-      startedBytes += request.template.bytes
-      isLatestLarge = request.bytes > wholeBytesMax
-      count(request.operation, by: 1)
-      return (firstNumber + UInt64(startedCount - 1), request.operation)
-    }
-    return nil
+  ///
+  /// - Parameter mayJoin: Returns whether a read may start beside many other requests, in the log or outside it. Its answer
+  ///   should be short, because the connection has to keep it however slowly the client reads.
+  package mutating func nextOperation(
+    mayJoin: (KeyValueQuery, _ isLogged: Bool) -> Bool = { _, _ in false }
+  ) -> (number: UInt64, operation: ClientOperation)? {
+    guard !isHeld, pipeline.hasUnstarted else { return nil }
+    return pipeline.start(mayJoin: mayJoin)
   }
 
-  private func mayStart(_ operation: ClientOperation) -> Bool {
-    switch operation {
-    case .write, .writeOnce, .session, .administer, .logIn, .users, .backup, .verify:
-      readsRunning == 0 && (writesRunning == 0 || !isLatestLarge && startedBytes < options.pipelinedBytesMax)
-    case .read, .readStale, .watch, .snapshot:
-      writesRunning == 0 && readsRunning < Self.readsRunningMax && answeredBytes < options.outputBytesMax
-    case .status, .ping, .unwatch, .leases: readsRunning == 0 && writesRunning == 0
-    case .authenticated(_, let operation): mayStart(operation)
-    }
+  /// Takes the answer to an operation, and returns the arrival time of its request. Each operation has exactly one answer.
+  @discardableResult
+  package mutating func answer(_ number: UInt64, with answer: ClientAnswer) -> UInt64 {
+    pipeline.answer(number, with: answer)
   }
 
-  private mutating func count(_ operation: ClientOperation, by change: Int) {
-    switch operation {
-    case .write, .writeOnce, .session, .administer, .logIn, .users, .backup, .verify: writesRunning += change
-    case .read, .readStale, .watch, .snapshot: readsRunning += change
-    case .status, .ping, .unwatch, .leases: break
-    case .authenticated(_, let operation): count(operation, by: change)
-    }
-  }
-
-  /// Returns the arrival time of a running request.
-  func arrival(of number: UInt64) -> UInt64 {
-    let position = Int(number &- firstNumber)
-    guard slots.indices.contains(position), case .running(let template) = slots[position] else {
-      return arrivedAt
-    }
-    return template.arrivedAt
-  }
-
-  /// Takes the answer to an operation. Each operation has exactly one answer.
-  package mutating func answer(_ number: UInt64, with answer: ClientAnswer) {
-    let position = Int(number &- firstNumber)
-    precondition(number >= firstNumber && position < slots.count, "only what was handed out can be answered")
-    guard case .running(let template) = slots[position] else {
-      preconditionFailure("an operation is answered once, after it was handed out")
-    }
-    slots[position] = .answered(template, answer)
-    answeredBytes += answer.bytes
-    switch answer {
-    case .written, .session, .administered, .loggedIn, .users, .backup, .verify: writesRunning -= 1
-    case .read, .readStale, .watching, .snapshot: readsRunning -= 1
-    case .status, .unwatched, .leases: break
-    }
-  }
-
-  /// Rejects an operation after it was returned by ``nextOperation()``.
-  mutating func refuse(_ number: UInt64, _ refusal: RequestRefusal, insteadOf operation: ClientOperation) {
-    let position = Int(number &- firstNumber)
-    guard case .running(let template) = slots[position] else {
-      preconditionFailure("an operation is answered once, after it was handed out")
-    }
-    slots[position] = .refused(
-      RequestRefusal(refusal.code, refusal.message, type: template.typeText))
-    startedBytes -= template.bytes
-    count(operation, by: -1)
-  }
+  /// Rejects an operation after it was returned by ``nextOperation(mayJoin:)``.
+  mutating func refuse(_ number: UInt64, _ refusal: RequestRefusal) { pipeline.refuse(number, refusal) }
 
   // MARK: - Changes
 
   /// Whether there is nothing left to send.
-  private var isOver: Bool { slots.isEmpty && watches.isEmpty && !lastStaysOpen }
+  private var isOver: Bool { pipeline.isEmpty && watches.isEmpty && !lastStaysOpen }
 
   /// Notes that a change may match a watch. See ``WatchTable/wake(_:from:)``.
   mutating func wake(_ watch: UInt64?, from index: UInt64) { watches.wake(watch, from: index) }
@@ -393,11 +268,11 @@ package struct JSONConnection: Sendable {
 
   /// The connection's memory use in bytes.
   package var heldBytes: Int {
-    parser.text.count + unparsed.count + waitingBytes + startedBytes + answeredBytes + watches.bytes
+    parser.text.count + unparsed.count + pipeline.bytes + watches.bytes
   }
 
   /// The number of requests that have arrived but have no written answer.
-  package var requestCount: Int { slots.count }
+  package var requestCount: Int { pipeline.count }
 
   /// Returns the answers that are ready to send, one per line, or no bytes if there are none.
   ///
@@ -405,43 +280,19 @@ package struct JSONConnection: Sendable {
   ///   - unsentBytes: The size of earlier answers that the client has not received yet. Beyond
   ///     ``JSONProtocolOptions/outputBytesMax``, this method returns no more answers.
   ///   - now: The current time, for requests that have waited unparsed.
-  package mutating func takeOutput(unsentBytes: Int, at now: UInt64) -> Bytes {
-    var writer = JSONWriter()
-    var writtenCount = 0
-    loop: while writtenCount < slots.count, unsentBytes + writer.bytes.count < options.outputBytesMax {
-      switch slots[writtenCount] {
-      case .unread, .waiting, .running: break loop
-      case .answered(let template, let answer):
-        let bytes = answer.bytes
-        // Growing step by step would copy a long value twice.
-        if bytes >= Self.largeBytes { writer.bytes.reserveCapacity(writer.bytes.count + 2 * bytes) }
-        answeredBytes -= bytes
-        startedBytes -= template.bytes
-        if let refusal = watches.note(answer, mayBegin: input == .open) {
-          writer.write(refusal)
-        } else {
-          writer.write(answer, for: template)
-          if let warning = template.warning { writer.extendObject { $0.field("warning", warning) } }
-        }
-      case .refused(let refusal): writer.write(refusal)
-      }
-      writer.write(raw: "\n")
-      writtenCount += 1
-    }
-    guard writtenCount > 0 else { return [] }
-    slots.removeFirst(writtenCount)
-    firstNumber += UInt64(writtenCount)
-    startedCount = max(0, startedCount - writtenCount)
+  package mutating func takeOutput(unsentBytes: Int, at now: @autoclosure () -> UInt64) -> Bytes {
+    let output = pipeline.takeLines(unsentBytes: unsentBytes) { watches.note($0, mayBegin: input == .open) }
+    guard !output.isEmpty else { return output }
     hasAnswered = true
     if isOver {
       isFinished = true
       endInput()
     } else if unparsedStart < unparsed.count {
-      parse(at: now)
+      parse(at: now())
     }
-    if slots.isEmpty, watches.isEmpty, !isPersistent, !isInRequest, input == .open, !isFinished {
-      idleDeadline = now &+ options.singleUseMilliseconds
+    if pipeline.isEmpty, watches.isEmpty, !isPersistent, !isInRequest, input == .open, !isFinished {
+      idleDeadline = now() &+ options.singleUseMilliseconds
     }
-    return writer.bytes
+    return output
   }
 }

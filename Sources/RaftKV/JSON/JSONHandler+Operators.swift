@@ -10,14 +10,14 @@ extension JSONHandler {
     guard case .change(let change) = request else {
       return request.carryOut(
         on: replica, answer: { [weak self] in self?.answer(number, .backup($0)) },
-        refuse: { [weak self] in self?.refuse(.backup(request), number, $0) })
+        refuse: { [weak self] in self?.refuse(number, $0) })
     }
     replica.propose(login.marking(.backup(change)), within: nil) { [weak self] result in
       guard let self else { return }
       switch result {
-      case .success(.changed): refuse(.backup(request), number, .noSchedule)
+      case .success(.changed): refuse(number, .noSchedule)
       case .success(.refused):
-        refuse(.backup(request), number, RequestRefusal(.badBackup, RequestRefusal.needsAdministrator))
+        refuse(number, RequestRefusal(.badBackup, RequestRefusal.needsAdministrator))
       default: answer(number, .backup(result.map { _ in .done }))
       }
     }
@@ -28,31 +28,31 @@ extension JSONHandler {
     do throws(RequestRefusal) {
       if let result = try request.carryOut(on: replica) { return answer(number, .verify(result)) }
     } catch {
-      return refuse(.verify(request), number, error)
+      return refuse(number, error)
     }
     switch request {
     case .records(let index, let lower, let isListed):
-      readChecked(at: index, request, number) { $0.records(from: lower, isListed: isListed).json }
+      readChecked(at: index, number) { $0.records(from: lower, isListed: isListed).json }
     case .owner(let index, let record):
-      readChecked(at: index, request, number) { $0.owner(of: record).json }
+      readChecked(at: index, number) { $0.owner(of: record).json }
     case .start, .repair: break
     }
   }
 
   private func readChecked(
-    at index: LogIndex, _ request: VerifyRequest, _ number: UInt64,
+    at index: LogIndex, _ number: UInt64,
     _ body: @escaping @Sendable (KeyValueMachine) -> JSONValue
   ) {
     replica.readCheckedState(at: index, body) { [self] value in
       if let value { return answer(number, .verify(.success(value))) }
       let reason = "the node no longer has its data as of entry \(index); verify again"
-      refuse(.verify(request), number, RequestRefusal(.noCheck, reason))
+      refuse(number, RequestRefusal(.noCheck, reason))
     }
   }
 
-  private func refuse(_ operation: ClientOperation, _ number: UInt64, _ refusal: RequestRefusal) {
+  private func refuse(_ number: UInt64, _ refusal: RequestRefusal) {
     guard !isOver else { return }
-    client.refuse(number, refusal, insteadOf: operation)
+    client.refuse(number, refusal)
     pump()
   }
 }

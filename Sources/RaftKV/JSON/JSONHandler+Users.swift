@@ -7,39 +7,45 @@ extension JSONHandler {
   func admit(_ operation: ClientOperation, _ number: UInt64) {
     switch operation {
     case .logIn(let credentials):
-      return logIn(credentials, number, operation) { $0.answer(number, .loggedIn) }
+      return logIn(credentials, number) { $0.answer(number, .loggedIn) }
     case .authenticated(let credentials, let inner):
-      return logIn(credentials, number, operation) { $0.admit(inner, number) }
+      return logIn(credentials, number) { $0.admit(inner, number) }
     default: break
     }
-    let access = context.access
+    let (access, isAdministrative) = (context.access, operation.isAdministrative)
     let users =
-      operation.isAdministrative ? access.source?.users() : access.users(for: login, at: arrival)
-    if operation.isAdministrative {
+      isAdministrative ? access.source?.users() : access.users(for: login, at: arrival)
+    if isAdministrative {
       // Until the node knows the users, it can't check any rights.
       guard users != nil || access.source == nil else {
         let refusal = RequestRefusal(.notReady, "this node does not know the users yet; try again later")
-        return client.refuse(number, refusal, insteadOf: operation)
+        return client.refuse(number, refusal)
       }
       guard !access.needsKey(login) else {
         return client.refuse(
-          number, RequestRefusal(.forbidden, RequestRefusal.needsKey), insteadOf: operation)
+          number, RequestRefusal(.forbidden, RequestRefusal.needsKey))
       }
     }
-    guard let users, users.isTouched || !login.isAnonymous else { return carryOut(operation, number) }
+    guard let users, users.isTouched || !login.isAnonymous else {
+      return carryOut(operation, number, as: .anonymous)
+    }
     let denial = users.denial(of: operation, by: login)
     // Administrative requests are checked against the latest users, even if this node would allow them.
-    guard denial != nil || operation.isAdministrative else {
-      return carryOut(operation.marked(by: login), number)
+    guard denial != nil || isAdministrative else {
+      return carryOut(operation, number, as: login)
     }
-    guard !login.isAnonymous else { return conclude(operation, number, denial) }
+    guard !login.isAnonymous, isAdministrative || number >= confirmedEnd else {
+      return conclude(operation, number, denial)
+    }
     client.isHeld = true
-    access.confirm { [self] isCurrent in
+    access.confirm { [self, end = client.pipeline.endNumber] isCurrent in
       guard !isOver else { return }
       client.isHeld = false
+      // An administrative request may change the users.
+      confirmedEnd = isCurrent && !isAdministrative ? end : 0
       let denial = access.source?.users()?.denial(of: operation, by: login)
-      if denial != nil, !isCurrent, !operation.isAdministrative {
-        client.refuse(number, RequestRefusal(.unconfirmed), insteadOf: operation)
+      if denial != nil, !isCurrent, !isAdministrative {
+        client.refuse(number, RequestRefusal(.unconfirmed))
       } else {
         conclude(operation, number, denial)
       }
@@ -48,19 +54,19 @@ extension JSONHandler {
   }
 
   private func conclude(_ operation: ClientOperation, _ number: UInt64, _ denial: Denial?) {
-    guard let denial else { return carryOut(operation.marked(by: login), number) }
+    guard let denial else { return carryOut(operation, number, as: login) }
     if denial != .loginRequired { note(denial.reason, operation.name, login.user) }
     let refusal =
       denial == .loginRequired
       ? RequestRefusal(.loginRequired, RequestRefusal.loginRequired)
       : RequestRefusal(
         .forbidden, operation.isAdministrative ? RequestRefusal.needsAdministrator : RequestRefusal.forbidden)
-    client.refuse(number, refusal, insteadOf: operation)
+    client.refuse(number, refusal)
   }
 
   /// Logs the connection in, and then runs `body`. No other operation of the client starts before that.
   private func logIn(
-    _ credentials: Credentials, _ number: UInt64, _ operation: ClientOperation,
+    _ credentials: Credentials, _ number: UInt64,
     then body: @escaping (JSONHandler) -> Void
   ) {
     client.isHeld = true
@@ -73,7 +79,7 @@ extension JSONHandler {
         body(self)
       case .failure(let refusal):
         if refusal.isFailedAttempt { note("auth", "login", credentials.user) }
-        client.refuse(number, RequestRefusal(refusal), insteadOf: operation)
+        client.refuse(number, RequestRefusal(refusal))
       }
       pump()
     }
@@ -96,7 +102,7 @@ extension JSONHandler {
       case .success(let users): answer(number, .users(.success(users)))
       case .failure(.failed(let error)): answer(number, .users(.failure(error)))
       case .failure(.refused(let text)):
-        client.refuse(number, RequestRefusal(.badUser, text), insteadOf: .users(request))
+        client.refuse(number, RequestRefusal(.badUser, text))
         pump()
       }
     }
@@ -161,17 +167,6 @@ extension ClientOperation {
     case .backup: "backup"
     case .verify: "verify"
     case .session, .unwatch, .leases, .status, .ping, .logIn, .authenticated: "other"
-    }
-  }
-
-  /// Attributes the operation to a user.
-  fileprivate func marked(by login: Login) -> ClientOperation {
-    switch self {
-    case .write(let command): .write(login.marking(command))
-    case .writeOnce(let command, let stamp): .writeOnce(login.marking(command), stamp)
-    case .read(let query): .read(login.marking(query))
-    case .readStale(let query): .readStale(login.marking(query))
-    default: self
     }
   }
 }

@@ -15,6 +15,10 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   var login = Login.anonymous
   /// The time when bytes last arrived, in milliseconds.
   private(set) var arrival: UInt64 = 0
+  /// The number of the first request that arrived after the node last made sure that it knows the users.
+  var confirmedEnd: UInt64 = 0
+  /// The reason why the latest read in the log has failed.
+  var loggedFailure = ReplicaError.Reason.deadline
   /// Whether a watch was woken and its changes have not been sent yet.
   private var isWoken = false
   private var isAwaitingMachine = false
@@ -30,7 +34,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     client = JSONConnection(options: clients.options)
     client.unreadBytesMin = 2 << 20
     // A command can be larger than its request.
-    client.wholeBytesMax = min(client.wholeBytesMax, replica.commandBytesMax / 4)
+    client.pipeline.wholeBytesMax = min(client.pipeline.wholeBytesMax, replica.commandBytesMax / 4)
     super.init(.json, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     login = context.access.login(of: connection)
   }
@@ -98,15 +102,16 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     guard !isPumping, !isOver else { return }
     isPumping = true
     isWoken = false
-    var isWorking = true
-    while isWorking {
-      while let (number, operation) = client.nextOperation() { admit(operation, number) }
-      readLargeRequest()
+    while !isIdle {
+      while let (number, operation) = nextOperation() { admit(operation, number) }
+      if client.pipeline.hasUnstarted { readLargeRequest() }
+      if let (number, operation) = client.pipeline.resume() { resume(operation, number) }
       let output = client.takeOutput(unsentBytes: connection.pendingBytes, at: connection.loop.milliseconds)
+      guard !output.isEmpty else { break }
       connection.write(output)
-      isWorking = !output.isEmpty && connection.isOpen
+      guard connection.isOpen else { break }
     }
-    tellChanges()
+    if !client.watches.isEmpty { tellChanges() }
     isPumping = false
     settle()
   }
@@ -117,13 +122,13 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   /// of them. The node then traps at its first request.
   @inline(never)
   private func readLargeRequest() {
-    guard let document = client.takeUnread() else { return }
+    guard let document = client.pipeline.takeUnread() else { return }
     clients.reading =
       clients.reading ?? .inBackground(label: "raftnode.json", isAwaited: true, beside: connection.loop)
     clients.reading?.async { [self, options = client.options, loop = connection.loop] in
       let result = JSONRequest.read(document, options: options)
       loop.async { [self] in
-        client.didRead(result)
+        client.pipeline.didRead(result, arrivedAt: client.arrivedAt)
         pump()
       }
     }
@@ -161,7 +166,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
 
   /// Sends the changes once the state machine is free, because reading them now would hold up the loop.
   private func awaitMachine() {
-    guard !client.watches.isEmpty, !isAwaitingMachine else { return }
+    guard !isAwaitingMachine else { return }
     isAwaitingMachine = true
     replica.whenMachineIsFree { [weak self] in
       self?.isAwaitingMachine = false
@@ -170,26 +175,28 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// Runs an operation that the connection's user has the right to request.
-  func carryOut(_ operation: ClientOperation, _ number: UInt64) {
+  ///
+  /// - Parameter author: The user whose rights the state machine checks.
+  func carryOut(_ operation: ClientOperation, _ number: UInt64, as author: Login) {
     context.statistics.countCommand()
     commandCount &+= 1
     if replica.isWithdrawn, operation.usesData {
-      return client.refuse(number, .withdrawn, insteadOf: operation)
+      return client.refuse(number, .withdrawn)
     }
     if context.limiter.isFull, let refusal = operation.refusalWhenFull {
       return answer(number, .written(.failure(refusal)))
     }
     switch operation {
-    case .write(let command): propose(command) { [self] in answer(number, .written($0)) }
+    case .write(let command): propose(author.marking(command)) { [self] in answer(number, .written($0)) }
     case .writeOnce(let command, let stamp):
       var stamp = stamp
       stamp.owner = login.owner
-      propose(command, once: stamp) { [self] in answer(number, .written($0)) }
+      propose(author.marking(command), once: stamp) { [self] in answer(number, .written($0)) }
     case .session where dismissesRequest(): answer(number, .session(.failure(.notExecuted(.noLeader))))
     case .session(nil):
       let now = connection.loop.milliseconds
       if let refusal = clients.refusalOfSession(from: connection.origin, at: now) {
-        return client.refuse(number, refusal, insteadOf: operation)
+        return client.refuse(number, refusal)
       }
       replica.openSession(for: login.owner, within: nil) { [weak self] in
         self?.answer(number, .session($0.map { $0 }))
@@ -198,22 +205,15 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
       replica.closeSession(id, of: login.owner, within: nil) { [weak self] in
         self?.answer(number, .session($0.map { _ in nil }))
       }
-    case .read(let query):
-      read(query) { [weak self] in self?.answer(number, .read($0)) }
-    case .readStale(let query):
-      let age = replica.ageMilliseconds
-      replica.readStaleSoon(query) { [weak self] in
-        self?.answer(number, .readStale($0, age: age))
-      }
-      clients.refreshAge(of: replica)
-    case .watch(let request):
-      begin(request) { [weak self] in self?.answer(number, .watching(request, $0)) }
+    case .read(let query): read(query, isStale: false, number, as: author)
+    case .readStale(let query): read(query, isStale: true, number, as: author)
+    case .watch(let request): begin(request, number)
     case .unwatch(let id):
       answer(number, .unwatched(id: id))
-    case .leases:
-      answer(number, .leases(replica.usesLeaseReads))
-    case .status, .ping:
-      answer(number, .status(replica.currentStatus))
+    case .leases: answer(number, .leases(replica.usesLeaseReads))
+    case .ping: answer(number, .status(replica.currentStatus))
+    // The status includes the earlier writes.
+    case .status: client.pipeline.postpone(operation, number)
     case .users(let request): carryOut(request, number)
     case .backup(let request): carryOut(request, number)
     case .verify(let request): carryOut(request, number)
@@ -227,29 +227,16 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     }
   }
 
-  /// Determines the first revision for a watch. If the client names none, it's the one after all acknowledged
-  /// changes.
-  ///
-  /// The node always catches up first. Counter-example: a client resumes its watch on a node that has just
-  /// started, and that has not applied the changes yet that the client has already seen. The node would
-  /// assume that the client's position belongs to another cluster's history.
-  private func begin(
-    _ request: WatchRequest, then handler: @escaping (Result<UInt64, ReplicaError>) -> Void
-  ) {
-    guard clients.makeRoom(forWatchFrom: connection.origin) else {
-      return handler(.failure(.notExecuted(.busy)))
-    }
-    read(.position) { result in
-      handler(result.map { if case .position(let index) = $0 { request.from ?? index + 1 } else { 1 } })
-    }
-  }
-
   func answer(_ number: UInt64, _ answer: ClientAnswer) {
     guard !isOver else { return }
     let (kind, outcome) = answer.counted
+    let arrivedAt = client.answer(number, with: answer)
     context.statistics.requests.note(
-      .json, kind, outcome, nanoseconds: connection.loop.nanoseconds &- client.arrival(of: number))
-    client.answer(number, with: answer)
+      .json, kind, outcome, nanoseconds: connection.loop.nanoseconds &- arrivedAt)
+    pumpSoon()
+  }
+
+  func pumpSoon() {
     guard !isPumping, !isPumpScheduled else { return }
     if client.requestCount == 1 { return pump() }
     // Answers to pipelined requests tend to arrive in one turn of the loop, so they leave in one write.

@@ -2,8 +2,8 @@ import RaftCore
 import RaftServer
 import RaftTransport
 
-/// The operation that a request asks for.
-package enum ClientOperation: Hashable, Sendable {
+/// The operation that a request asks for. It is indirect, so that passing it on copies one reference.
+package indirect enum ClientOperation: Hashable, Sendable {
   /// Proposes a command. The answer is ``ClientAnswer/written(_:)``.
   case write(KeyValueCommand)
   /// Proposes a command of a client session, which runs once however often the client sends it. The answer is
@@ -32,7 +32,7 @@ package enum ClientOperation: Hashable, Sendable {
   /// Logs the connection in. The answer is ``ClientAnswer/loggedIn``.
   case logIn(Credentials)
   /// Logs the connection in and runs an operation. The answer is that of the operation.
-  indirect case authenticated(Credentials, ClientOperation)
+  case authenticated(Credentials, ClientOperation)
   /// Lists or changes users. The answer is ``ClientAnswer/users(_:)``.
   case users(UserRequest)
   /// Lists, changes, or tests backups. The answer is ``ClientAnswer/backup(_:)``.
@@ -88,18 +88,13 @@ struct JSONRequest: Hashable, Sendable {
 
   let operation: ClientOperation
   var template: ReplyTemplate
-  /// The approximate memory use.
-  let bytes: Int
 
   static let defaultNamespace = Bytes("default".utf8)
 
   private static let kinds = Kind.allCases.map { (name: Bytes("\"\($0.rawValue)\"".utf8), kind: $0) }
 
-  /// The maximum size of a type that the answer repeats, in bytes of its JSON text.
-  private static let echoedTypeBytesMax = 256
-
   init(_ document: JSONDocument, options: JSONProtocolOptions) throws(RequestRefusal) {
-    var fields = FieldReader(document: document, options: options)
+    let fields = FieldReader(document: document, options: options)
     guard document.kind == .object else {
       throw fields.refusal(.notAnObject, "a request is a JSON object")
     }
@@ -109,9 +104,7 @@ struct JSONRequest: Hashable, Sendable {
     guard field.kind == .string else {
       throw fields.refusal(.badType, "the 'type' of a request is a string")
     }
-    let type = field.text
-    if type.count <= Self.echoedTypeBytesMax { fields.type = Bytes(type) }
-    guard let kind = Self.kinds.first(where: { type.elementsEqual($0.name) })?.kind else {
+    guard let kind = Self.kinds.first(where: { field.hasText($0.name) })?.kind else {
       throw fields.refusal(
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
@@ -120,7 +113,8 @@ struct JSONRequest: Hashable, Sendable {
       )
     }
     operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
-    bytes = document.text.count + document.members.count * JSONDocument.memberBytes + operation.overheadBytes
+    let bytes =
+      document.text.count + document.members.count * JSONDocument.memberBytes + operation.overheadBytes
     template = ReplyTemplate(kind: kind, document: document, bytes: bytes)
   }
 
@@ -136,9 +130,18 @@ struct JSONRequest: Hashable, Sendable {
 struct FieldReader: RequestFields {
   let document: JSONDocument
   let options: JSONProtocolOptions
-  var type = RequestRefusal.unknownType
   /// The namespace for requests that don't name one.
   var defaultNamespace = JSONRequest.defaultNamespace
+
+  /// The maximum size of a type that the answer repeats, in bytes of its JSON text.
+  private static let echoedTypeBytesMax = 256
+
+  var type: Bytes {
+    guard let field = document["type"], field.kind == .string, field.length <= Self.echoedTypeBytesMax else {
+      return RequestRefusal.unknownType
+    }
+    return Bytes(field.text)
+  }
 
   func operation(of kind: JSONRequest.Kind) throws(RequestRefusal) -> ClientOperation {
     switch kind {
@@ -195,7 +198,9 @@ struct FieldReader: RequestFields {
 
   /// Returns the write as part of a session if the request names one.
   func stamped(_ operation: ClientOperation) throws(RequestRefusal) -> ClientOperation {
-    guard case .write(let command) = operation, let session = try number(of: "session") else {
+    guard document["session"] != nil, case .write(let command) = operation,
+      let session = try number(of: "session")
+    else {
       return operation
     }
     guard let sequence = try number(of: "seq"), sequence > 0, session > 0 else {
@@ -256,10 +261,10 @@ struct FieldReader: RequestFields {
     guard let field = document["value"] else {
       throw refusal(.missingValue, "the put has no 'value'")
     }
-    guard field.text.count <= options.valueBytesMax else {
+    guard field.length <= options.valueBytesMax else {
       throw refusal(
         .valueTooLarge,
-        "the value has \(field.text.count) bytes of JSON; the limit is \(options.valueBytesMax)")
+        "the value has \(field.length) bytes of JSON; the limit is \(options.valueBytesMax)")
     }
     return Bytes(field.text)
   }

@@ -13,7 +13,7 @@ public struct KeyCondition: ByteCodable, Hashable {
   public init() {}
 
   /// Whether the condition always holds.
-  public var isNone: Bool { self == KeyCondition() }
+  public var isNone: Bool { !isAbsent && value == nil && version == nil }
 
   public func encode(into writer: inout ByteWriter) {
     writer.write((isAbsent ? 1 : 0) | (value == nil ? 0 : 2) | (version == nil ? 0 : 4) as UInt8)
@@ -102,7 +102,7 @@ public struct KeyChange: ByteCodable, Hashable {
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
     let action = try reader.readUInt8()
-    namespace = try reader.readBytes()
+    namespace = try reader.readBytes(usually: Databases.first)
     key = try reader.readBytes()
     condition = try KeyCondition(from: &reader)
     switch action {

@@ -124,9 +124,10 @@ public enum KeyValueCommand: ByteCodable, Hashable {
     switch operation {
     case 1:
       self = .put(
-        namespace: try reader.readBytes(), key: try reader.readBytes(), value: try reader.readBytes())
+        namespace: try reader.readBytes(usually: Databases.first), key: try reader.readBytes(),
+        value: try reader.readBytes())
     case 2:
-      self = .delete(namespace: try reader.readBytes(), key: try reader.readBytes())
+      self = .delete(namespace: try reader.readBytes(usually: Databases.first), key: try reader.readBytes())
     case 3:
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }

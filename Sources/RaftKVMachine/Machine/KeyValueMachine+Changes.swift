@@ -19,6 +19,13 @@ extension KeyValueMachine {
     return .made(version: keyspace.revision, results)
   }
 
+  /// Makes a change whose result nobody asks for.
+  mutating func make(_ change: KeyChange) {
+    keyspace.command = ""
+    var refusal = KeyChangeRefusal(position: 0, reason: .tooMuchWork, version: 0)
+    if (try? prepare(change, &refusal)) == nil { keyspace.rollBack() } else { keyspace.commit() }
+  }
+
   /// Prepares one change. If it cannot be made, returns nil and sets `refusal` to the reason.
   private mutating func prepare(
     _ change: KeyChange, _ refusal: inout KeyChangeRefusal

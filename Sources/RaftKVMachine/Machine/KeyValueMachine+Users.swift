@@ -61,7 +61,12 @@ extension KeyValueMachine {
     if case .run(let calls) = query {
       return answer(calls, with: rights.isUnrestricted ? nil : rights, isBrief: isBrief)
     }
-    guard query.isOfClient, !rights.isUnrestricted else { return answer(query) }
+    return answer(query, checking: rights)
+  }
+
+  /// Answers a query other than a list of commands, if the rights allow it or are nil.
+  mutating func answer(_ query: KeyValueQuery, checking rights: Rights?) -> KeyValueAnswer {
+    guard let rights, query.isOfClient, !rights.isUnrestricted else { return answer(query) }
     keyspace.meter.restart(with: settings)
     do throws(Denial) { try rights.check(query, &keyspace.meter) } catch {
       return .forbidden(needsLogin: rights.needsLogin)

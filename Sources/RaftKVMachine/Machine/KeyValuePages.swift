@@ -64,7 +64,7 @@ public struct NamespacePage: Hashable, Sendable {
 extension KeyPage {
   /// The share of its size that an omitted value still counts for, because the store may have to read it
   /// anyway.
-  private static var unwantedShare: Int { 16 }
+  static var unwantedShare: Int { 16 }
 
   /// The number of expired keys that a page skips before it ends early.
   private static var expiredMax: Int { 1_000 }

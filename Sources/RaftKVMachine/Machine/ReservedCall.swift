@@ -5,7 +5,7 @@ import RaftServer
 /// enum can't grow. Clients can't send one, since no command has such a name.
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
-/// 5 victims, 7 start, 9 reads), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
+/// 5 victims, 7 start, 9 reads, 10 query), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
 /// and kind 8 is ``KeyValueCall/transaction(of:)``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
@@ -23,16 +23,19 @@ package enum ReservedCall: Hashable, Sendable {
   case victims(bytesMax: Int)
   /// Starts a ``KeyValueQuery/transaction(_:watched:)``: the number of watched keys (4 bytes), and each of them.
   case reads(watched: [WatchedKey])
+  /// Answers a read of a JSON client.
+  indirect case query(LoggedRead)
 
   /// The reply to a query for victims whose search continues with the next such query.
   package static var undecided: Reply { .integer(1) }
 
   private static var startKind: UInt8 { 7 }
+  private static var queryKind: UInt8 { 10 }
 
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
     guard call.namespace.isEmpty, let kind = call.kind else { return FeatureLevel.lowest }
-    if kind == KeyValueCall.transactionKind { return FeatureLevel.ofSharedSteps }
+    if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedSteps }
     if kind == 1, case .marks(let marks) = Self(call), marks.contains(.stopsAtWait) {
       return FeatureLevel.ofSharedSteps
     }
@@ -73,6 +76,9 @@ package enum ReservedCall: Hashable, Sendable {
       writer.write(9 as UInt8)
       writer.write(UInt32(watched.count))
       for key in watched { key.encode(into: &writer) }
+    case .query(let read):
+      writer.write(Self.queryKind)
+      read.encode(into: &writer)
     }
     return writer.bytes
   }
@@ -108,6 +114,7 @@ package enum ReservedCall: Hashable, Sendable {
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       return .reads(watched: watched)
+    case queryKind: return try LoggedRead.read(from: &reader).map { .query($0) }
     default: return nil
     }
   }

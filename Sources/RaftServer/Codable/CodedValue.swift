@@ -119,8 +119,8 @@ extension CodedValue {
     case .natural: self = .natural(try Self.number(from: &reader))
     case .double: self = .double(Double(bitPattern: try reader.readUInt64()))
     case .string, .bytes:
-      let bytes = try reader.readRaw(try Self.count(from: &reader))
-      self = tag == .bytes ? .bytes(bytes) : .string(String(decoding: bytes, as: UTF8.self))
+      let bytes = try reader.readSlice(try Self.count(from: &reader))
+      self = tag == .bytes ? .bytes(Bytes(bytes)) : .string(String(decoding: bytes, as: UTF8.self))
     case .list:
       let count = try Self.count(from: &reader)
       var elements: [CodedValue] = []

@@ -29,6 +29,16 @@ extension Replica {
     submit(ReadWaiter(query, handler), clients: clients, within: nil)
   }
 
+  /// Returns whether a condition holds for the state that this node has applied; nil while the machine is busy or absent.
+  package func inspectMachine(_ condition: (inout Machine) -> Bool) -> Bool? {
+    guard let running = host.running, !running.driver.isMachineBusy, !running.driver.isWithdrawn else {
+      return nil
+    }
+    var holds = false
+    running.driver.ownApplier.lendMachine(as: Machine.self) { machine, _ in holds = condition(&machine) }
+    return holds
+  }
+
   /// The machine's shortcuts with its latest summary, even while the replica is withdrawn; nil if it has none. The object
   /// stays the same for the life of the replica.
   package var shortcuts: (any MachineShortcuts<Machine>)? { access.shortcuts }

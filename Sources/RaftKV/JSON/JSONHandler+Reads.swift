@@ -1,0 +1,86 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+extension JSONHandler {
+  /// Returns the next operation that can start.
+  func nextOperation() -> (number: UInt64, operation: ClientOperation)? {
+    client.nextOperation { query, isLogged in
+      if isLogged {
+        guard replica.committedLevel >= FeatureLevel.ofSharedSteps, LoggedRead(query) != nil,
+          !replica.isCutOff
+        else { return false }
+      }
+      return replica.inspectMachine { $0.expectsShortAnswer(to: query) } == true
+    }
+  }
+
+  /// Runs a read of data in the way that the connection has chosen.
+  func read(_ query: KeyValueQuery, isStale: Bool, _ number: UInt64, as author: Login) {
+    let marked = author.marking(query)
+    guard client.pipeline.isLogged(number) else { return read(outsideLog: marked, isStale: isStale, number) }
+    let begin = connection.loop.milliseconds
+    read(inLog: query, as: author) { [self] result in
+      guard case .failure(let error) = result else {
+        return answer(
+          number, isStale ? .readStale(result, age: connection.loop.milliseconds - begin) : .read(result))
+      }
+      guard !isOver else { return }
+      // Counter-example to failing now: without a leader, a put fails, but the stale get after it has an answer.
+      loggedFailure = error.reason
+      client.pipeline.postpone(isStale ? .readStale(marked) : .read(marked), number)
+      pumpSoon()
+    }
+  }
+
+  /// Goes on with an operation that was postponed.
+  func resume(_ operation: ClientOperation, _ number: UInt64) {
+    switch operation {
+    case .status: answer(number, .status(replica.currentStatus))
+    case _ where !client.pipeline.mayRetry(number):
+      answer(number, .read(.failure(.notExecuted(loggedFailure))))
+    case .read(let query): read(outsideLog: query, isStale: false, number)
+    case .readStale(let query): read(outsideLog: query, isStale: true, number)
+    default: preconditionFailure("only reads are postponed")
+    }
+  }
+
+  private func read(outsideLog query: KeyValueQuery, isStale: Bool, _ number: UInt64) {
+    guard isStale else { return read(query) { [self] in answer(number, .read($0)) } }
+    replica.readStaleSoon(query) { [self, age = replica.ageMilliseconds] in
+      answer(number, .readStale($0, age: age))
+    }
+    clients.refreshAge(of: replica)
+  }
+
+  private func read(
+    inLog query: KeyValueQuery, as author: Login,
+    then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void
+  ) {
+    guard let read = LoggedRead(query) else {
+      preconditionFailure("only queries that the log can hold join it")
+    }
+    // A read has no effect, whether or not it has run.
+    propose(author.marking(read.command)) {
+      handler($0.map(read.answer).mapError { .notExecuted($0.reason) })
+    }
+  }
+
+  /// Determines the first revision for a watch. If the client names none, it's the one after all acknowledged
+  /// changes.
+  ///
+  /// The node always catches up first. Counter-example: a client resumes its watch on a node that has just
+  /// started, and that has not applied the changes yet that the client has already seen. The node would
+  /// assume that the client's position belongs to another cluster's history.
+  func begin(_ request: WatchRequest, _ number: UInt64) {
+    func end(_ result: Result<KeyValueAnswer, ReplicaError>) {
+      let first = result.map { answer -> UInt64 in
+        if case .position(let index) = answer { request.from ?? index + 1 } else { 1 }
+      }
+      answer(number, .watching(request, first))
+    }
+    let isLogged = client.pipeline.isLogged(number)
+    guard clients.makeRoom(forWatchFrom: connection.origin) else { return end(.failure(.notExecuted(.busy))) }
+    if isLogged { read(inLog: .position, as: .anonymous, then: end) } else { read(.position, then: end) }
+  }
+}

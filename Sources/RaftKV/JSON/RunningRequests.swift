@@ -1,0 +1,81 @@
+/// The requests of a JSON connection that have started and have no answer yet. They decide whether the next one may start.
+struct RunningRequests: Sendable {
+  /// The way of a request through the node.
+  enum Lane: Sendable {
+    /// A write of data, or a change of a session. The log keeps their order.
+    case write
+    /// A read that takes its place among the writes in the log.
+    case loggedRead
+    /// Such a read that has failed, and waits for its turn to run outside the log.
+    case retry
+    /// A read outside the log. It could miss a running write, or see a later one.
+    case read
+    /// A change of users, settings, members or backups.
+    case administration
+    /// A request whose answer depends on no key.
+    case aside
+  }
+
+  /// The maximum number of concurrent reads that may each return a value of the maximum size.
+  private static let longReadsMax = 16
+
+  private var writes = 0
+  private var loggedReads = 0
+  private var retries = 0
+  private var reads = 0
+  private var administrations = 0
+  private var asides = 0
+
+  var hasWrites: Bool { writes > 0 }
+  /// Whether anything is on its way through the log.
+  var usesLog: Bool { writes + loggedReads + administrations > 0 }
+  /// Whether a further read must have a short answer.
+  var hasManyReads: Bool { reads >= Self.longReadsMax }
+
+  /// Returns whether a request would keep its order if it started now.
+  func admits(_ lane: Lane) -> Bool {
+    switch lane {
+    case .write: reads + retries == 0
+    case .loggedRead: reads + retries + administrations == 0
+    case .read: !usesLog && retries == 0
+    case .retry: !usesLog
+    case .administration: reads + retries + loggedReads + asides == 0
+    case .aside: administrations == 0
+    }
+  }
+
+  mutating func count(_ lane: Lane, by change: Int) {
+    switch lane {
+    case .write: writes += change
+    case .loggedRead: loggedReads += change
+    case .retry: retries += change
+    case .read: reads += change
+    case .administration: administrations += change
+    case .aside: asides += change
+    }
+  }
+}
+
+extension ClientOperation {
+  /// The lane in which the operation runs by itself.
+  var lane: RunningRequests.Lane {
+    switch self {
+    // The only calls of a JSON client are changes of settings, and it reads figures only for the settings in them.
+    case .write(.run), .writeOnce(.run, _), .administer, .users, .backup, .verify: .administration
+    case .read(.figures), .status, .ping, .unwatch, .leases, .logIn: .aside
+    case .write, .writeOnce, .session: .write
+    case .read, .readStale, .watch, .snapshot: .read
+    case .authenticated(_, let operation): operation.lane
+    }
+  }
+
+  /// The query that the operation asks; nil if it has none.
+  var query: KeyValueQuery? {
+    switch self {
+    case .read(let query), .readStale(let query): query
+    case .watch: .position
+    case .authenticated(_, let operation): operation.query
+    default: nil
+    }
+  }
+}

@@ -1,0 +1,99 @@
+import RaftCore
+import RaftServer
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+
+@Suite("Pipelines of JSON requests")
+struct JSONPipelineTests {
+  private let put = #"{"type":"put","key":"k","value":1}"#
+  private let get = #"{"type":"get","key":"k"}"#
+
+  /// Returns a client that has sent requests, whose operations wait for the test.
+  private func holding(_ requests: [String], after first: String = "") -> TestClient {
+    var client = TestClient()
+    _ = client.ask(first + "\n")
+    (client.joinsReads, client.isHolding) = (true, true)
+    client.send(requests.map { $0 + "\n" }.joined())
+    return client
+  }
+
+  @Test(
+    "100 short requests start together, and get the answers that they get one by one",
+    arguments: 1...20 as ClosedRange<UInt64>)
+  func mixed(seed: UInt64) {
+    var random = RandomSource(seed: seed)
+    let requests =
+      (0..<99).map { number in
+        let key = #""key":"k\#(random.next() % 5)","namespace":"n\#(random.next() % 3)""#
+        let forms = [
+          #""put","value":\#(number)"#, #""put","value":"é\n","ttl":9"#,
+          #""put","value":[],"if_absent":true"#,
+          #""incr""#, #""delete""#, #""get""#, #""get","version":true,"ttl":true"#,
+          #""get","consistency":"stale""#,
+          #""scan","limit":2,"version":true"#, #""scan","to":"k3","values":false"#,
+          #""namespaces","limit":2"#, #""ping""#,
+        ]
+        return #"{"type":\#(forms[Int(random.next() % UInt64(forms.count))]),\#(key)}"#
+      } + [put]
+    var (client, single) = (holding(requests), TestClient())
+    #expect(client.held.count == 100)
+    while !client.held.isEmpty { client.release() }
+    let expected = requests.map { single.ask($0 + "\n") }
+    #expect(client.takeLines() == expected)
+  }
+
+  @Test("reads without writes stay out of the log")
+  func onlyReads() {
+    let client = holding(Array(repeating: get, count: 100))
+    #expect(client.held.count == 100)
+    #expect(!client.held.contains { client.connection.pipeline.isLogged($0.number) })
+  }
+
+  @Test(
+    "reads of a long value wait for writes, and few of them run together",
+    arguments: [#"{"type":"get","key":"k"}"#, #"{"type":"scan"}"#])
+  func longValues(read: String) {
+    let long = #"{"type":"put","key":"k","value":"\#(String(repeating: "x", count: 200_000))"}"#
+    #expect(holding([put, read, put], after: long).held.count == 1)
+    #expect(holding(Array(repeating: read, count: 100), after: long).held.count == 16)
+  }
+
+  @Test(
+    "a read that fails in the log runs again only if no later write can have run",
+    arguments: [nil, ReplicaError.unknown(.deadline), .notExecuted(.busy)])
+  func failedRead(later: ReplicaError?) {
+    var client = holding([get, put])
+    client.connection.pipeline.postpone(client.held[0].operation, 0)
+    client.send(put + "\n")
+    let early = client.connection.pipeline.resume()
+    #expect(early == nil)
+    if let later { client.fail(later, at: 1) } else { client.release(at: 1) }
+    let resumed = client.connection.pipeline.resume()
+    #expect(resumed?.0 == 0)
+    #expect(client.connection.pipeline.mayRetry(0) == (later?.mayHaveRun == false))
+    #expect(client.held.count == 1, "the last put waits for the read")
+  }
+
+  @Test("a read in the log needs level 8, and the rights of its user")
+  func levelAndRights() throws {
+    let read = try #require(LoggedRead(.get(namespace: [1], key: [2])))
+    #expect(KeyValueMachine.level(of: read.command) == 8)
+    var machine = KeyValueMachine()
+    let stranger = Login(user: [3], generation: 1)
+    let outcome = machine.apply(.by(stranger, read.command), at: ApplyContext(revision: 1, time: 0))
+    #expect(read.answer(in: outcome) == .forbidden(needsLogin: true))
+  }
+
+  @Test("a plain run ends at the first special byte, wherever that is", arguments: [false, true])
+  func plainRuns(isASCII: Bool) {
+    for byte in UInt8.min...UInt8.max {
+      let isSpecial = byte < 0x20 || byte == 0x22 || byte == 0x5C || isASCII && byte >= 0x80
+      let ends = (0..<19).map { place in
+        (0..<19).map { $0 == place ? byte : 0x20 }.endOfPlainRun(in: 0..<19, isASCII: isASCII)
+      }
+      #expect(ends == (0..<19).map { isSpecial ? $0 : 19 })
+    }
+  }
+}
