@@ -2,7 +2,7 @@ import RaftCore
 import RaftJSON
 import RaftKVMachine
 
-/// What a pipeline repeats.
+/// The requests that a pipeline repeats.
 package enum PipelineKind: String, CaseIterable, Sendable {
   case gets = "GET"
   case cachedReads = "CLIENT CACHING YES, MULTI, PTTL, GET, EXEC"
