@@ -146,11 +146,6 @@ enum ScriptLibrary {
 
   // MARK: - Functions
 
-  private static let readOnlyFlag = Bytes("no-writes".utf8)
-  private static let exceedingFlag = Bytes("allow-oom".utf8)
-  private static let functionFlags: [Bytes] =
-    [readOnlyFlag, exceedingFlag]
-    + ["allow-stale", "no-cluster", "allow-cross-slot-keys"].map { (name: String) in Bytes(name.utf8) }
   private static let fields = (
     name: LuaValue.text("function_name"), body: LuaValue.text("callback"), flags: LuaValue.text("flags")
   )
@@ -164,7 +159,7 @@ enum ScriptLibrary {
     } else if arguments.count == 1, case .table(let table) = arguments[0] {
       (name, body) = (table[fields.name], table[fields.body])
       if case .table(let list) = table[fields.flags] {
-        try run.charge(max(list.count - functionFlags.count, 0) * WorkMeter.visitUnits)
+        try run.charge(max(list.count - ScriptHeader.flags.count, 0) * WorkMeter.visitUnits)
         for place in 0..<list.count { flags.append(list[.number(Double(place + 1))].bytes ?? []) }
       }
     } else {
@@ -178,13 +173,13 @@ enum ScriptLibrary {
     guard case .function = body else {
       throw run.failure("callback argument given to redis.register_function must be a function")
     }
-    guard flags.allSatisfy({ functionFlags.contains($0) }) else {
+    guard flags.allSatisfy({ ScriptHeader.flags.contains($0) }) else {
       throw run.failure("unknown flag given")
     }
     guard let host = run.host as? ScriptHost else { return [] }
     let function = ScriptFunction(
-      name: text, body: body, isReadOnly: flags.contains(readOnlyFlag),
-      mayExceedLimit: flags.contains(exceedingFlag))
+      name: text, body: body, isReadOnly: flags.contains(ScriptHeader.readOnlyFlag),
+      mayExceedLimit: flags.contains(ScriptHeader.exceedingFlag))
     guard host.register(function) else { throw run.failure("Function already exists in the library") }
     return []
   }
