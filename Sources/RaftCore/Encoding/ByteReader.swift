@@ -98,12 +98,7 @@ public struct ByteReader: Sendable {
   @inlinable public mutating func readBytes(usually usual: Bytes) throws(MalformedBytes) -> Bytes {
     let count = try readCount(elementBytes: 1)
     guard count == usual.count else { return try readRaw(count) }
-    let start = place
-    let isUsual = bytes.withUnsafeBytes { bytes in
-      for index in 0..<count where bytes[start &+ index] != usual[index] { return false }
-      return true
-    }
-    guard isUsual else { return try readRaw(count) }
+    for index in 0..<count where bytes[place &+ index] != usual[index] { return try readRaw(count) }
     place += count
     return usual
   }
@@ -143,14 +138,17 @@ public struct ByteReader: Sendable {
   }
 
   @inline(__always)
-  @inlinable mutating func readInteger<Value: FixedWidthInteger & BitwiseCopyable>() throws(MalformedBytes)
+  @inlinable mutating func readInteger<Value: FixedWidthInteger & UnsignedInteger>() throws(MalformedBytes)
     -> Value
   {
     let size = MemoryLayout<Value>.size
     guard size <= remaining else { throw fault(expecting: size) }
-    let start = place
+    var (value, index): (UInt64, Int) = (0, size)
+    while index > 0 {
+      index &-= 1
+      value = value &<< 8 | UInt64(bytes[place &+ index])
+    }
     place &+= size
-    return Value(
-      littleEndian: bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: start, as: Value.self) })
+    return Value(truncatingIfNeeded: value)
   }
 }

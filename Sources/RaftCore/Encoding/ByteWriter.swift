@@ -59,10 +59,10 @@ public struct ByteWriter: Sendable {
   private mutating func writeInteger<Value: FixedWidthInteger & UnsignedInteger & BitwiseCopyable>(
     _ value: Value
   ) {
-    let start = bytes.count
-    bytes.append(contentsOf: repeatElement(0, count: MemoryLayout<Value>.size))
-    bytes.withUnsafeMutableBytes {
-      $0.storeBytes(of: value.littleEndian, toByteOffset: start, as: Value.self)
+    var rest = value
+    for _ in 0..<MemoryLayout<Value>.size {
+      bytes.append(UInt8(truncatingIfNeeded: rest))
+      rest >>= 8
     }
   }
 }
