@@ -190,7 +190,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   final func stepEnded(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?) {
     if let bytes = sharedBytes.take() {
       if start == nil { claimOutcome() }
-      context.writes.end(bytes, from: quota, at: connection.loop.milliseconds)
+      returnQuota(bytes)
     }
     if case .failure = result { noteFailure() }
     answered(result, sharedFrom: start)
@@ -215,29 +215,42 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     _ command: KeyValueCommand, once stamp: SessionStamp,
     then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
   ) {
-    let (writes, origin) = (context.writes, quota)
     // The replica has a budget of its own for larger writes, and small ones must pass them.
-    let bytes = min(command.payloadBytes, writes.bytesMax / 4)
-    let loop = connection.loop
-    let deadline = loop.milliseconds &+ timeout
-    writes.begin(bytes, from: origin, until: deadline) { [self] refusal in
-      if let refusal { return handler(.failure(.notExecuted(refusal))) }
-      guard !isOver else { return writes.end(bytes, from: origin, at: loop.milliseconds) }
-      // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
-      // copy may have run.
-      let isFull = context.limiter.isFull && stamp == .none && command.mayGrowData
-      guard let command = isFull ? command.whileFull : command else {
-        writes.end(bytes, from: origin, at: loop.milliseconds)
-        return handler(.failure(.notExecuted(.dataFull)))
-      }
-      replica.propose(command, once: stamp, within: nil) { [self] result in
-        claimOutcome()
-        writes.end(bytes, from: origin, at: loop.milliseconds)
-        if case .failure = result { noteFailure() }
-        // Below feature level 6, a full node runs no scripts.
-        let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
-        handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result)
-      }
+    let bytes = min(command.payloadBytes, context.writes.bytesMax / 4)
+    if context.writes.admit(bytes, from: quota) {
+      return submit(command, once: stamp, bytes: bytes, then: handler)
     }
+    context.writes.begin(bytes, from: quota, until: connection.loop.milliseconds &+ timeout) {
+      [self] refusal in
+      if let refusal { return handler(.failure(.notExecuted(refusal))) }
+      submit(command, once: stamp, bytes: bytes, then: handler)
+    }
+  }
+
+  /// Proposes a command that has its part of the quota.
+  private func submit(
+    _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int,
+    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+  ) {
+    guard !isOver else { return returnQuota(bytes) }
+    // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
+    // copy may have run.
+    let isFull = context.limiter.isFull && stamp == .none && command.mayGrowData
+    guard let command = isFull ? command.whileFull : command else {
+      returnQuota(bytes)
+      return handler(.failure(.notExecuted(.dataFull)))
+    }
+    replica.propose(command, once: stamp, within: nil) { [self] result in
+      claimOutcome()
+      returnQuota(bytes)
+      if case .failure = result { noteFailure() }
+      // Below feature level 6, a full node runs no scripts.
+      let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
+      handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result)
+    }
+  }
+
+  private func returnQuota(_ bytes: Int) {
+    context.writes.end(bytes, from: quota, at: connection.loop.milliseconds)
   }
 }

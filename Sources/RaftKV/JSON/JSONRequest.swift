@@ -89,7 +89,7 @@ struct JSONRequest: Hashable, Sendable {
   let operation: ClientOperation
   var template: ReplyTemplate
 
-  static let defaultNamespace = Bytes("default".utf8)
+  static let defaultNamespace = Databases.first
 
   private static let kinds = Kind.allCases.map { (name: Bytes("\"\($0.rawValue)\"".utf8), kind: $0) }
 

@@ -33,7 +33,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
   /// Runs a command with a user's rights.
   indirect case by(Login, KeyValueCommand)
   /// Changes the backup schedule or the recorded state of backups.
-  case backup(BackupChange)
+  indirect case backup(BackupChange)
 
   static let format: UInt8 = 1
 
@@ -228,11 +228,11 @@ public enum KeyValueQuery: Hashable, Sendable {
   /// A key with its metadata.
   case lookup(namespace: Bytes, key: Bytes)
   /// Keys in the order of their bytes.
-  case page(PageQuery)
+  indirect case page(PageQuery)
   /// Namespaces that have keys, starting from a name, up to a limit.
   case namespacePage(from: Bytes, limit: Int)
   /// The latest changes.
-  case changes(ChangeQuery)
+  indirect case changes(ChangeQuery)
   /// All changes from a revision on.
   case changed(from: UInt64)
   /// The published messages from a revision on, unless the replica has forgotten some of them.
@@ -264,7 +264,7 @@ public enum KeyValueAnswer: Hashable, Sendable {
   /// The times in milliseconds since 1970. The second one is nil if no key expires.
   case clock(now: UInt64, nextExpiry: UInt64?)
   /// The value and metadata of a key.
-  case found(KeyFinding)
+  indirect case found(KeyFinding)
   /// All changes from a revision on, and the revision up to which they go. The changes are nil if some of them
   /// are forgotten.
   case changed([KeyEvent]?, through: UInt64)
@@ -273,17 +273,17 @@ public enum KeyValueAnswer: Hashable, Sendable {
   /// Names of namespaces in the order of their bytes.
   case namespacePage(NamespacePage)
   /// Changes in log order.
-  case changes(ChangePage)
+  indirect case changes(ChangePage)
   /// Some of the changes are forgotten. The history is complete from this revision on.
   case forgotten(before: UInt64)
   /// A revision.
   case position(UInt64)
   /// The size of the data.
-  case figures(KeyspaceFigures)
+  indirect case figures(KeyspaceFigures)
   /// The users.
-  case users(UserTable)
+  indirect case users(UserTable)
   /// The backup schedule, and the results of backups.
-  case backups(BackupState)
+  indirect case backups(BackupState)
   /// The user doesn't have the right to ask, or has to log in first.
   case forbidden(needsLogin: Bool)
 }

@@ -129,12 +129,13 @@ package struct JSONSlice: Sendable {
 
 extension Bytes {
   /// Whether a range that starts with a quote holds exactly this name and its closing quote.
+  @inline(__always)
   package func has(_ name: StaticString, at range: Range<Int>) -> Bool {
-    name.withUTF8Buffer { name in
-      guard range.count == name.count + 2, self[range.upperBound - 1] == UInt8(ascii: "\"") else {
-        return false
-      }
-      return name.indices.allSatisfy { self[range.lowerBound + 1 + $0] == name[$0] }
+    guard range.count == name.utf8CodeUnitCount &+ 2, self[range.upperBound - 1] == UInt8(ascii: "\"") else {
+      return false
+    }
+    return name.withUTF8Buffer { name in
+      name.indices.allSatisfy { self[range.lowerBound &+ 1 &+ $0] == name[$0] }
     }
   }
 }

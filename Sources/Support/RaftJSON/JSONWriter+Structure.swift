@@ -51,7 +51,8 @@ extension JSONWriter {
     beginField()
     bytes.append(UInt8(ascii: "\""))
     write(raw: name)
-    write(raw: "\":")
+    bytes.append(UInt8(ascii: "\""))
+    bytes.append(UInt8(ascii: ":"))
   }
 
   /// Begins a field with any name. Write its value next.
