@@ -87,6 +87,17 @@ struct OrderedTreeTests {
     }
   }
 
+  @Test("a path holds eight positions, and leaves those of deeper pages to a search")
+  func longPath() {
+    let positions = [0, 128, 1, 0, 0, 127, 5, 128, 3, 4]
+    var path = TreePath()
+    for (depth, position) in positions.enumerated() { path.append(position, at: depth) }
+    for (depth, position) in positions.enumerated() {
+      #expect(path.first == (depth < 8 ? position : nil))
+      path = path.rest
+    }
+  }
+
   @Test("a change after a copy only copies one path, not the whole tree")
   func changeCopiesOnePath() {
     var tree = OrderedTree()

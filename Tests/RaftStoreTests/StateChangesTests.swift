@@ -226,6 +226,21 @@ final class StateChangesTests {
     #expect(SortedPairs { state.scan(from: [], to: nil, $0) }.keys == [[200]])
   }
 
+  @Test("warming passes on the keys without a change to the next layer")
+  func warming() {
+    var changes = StateChanges()
+    for number in UInt8.min...UInt8.max where number % 3 > 0 {
+      [1, number].withUnsafeBytes {
+        changes.set(
+          number % 3 == 1 ? LentBytes([number]) : nil, for: StateKey(stored: $0, hash: UInt32(number) << 6))
+      }
+    }
+    var hashes: [UInt32] = (0..<256).map { $0 << 6 }
+    let others: [UInt32] = hashes.filter { $0 % 3 == 0 }
+    changes.warm(&hashes)
+    #expect(hashes == others)
+  }
+
   @Test("deleted data takes no memory after one more flush", arguments: [false, true])
   func release(isRange: Bool) {
     var (values, removals) = (StateChanges(), StateChanges())

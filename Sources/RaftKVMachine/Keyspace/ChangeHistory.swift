@@ -169,6 +169,7 @@ public struct ChangeHistory: Sendable {
   mutating func begin(_ revision: UInt64) { firstIndex = min(firstIndex, revision) }
 
   /// Adds a change. Its index must not be less than the previous one.
+  @inline(__always)
   mutating func record(_ change: Change, key: BorrowedBytes, content: some ByteString) {
     guard admits(at: change.index) else { return }
     begin(change.index)
@@ -261,13 +262,13 @@ public struct ChangeHistory: Sendable {
     guard filter.isPrefix ? item.keyBytes >= stored.count : item.keyBytes == stored.count else {
       return false
     }
-    return queue.key(at: position).lend { key in stored.lend { key.part(upTo: $0.count).equals($0) } }
+    return queue.withKey(at: position) { key in stored.lend { key.part(upTo: $0.count).equals($0) } }
   }
 
   /// Returns the change at a position among those that are remembered.
   private func event(at position: Int) -> KeyEvent {
     let item = queue[position]
-    let name = KeyLayout.split(queue.key(at: position).array)
+    let name = KeyLayout.split(queue.withKey(at: position) { $0.array })
     let content: KeyEvent.Content =
       switch item.change.kind {
       case .put: .put(record: queue.content(at: position))

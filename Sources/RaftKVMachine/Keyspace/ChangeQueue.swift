@@ -1,6 +1,9 @@
 import DequeModule
 import RaftCore
 
+import struct RaftSystem.ByteBuffer
+import struct RaftSystem.ByteFiller
+
 /// The changes of a ``ChangeHistory``, oldest first, with their stored keys and their contents.
 ///
 /// They are kept in blocks. Counter-example to one ring of bytes: whenever it grows, or changes while the machine has a
@@ -25,13 +28,17 @@ struct ChangeQueue: Sendable {
   private struct Block {
     var items: [Item] = []
     /// The short keys and contents, one after the other.
-    var packed: Bytes = []
+    var packed = ByteBuffer()
 
     @inline(__always)
     mutating func append(_ item: consuming Item, key: BorrowedBytes, content: some ByteString) {
       items.append(item)
-      if isPacked(key.count) { packed.append(contentsOf: key.elements) }
-      if isPacked(content.count) { content.lend { packed.append(contentsOf: $0.elements) } }
+      packed.append(
+        upTo: (isPacked(key.count) ? key.count : 0) + (isPacked(content.count) ? content.count : 0)
+      ) {
+        if isPacked(key.count) { $0.append(string: key) }
+        if isPacked(content.count) { $0.append(string: content) }
+      }
     }
   }
 
@@ -58,11 +65,11 @@ struct ChangeQueue: Sendable {
     }
   }
 
-  /// Returns the stored key of the change at a position.
-  func key(at position: Int) -> ArraySlice<UInt8> {
+  /// Lends the stored key of the change at a position.
+  func withKey<Result>(at position: Int, _ body: (BorrowedBytes) -> Result) -> Result {
     let item = self[position]
-    guard Self.isPacked(item.keyBytes) else { return shared[item.sharedPlace - forgottenShared][...] }
-    return packed(item.keyBytes, from: item.packedPlace, at: position)
+    guard Self.isPacked(item.keyBytes) else { return shared[item.sharedPlace - forgottenShared].lend(body) }
+    return withBlock(at: position) { body($0.part(from: item.packedPlace, upTo: item.keyBytes)) }
   }
 
   func content(at position: Int) -> Bytes {
@@ -71,11 +78,11 @@ struct ChangeQueue: Sendable {
       return shared[item.sharedPlace - forgottenShared + item.sharedCount - 1]
     }
     let start = item.packedPlace + (Self.isPacked(item.keyBytes) ? item.keyBytes : 0)
-    return packed(item.contentBytes, from: start, at: position).array
+    return withBlock(at: position) { $0.part(from: start, upTo: item.contentBytes).array }
   }
 
-  private func packed(_ count: Int, from start: Int, at position: Int) -> ArraySlice<UInt8> {
-    blocks[(skipped + position) / Self.blockItems].packed[start..<start + count]
+  private func withBlock<Result>(at position: Int, _ body: (BorrowedBytes) -> Result) -> Result {
+    blocks[(skipped + position) / Self.blockItems].packed.withMemory { body(BorrowedBytes($0)) }
   }
 
   // MARK: - Changing
@@ -100,7 +107,7 @@ struct ChangeQueue: Sendable {
     var block = Block()
     if let size = blocks.last?.packed.count {
       block.items.reserveCapacity(Self.blockItems)
-      block.packed.reserveCapacity(size + size / 8)
+      block.packed = ByteBuffer(capacity: size + size / 8)
     }
     blocks.append(block)
   }
@@ -122,7 +129,7 @@ struct ChangeQueue: Sendable {
     let item = blocks[last].items.removeLast()
     (count, bytes) = (count - 1, bytes - item.bytes)
     shared.removeLast(item.sharedCount)
-    blocks[last].packed.removeSubrange(item.packedPlace...)
+    _ = blocks[last].packed.takeLast(blocks[last].packed.count - item.packedPlace)
     if blocks[last].items.isEmpty { blocks.removeLast() }
   }
 }

@@ -11,15 +11,17 @@ extension Keyspace {
   mutating func collection(
     _ kind: StoredValue.Kind, _ key: some ByteString, in namespace: Bytes
   ) throws(CommandError) -> StoredCollection? {
-    var (collection, isRead) = (StoredCollection(kind, id: 0, namespace: namespace, key: key), false)
+    // Swift would copy it for the return, unless it's taken from an optional.
+    var collection: StoredCollection? = StoredCollection(kind, id: 0, namespace: namespace, key: key)
+    var isRead = false
     let bytesMax =
       rules.packsCollections && kind != .stream ? PackedMembers.bytesMax : StoredCollection.payloadBytes
     let found = try find(namespace, key, upTo: bytesMax) { header, payload in
-      if header.kind == kind { isRead = collection.read(payload, expiry: header.expiry) }
+      if header.kind == kind { isRead = collection?.read(payload, expiry: header.expiry) == true }
     }
     guard let found else { return nil }
     guard found.count <= bytesMax, isRead else { throw .wrongType }
-    return collection
+    return collection.take()
   }
 
   /// Creates a collection. It replaces the key's current value when it's saved.

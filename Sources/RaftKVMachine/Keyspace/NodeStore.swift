@@ -90,8 +90,10 @@ struct NodeStore: Sendable {
     }
   }
 
-  /// Makes the next lookups of some keys faster, if the pairs are in memory.
-  func warm(keys: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) { memory.warm(keys, write) }
+  /// Makes the next lookups of some keys faster.
+  func warm(keys: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
+    if let state { state.warm(keys, write) } else { memory.warm(keys, write) }
+  }
 
   func scan(from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool) {
     if let state { return state.scan(from: lower, to: upper, upTo: length, visit) }

@@ -34,7 +34,7 @@ struct StoredCollection: Hashable, Sendable {
   }
   /// The earliest expiry of a hash's fields; nil if none expires. The record stores it in place of ``first``.
   var fieldExpiry: UInt64? {
-    get { isPacked ? packed.fieldExpiry : kind == .hash && first > 0 ? UInt64(first) : nil }
+    @inline(__always) get { isPacked ? packed.fieldExpiry : kind == .hash && first > 0 ? UInt64(first) : nil }
     set { if isPacked { packed.fieldExpiry = newValue } else { first = Int64(clamping: newValue ?? 0) } }
   }
   /// Whether the collection has ever exceeded the size that Redis stores in a compact format. It is then

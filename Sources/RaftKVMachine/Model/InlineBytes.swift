@@ -36,10 +36,17 @@ extension ArraySlice: ByteString where Element == UInt8 {
 
 /// A view of bytes that is valid only during the call that lends it. Every access is checked against its bounds.
 struct BorrowedBytes: ByteString {
-  /// The memory, for the stores and containers that copy from it.
-  let memory: UnsafeRawBufferPointer
+  // The start of a buffer is optional, which would cost a test with every access.
+  private let start: UnsafeRawPointer
+  let count: Int
 
-  init(_ memory: UnsafeRawBufferPointer) { self.memory = memory }
+  private init(start: UnsafeRawPointer, count: Int) { (self.start, self.count) = (start, count) }
+
+  @inline(__always)
+  init(_ memory: UnsafeRawBufferPointer) {
+    self.init(
+      start: memory.baseAddress ?? UnsafeRawPointer(("" as StaticString).utf8Start), count: memory.count)
+  }
 
   static var empty: BorrowedBytes { BorrowedBytes(UnsafeRawBufferPointer(start: nil, count: 0)) }
 
@@ -51,8 +58,11 @@ struct BorrowedBytes: ByteString {
     }
   }
 
-  var count: Int { memory.count }
-  var elements: UnsafeBufferPointer<UInt8> { memory.assumingMemoryBound(to: UInt8.self) }
+  /// The memory, for the stores and containers that copy from it.
+  var memory: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: start, count: count) }
+  var elements: UnsafeBufferPointer<UInt8> {
+    UnsafeBufferPointer(start: start.assumingMemoryBound(to: UInt8.self), count: count)
+  }
   var array: Bytes { count == 0 ? [] : Bytes(elements) }
   var slice: ArraySlice<UInt8> { array[...] }
   var text: String { String(decoding: memory, as: UTF8.self) }
@@ -62,31 +72,26 @@ struct BorrowedBytes: ByteString {
 
   subscript(offset: Int) -> UInt8 {
     precondition(offset >= 0 && offset < count, "the byte lies within the bytes")
-    return memory[offset]
+    return start.load(fromByteOffset: offset, as: UInt8.self)
   }
 
   /// Returns the number in the eight bytes from `offset` on, lowest first.
   func littleEndian(at offset: Int) -> UInt64 {
-    precondition(offset >= 0 && offset <= count - 8, "the number lies within the bytes")
-    return UInt64(littleEndian: memory.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
+    precondition(offset >= 0 && offset <= count &- 8, "the number lies within the bytes")
+    return UInt64(littleEndian: start.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
   }
 
   @inline(__always)
   func equals(_ other: BorrowedBytes) -> Bool {
-    guard count == other.count else { return false }
-    // Names tend to differ at their end.
-    return count == 0
-      || memory[count &- 1] == other.memory[count &- 1] && compare(memory: memory, other.memory) == 0
+    count == other.count && compare(memory: memory, other.memory) == 0
   }
 
   /// Returns up to `length` bytes from `start` on, as far as they reach.
   @inline(__always)
   func part(from start: Int = 0, upTo length: Int = .max) -> BorrowedBytes {
     precondition(start >= 0 && length >= 0, "a part has no negative bounds")
-    let start = min(start, count)
-    return BorrowedBytes(
-      UnsafeRawBufferPointer(
-        start: memory.baseAddress?.advanced(by: start), count: min(length, count &- start)))
+    let skipped = min(start, count)
+    return BorrowedBytes(start: self.start + skipped, count: min(length, count &- skipped))
   }
 }
 

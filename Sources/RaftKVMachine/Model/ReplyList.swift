@@ -25,7 +25,7 @@ struct ReplyList: ByteStringList {
 
   init(_ shape: FlatReply.Shape, mayBeFlat: Bool) {
     (self.shape, isFlat) = (shape, mayBeFlat)
-    if isFlat { flat.append(upTo: 768) { _ in } }
+    if isFlat { flat = ByteBuffer(capacity: 768) }
   }
 
   @inline(__always)

@@ -116,3 +116,13 @@ extension Array where Element == UInt8 {
     #endif
   }
 }
+
+extension Array {
+  /// Starts to fetch the memory from an element on into the processor's cache.
+  @inline(__always)
+  func prefetch(at position: Int, bytes: Int = 64) {
+    withUnsafeBufferPointer {
+      if let start = $0.baseAddress { SystemMemory.prefetch(start + position, bytes: bytes) }
+    }
+  }
+}

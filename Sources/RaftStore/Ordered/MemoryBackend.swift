@@ -57,7 +57,7 @@ public struct MemoryBackend: OrderedStore {
     tree.warm(numbers, write)
   }
 
-  /// Lends the whole value of `key` to `body`, and sets `path` to it. Does neither if there is none.
+  /// Lends the whole value of `key` to `body`, unless there is none. It tries `path` first, and then updates it.
   package func withValue(
     of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (UnsafeRawBufferPointer) -> Void
   ) {

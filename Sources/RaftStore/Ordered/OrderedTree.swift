@@ -21,14 +21,13 @@ struct OrderedTree: Sendable {
     return withValue(of: key, along: &path, body)
   }
 
-  /// Does the same, but tries `path` first. If the key is found elsewhere, `path` leads there afterwards.
+  /// Does the same, but tries `path` first. Afterwards, `path` leads to the place where the key belongs.
   @inline(__always)
   func withValue<Result>(
     of key: UnsafeRawBufferPointer, along path: inout TreePath, _ body: (LentBytes) -> Result
   ) -> Result? {
     defer { root.keepAlive() }
-    guard let (leaf, position) = root.content.follow(path, to: key) ?? root.content.search(key, noting: &path)
-    else { return nil }
+    guard let (leaf, position) = root.content.find(key, along: &path) else { return nil }
     return body(leaf.value(at: position))
   }
 
@@ -46,15 +45,24 @@ struct OrderedTree: Sendable {
   }
 
   /// Sets or removes the value of a key if `accepts` returns true for the former one. Returns whether it did.
-  @discardableResult
+  @discardableResult @inline(__always)
   mutating func put(
     _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath = TreePath(),
     if accepts: (LentBytes?) -> Bool = { _ in true }
   ) -> Bool {
-    let known: TreePath? = root.content.follow(path, to: key) == nil ? nil : path
-    let effect = root.put(value, for: key, along: known, if: accepts)
-    if effect == .resized { mendRoot() }
-    return effect != .rejected
+    var path = path
+    let found = root.content.find(key, along: &path)
+    let isAccepted = if let found { accepts(found.leaf.value(at: found.position)) } else { accepts(nil) }
+    let formerCount = found.flatMap { $0.leaf.shortValueCount(at: $0.position) }
+    root.keepAlive()
+    guard isAccepted else { return false }
+    if let value, value.count == formerCount {
+      value.withMemory { root.overwrite(with: $0, for: key, along: path) }
+    } else if value != nil || found != nil {
+      root.put(value, for: key, along: path, isFound: found != nil)
+      mendRoot()
+    }
+    return true
   }
 
   /// Removes a key if it exists.
@@ -75,7 +83,6 @@ struct OrderedTree: Sendable {
     if !discarded.isEmpty { SystemMemory.releaseLater(discarded) }
   }
 
-  @inline(__always)
   private mutating func mendRoot() {
     while root.content.isOverfull {
       root = TreePage(above: root)
@@ -105,35 +112,35 @@ extension PageContent {
 
   fileprivate var pairCount: Int { isLeaf ? count : (0...count).reduce(0) { $0 + child(at: $1).pairCount } }
 
-  /// Returns the place at the end of a path, unless `key` isn't there.
+  /// Returns the place of a key, or nil if it's absent. If `path` doesn't lead there, a search replaces it.
   @inline(__always)
-  fileprivate func follow(_ path: TreePath, to key: UnsafeRawBufferPointer) -> (
+  fileprivate func find(_ key: UnsafeRawBufferPointer, along path: inout TreePath) -> (
     leaf: PageContent, position: Int
   )? {
-    var (page, path) = (self, path)
-    while !page.isLeaf {
-      guard path.first <= page.count else { return nil }
-      (page, path) = (page.child(at: path.first), path.rest)
+    var (page, rest, depth) = (self, path, 0)
+    while let position = rest.first, position <= page.count {
+      if page.isLeaf {
+        guard page.has(key, at: position) else { break }
+        return (page, position)
+      }
+      (page, rest) = (page.child(at: position), rest.rest)
     }
-    return page.has(key, at: path.first) ? (page, path.first) : nil
+    (page, path) = (self, TreePath())
+    while true {
+      let (position, isFound) = page.position(of: key)
+      guard !page.isLeaf else {
+        path.append(position, at: depth)
+        return isFound ? (page, position) : nil
+      }
+      let child = isFound ? position &+ 1 : position
+      path.append(child, at: depth)
+      (page, depth) = (page.child(at: child), depth &+ 1)
+    }
   }
 
-  /// Returns the place of a key and sets `path` to it, unless the key is absent.
-  @inline(__always)
-  fileprivate func search(_ key: UnsafeRawBufferPointer, noting path: inout TreePath) -> (
-    leaf: PageContent, position: Int
-  )? {
-    var (page, taken, depth) = (self, TreePath(), 0)
-    while !page.isLeaf {
-      let position = page.childPosition(of: key)
-      taken.append(position, at: depth)
-      (page, depth) = (page.child(at: position), depth &+ 1)
-    }
-    let (position, isFound) = page.position(of: key)
-    guard isFound else { return nil }
-    taken.append(position, at: depth)
-    path = taken
-    return (page, position)
+  /// Returns the position of a key among the pairs of a leaf, or among the children of a branch.
+  func place(of key: UnsafeRawBufferPointer) -> Int {
+    isLeaf ? position(of: key).position : childPosition(of: key)
   }
 
   /// Visits pairs, with `key` as the array for their keys. Nil is no bound. Returns whether to continue.
@@ -164,45 +171,24 @@ extension PageContent {
   fileprivate func positions(from lower: UnsafeRawBufferPointer?, to upper: UnsafeRawBufferPointer?) -> (
     Int, Int
   ) {
-    func place(_ key: UnsafeRawBufferPointer) -> Int {
-      isLeaf ? position(of: key).position : childPosition(of: key)
-    }
-    return (lower.map(place) ?? 0, upper.map(place) ?? count)
+    (lower.map(place) ?? 0, upper.map(place) ?? count)
   }
 }
 
 // A change may leave a page too full or too empty. Its parent then mends it.
 extension TreePage {
-  /// The effect of a change on the pages along its way.
-  fileprivate enum Effect {
-    case rejected, sameSize, resized
-  }
-
-  /// - Parameter path: The path to the key, which the caller has checked; nil if it's unknown.
+  /// Adds, replaces or removes the pair at the end of a path that was just found.
   fileprivate mutating func put(
-    _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath?,
-    if accepts: (LentBytes?) -> Bool
-  ) -> Effect {
+    _ value: LentBytes?, for key: UnsafeRawBufferPointer, along path: TreePath, isFound: Bool
+  ) {
+    let position = path.first ?? content.place(of: key)
     guard content.isLeaf else {
-      let position = path?.first ?? content.childPosition(of: key)
-      let effect = changeChild(at: position) { $0.put(value, for: key, along: path?.rest, if: accepts) }
-      if effect == .resized { mendChild(at: position) }
-      return effect
+      changeChild(at: position) { $0.put(value, for: key, along: path.rest, isFound: isFound) }
+      return mendChild(at: position)
     }
-    let (position, isFound) = path.map { (position: $0.first, isFound: true) } ?? content.position(of: key)
-    guard accepts(isFound ? content.value(at: position) : nil) else { return .rejected }
-    guard let value else {
-      if isFound { remove(position..<position + 1) }
-      return .resized
-    }
-    if !isFound {
-      insert(value, for: LentBytes(key), at: position)
-    } else if overwrite(at: position, with: value) {
-      return .sameSize
-    } else {
-      replace(at: position, with: value, for: LentBytes(key))
-    }
-    return .resized
+    guard let value else { return remove(position..<position + 1) }
+    guard isFound else { return insert(value, for: LentBytes(key), at: position) }
+    replace(at: position, with: value, for: LentBytes(key))
   }
 
   /// Cuts off the children between the two bounds, and continues in the children that hold a bound.

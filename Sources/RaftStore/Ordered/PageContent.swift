@@ -88,6 +88,13 @@ struct PageContent {
     return LentBytes(UnsafeRawBufferPointer(start: record.value, count: record.valueField))
   }
 
+  /// Returns the length of a value; nil if it's long.
+  @inline(__always)
+  func shortValueCount(at position: Int) -> Int? {
+    let field = record(at: position).valueField
+    return field < Self.longMark ? field : nil
+  }
+
   func key(at position: Int) -> Bytes {
     var key: Bytes = []
     copyKey(at: position, to: &key)
@@ -133,20 +140,16 @@ struct PageContent {
   func position(of key: UnsafeRawBufferPointer) -> (position: Int, isFound: Bool) {
     let order = comparePrefix(with: key)
     guard order == 0 else { return (order > 0 ? 0 : count, false) }
-    let (slots, head, rest) = (slots, head(of: key), rest(of: key))
-    var (low, high) = (line(of: head), count)
+    let head = head(of: key)
+    var low = slotCount(below: head, from: 0)
+    guard low < count, slots[low] <= head | Self.distanceMask else { return (low, false) }
     // In a branch above several tables, most keys can have the same head.
-    if low &+ 7 < high, slots[low &+ 7] > head | Self.distanceMask { high = low &+ 7 }
+    var high = slotCount(below: head | Self.distanceMask, from: low &+ 1)
     while low < high {
       let middle = (low &+ high) >> 1
-      let slot = slots[middle]
-      var isLess = slot < head
-      if slot & ~Self.distanceMask == head {
-        let order = compareKey(in: slot, with: rest)
-        if order == 0 { return (middle, true) }
-        isLess = order < 0
-      }
-      if isLess { low = middle &+ 1 } else { high = middle }
+      let order = compareKey(in: slots[middle], with: rest(of: key))
+      if order == 0 { return (middle, true) }
+      if order < 0 { low = middle &+ 1 } else { high = middle }
     }
     return (low, false)
   }
@@ -167,9 +170,7 @@ struct PageContent {
 
   /// Starts to fetch the record that is most likely that of a key.
   func prefetchRecord(of key: UnsafeRawBufferPointer) {
-    let head = head(of: key)
-    var position = line(of: head)
-    while position < count, slots[position] < head { position &+= 1 }
+    let position = slotCount(below: head(of: key), from: 0)
     guard position < count else { return }
     SystemMemory.prefetch(header.pointee.end - Int(slots[position] & Self.distanceMask), bytes: 192)
   }
@@ -180,13 +181,15 @@ struct PageContent {
     key.sortingWord(at: header.pointee.prefixCount) & ~Self.distanceMask
   }
 
-  /// Returns the start of the first line of eight slots that aren't all below a head.
+  /// Returns the number of slots below a bound, which is at least `start`.
   @inline(__always)
-  private func line(of head: UInt64) -> Int {
-    // The processor runs ahead, and fetches several lines at once. A binary search would wait for one after the other.
-    var last = 7
-    while last < count, slots[last] < head { last &+= 8 }
-    return last &- 7
+  private func slotCount(below bound: UInt64, from start: Int) -> Int {
+    // The processor runs ahead, and fetches several lines of slots at once. A binary search would wait for each.
+    var next = start &+ 7
+    while next < count, slots[next] < bound { next &+= 8 }
+    next &-= 7
+    while next < count, slots[next] < bound { next &+= 1 }
+    return next
   }
 
   /// The part of a key after the prefix.
@@ -231,7 +234,7 @@ struct PageContent {
     let (slots, skipped) = (slots, header.pointee.prefixCount)
     let size = Self.size(of: value, for: key, prefixCount: skipped)
     let distance = header.pointee.recordBytes + size - 8
-    precondition(size <= room && distance <= 0xFFFF && key.count >= skipped, "the page is ready for the pair")
+    precondition(size <= room && distance < 0xFFFF && key.count >= skipped, "the page is ready for the pair")
     precondition(position >= 0 && position <= count, "a new pair is next to another")
     let record = Record(
       start: header.pointee.end - distance, keyField: key.isShort ? key.count - skipped : keep(key.bytes),
@@ -282,18 +285,20 @@ struct PageContent {
     exchange(&header.pointee.longs[field - Self.longMark], with: []).count
   }
 
-  /// Replaces a value if its record keeps its size. Returns whether it did.
+  /// Replaces a short value with one of the same length.
   @inline(__always)
-  func overwrite(at position: Int, with value: LentBytes) -> Bool {
+  func overwrite(at position: Int, with value: UnsafeRawBufferPointer) {
     let record = record(at: position)
-    if value.isShort {
-      guard record.valueField == value.count else { return false }
-      value.copy(to: record.value)
-    } else {
-      guard record.valueField >= Self.longMark else { return false }
-      header.pointee.weight += Self.weight(of: value.count) - Self.weight(of: drop(record.valueField))
-      header.pointee.longs[record.valueField - Self.longMark] = value.bytes
-    }
+    precondition(record.valueBytes == value.count, "the record keeps its size")
+    LentBytes(value).copy(to: record.value)
+  }
+
+  /// Replaces a value if both it and the new one are long. Returns whether it did.
+  func exchangeLongValue(at position: Int, with value: LentBytes) -> Bool {
+    let field = record(at: position).valueField
+    guard field >= Self.longMark, !value.isShort else { return false }
+    header.pointee.weight += Self.weight(of: value.count) - Self.weight(of: drop(field))
+    header.pointee.longs[field - Self.longMark] = value.bytes
     return true
   }
 

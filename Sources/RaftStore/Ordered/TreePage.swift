@@ -111,17 +111,22 @@ struct TreePage: @unchecked Sendable {
     content.insert(value, for: key, at: position)
   }
 
-  /// Replaces a value if its record keeps its size. Returns whether it did.
-  @inline(__always)
-  mutating func overwrite(at position: Int, with value: LentBytes) -> Bool {
+  /// Replaces the short value at the end of a path that was just found with one of the same length. No page changes its
+  /// size or its weight.
+  mutating func overwrite(
+    with value: UnsafeRawBufferPointer, for key: UnsafeRawBufferPointer, along path: TreePath
+  ) {
     makeUnique()
-    return content.overwrite(at: position, with: value)
+    let position = path.first ?? content.place(of: key)
+    guard !content.isLeaf else { return content.overwrite(at: position, with: value) }
+    content.header.pointee.children[position].overwrite(with: value, for: key, along: path.rest)
   }
 
   /// Replaces the value of `key`, which is at `position`.
   @inline(never)
   mutating func replace(at position: Int, with value: LentBytes, for key: LentBytes) {
     makeUnique()
+    guard !content.exchangeLongValue(at: position, with: value) else { return }
     content.remove(at: position)
     insert(value, for: key, at: position)
     trim()

@@ -3,7 +3,7 @@
 ///
 /// A path is only a hint. The tree checks the key at its end, so it may be out of date, or belong to another tree.
 package struct TreePath: Hashable, Sendable {
-  /// One byte for each of the first eight pages, lowest first.
+  /// One byte for each of the first eight pages, lowest first. It is the position plus one, or 0 if that is unknown.
   private var positions: UInt64 = 0
 
   package init() {}
@@ -11,12 +11,12 @@ package struct TreePath: Hashable, Sendable {
   /// Adds the position in the page that has `depth` pages above it.
   mutating func append(_ position: Int, at depth: Int) {
     if depth < 8 {
-      positions |= UInt64(truncatingIfNeeded: position) &<< UInt64(truncatingIfNeeded: 8 &* depth)
+      positions |= UInt64(truncatingIfNeeded: position &+ 1) &<< UInt64(truncatingIfNeeded: 8 &* depth)
     }
   }
 
-  /// The position in the first page.
-  var first: Int { Int(positions & 0xFF) }
+  /// The position in the first page; nil if it's unknown.
+  var first: Int? { positions & 0xFF == 0 ? nil : Int(positions & 0xFF) - 1 }
 
   /// The path from the second page on.
   var rest: TreePath {

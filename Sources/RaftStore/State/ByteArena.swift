@@ -38,6 +38,9 @@ struct ByteArena: Sendable {
     withBytes(at: spot) { $0.withMemory(body) }
   }
 
+  /// Starts to fetch a key, and the value that usually follows it.
+  func prefetch(at spot: Spot) { blocks[Int(spot.block)].prefetch(at: Int(spot.offset), bytes: 192) }
+
   mutating func add(_ item: LentBytes) -> Spot {
     guard item.isShort else {
       blocks.append(item.bytes)

@@ -46,6 +46,13 @@ struct KeyIndex: Sendable {
     return place < 0 ? nil : Int(place)
   }
 
+  /// Returns a position with this hash, without looking at any key.
+  @inline(__always)
+  func likelyPlace(_ hash: UInt32) -> Int? { place(hash) { _ in true } }
+
+  /// Starts to fetch the slot at which the search for a hash begins.
+  func prefetch(_ hash: UInt32) { slots.prefetch(at: Int(hash) & (slots.count - 1)) }
+
   /// Returns the slot of a key, or the free slot where it belongs.
   @inline(__always)
   private func slot(_ hash: UInt32, where isKey: (Int) -> Bool) -> Int {

@@ -31,6 +31,8 @@ public final class MachineState: @unchecked Sendable {
   private var written = StateChanges()
   /// The successor of ``written``, which the flush prepares.
   private let nextWritten = Mutex<StateChanges?>(nil)
+  /// The hashes of the keys in ``warm(_:_:)``. It's kept for its memory.
+  private var warmed: [UInt32] = []
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device
   /// together with the changes made before them. After a crash, ``storedCounts`` returns the numbers that
   /// match the recovered state.
@@ -89,6 +91,22 @@ public final class MachineState: @unchecked Sendable {
       if value != nil || former != nil { recent.insert(value, for: key, isNew: former == nil) }
       return former
     }
+  }
+
+  /// Makes the next lookups of some keys faster, if they are in memory. `write` writes the key with a number, if it fits.
+  package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
+    // Fewer changes stay in the processor's cache anyway.
+    guard recent.count + sealed.count + written.count >= 16_384 else { return }
+    withUnsafeTemporaryAllocation(byteCount: 256, alignment: 1) { key in
+      for number in numbers {
+        let end = ByteFiller.fill(key) { write(number, &$0) }
+        warmed.append(KeyIndex.hash(UnsafeRawBufferPointer(rebasing: key[..<end])))
+      }
+    }
+    recent.warm(&warmed)
+    if isSealed { sealed.warm(&warmed) }
+    written.warm(&warmed)
+    warmed.removeAll(keepingCapacity: true)
   }
 
   /// Lends the whole value of `key` to `body`, which must not use the state. Returns false if there is none.

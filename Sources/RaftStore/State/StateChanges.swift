@@ -83,6 +83,23 @@ struct StateChanges: Sendable {
     !removed.isEmpty && removed.containsKey { $0.withUnsafeBytes(key.compare) < 0 }
   }
 
+  /// Brings the changes to some keys into the processor's cache, and leaves the hashes of the other keys. A lookup waits
+  /// for the memory three times: for its slot, its pair and its bytes. Here, all keys share these three waits.
+  @inline(never)
+  mutating func warm(_ hashes: inout [UInt32]) {
+    for hash in hashes { index.prefetch(hash) }
+    for hash in hashes { if let place = index.likelyPlace(hash) { pairs.prefetch(at: place) } }
+    var left = 0
+    for position in hashes.indices {
+      if let place = index.likelyPlace(hashes[position]) {
+        arena.prefetch(at: pairs[place].key)
+      } else {
+        (hashes[left], left) = (hashes[position], left + 1)
+      }
+    }
+    hashes.removeLast(hashes.count - left)
+  }
+
   // MARK: - Changing
 
   /// Records a change, replacing an earlier one to the same key.
@@ -291,12 +308,12 @@ struct StateChanges: Sendable {
     var cache = isEmpty ? StateChanges() : self
     let bytesMax = isEmpty ? older.bytes : bytesMax
     cache.order = OrderedTree()
-    for pair in older.pairs where pair.hasValue {
+    // If another key has the same hash, the cache only lacks a value that it could have kept.
+    for pair in older.pairs where pair.hasValue && index.likelyPlace(pair.hash) == nil {
       older.arena.withMemory(at: pair.key) { stored in
         let key = StateKey(stored: stored, hash: pair.hash)
         older.arena.withBytes(at: pair.value) { value in
-          guard cache.bytes + stored.count + value.count + Self.pairBytes <= bytesMax, place(of: key) == nil,
-            !hides(key)
+          guard cache.bytes + stored.count + value.count + Self.pairBytes <= bytesMax, !hides(key)
           else { return }
           cache.insert(value, for: key, isNew: false)
         }

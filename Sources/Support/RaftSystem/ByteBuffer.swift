@@ -11,6 +11,9 @@ import RaftCore
 
   package init() {}
 
+  /// Creates a buffer with room for some bytes. Nothing reads spare bytes, so they aren't cleared.
+  package init(capacity: Int) { storage = Bytes(unsafeUninitializedCapacity: capacity) { $1 = capacity } }
+
   @inlinable package var count: Int { filled }
   @inlinable package var isEmpty: Bool { filled == 0 }
   /// The size of its memory in bytes.

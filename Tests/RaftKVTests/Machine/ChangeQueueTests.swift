@@ -37,7 +37,7 @@ struct ChangeQueueTests {
     }
     for (queue, model) in copies {
       let found = (0..<queue.count).map {
-        Entry(index: queue[$0].index, key: queue.key(at: $0).array, content: queue.content(at: $0))
+        Entry(index: queue[$0].index, key: queue.withKey(at: $0) { $0.array }, content: queue.content(at: $0))
       }
       let size: Int = model.reduce(0) { $0 + $1.content.count + KeyEvent.overheadBytes }
       #expect(found == model && queue.bytes == size)
