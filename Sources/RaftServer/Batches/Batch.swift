@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteFiller
+
 /// The kind of a client's operation on the state machine or on its session.
 package enum OperationKind: UInt8, Sendable {
   /// Runs a command of the state machine.
@@ -55,13 +57,17 @@ extension ByteWriter {
 extension Bytes {
   /// Writes the source and number of a batch into its header.
   mutating func nameBatch(_ source: BatchSource, number: UInt64) {
-    overwrite(source.node.rawValue, at: BatchLayout.sourceOffset)
-    overwrite(source.run, at: BatchLayout.sourceOffset + 8)
-    overwrite(number, at: BatchLayout.sourceOffset + 16)
+    _ = overwrite(from: BatchLayout.sourceOffset) {
+      $0.append(littleEndian: source.node.rawValue)
+      $0.append(littleEndian: source.run)
+      $0.append(littleEndian: number)
+    }
   }
 
   /// Writes the leader's time into the header of a batch.
-  mutating func stampBatch(time: UInt64) { overwrite(time, at: BatchLayout.timeOffset) }
+  mutating func stampBatch(time: UInt64) {
+    _ = overwrite(from: BatchLayout.timeOffset) { $0.append(littleEndian: time) }
+  }
 
   /// Returns the number of a batch, or nil if it isn't from `source`.
   func numberOfBatch(from source: BatchSource) -> UInt64? {
@@ -74,10 +80,6 @@ extension Bytes {
 
   private func read(at offset: Int) -> UInt64 {
     (0..<8).reduce(0) { $0 | UInt64(self[offset + $1]) << UInt64(8 * $1) }
-  }
-
-  private mutating func overwrite(_ value: UInt64, at offset: Int) {
-    for byte in 0..<8 { self[offset + byte] = UInt8(truncatingIfNeeded: value >> UInt64(8 * byte)) }
   }
 }
 

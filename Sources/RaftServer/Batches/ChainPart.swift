@@ -34,8 +34,12 @@ struct ChainPart: Sendable {
 
 /// A chain of this node, and the command that its parts decode to. The node applies that command instead of joining
 /// the parts, so that it needs no more memory than the other nodes, although it still holds the request.
-struct KnownChain: Sendable {
+final class KnownChain: Sendable {
   let node: NodeID
   let chain: UInt64
   let command: any Sendable
+
+  init(node: NodeID, chain: UInt64, command: any Sendable) {
+    (self.node, self.chain, self.command) = (node, chain, command)
+  }
 }

@@ -16,7 +16,7 @@ struct ClientWrites: Sendable {
       var isOver = false
     }
 
-    var writer = ByteWriter()
+    var writer: ByteWriter
     var operations: [Operation] = []
     var number: UInt64 = 0
     /// The earliest deadline of any operation, or an earlier time.

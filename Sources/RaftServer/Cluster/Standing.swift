@@ -39,23 +39,22 @@ package struct Standing: Hashable, Sendable {
 }
 
 extension Standing {
-  /// The numbers that determine a standing. Unlike that, they are cheap enough to compare in every turn.
+  /// The numbers without whose change a settled standing stays the same. They are cheap enough to compare in every turn.
   struct Mark: Equatable {
     let term: Term
     let leader: NodeID?
-    let last: EntryID
-    let committed: LogIndex
-    let held: LogIndex
+    let configuredAt: LogIndex
   }
+
+  /// Whether ordinary entries, and their commits, no longer change the standing.
+  var isSettled: Bool { committed?.index == newest.index && hasServed && isHeldByAll && isOpen == isLeader }
 }
 
 extension Driver {
   var standingMark: Standing.Mark {
     mutating get {
       Standing.Mark(
-        term: core.node.term, leader: core.node.leader, last: core.node.lastEntry,
-        committed: core.node.commitIndex,
-        held: core.node.compactableIndex)
+        term: core.node.term, leader: core.node.leader, configuredAt: core.node.configurationIndex)
     }
   }
 

@@ -42,7 +42,11 @@ class ResultWaiter<Value>: PendingRead, @unchecked Sendable {
     super.init()
   }
 
-  override func succeed() { handler(result) }
+  override func succeed() { pass(&result) }
+
+  /// Passing the property itself would copy it.
+  @inline(never)
+  private func pass(_ result: inout Value) { handler(result) }
 }
 
 /// A caller that has no query, and only waits until the state is current.

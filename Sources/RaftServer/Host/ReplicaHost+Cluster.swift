@@ -12,7 +12,7 @@ extension ReplicaHost {
   @discardableResult
   func withCluster<Value>(_ input: (inout Cluster) -> Value) -> Value {
     let standing = running?.driver.standing
-    running?.standingMark = nil
+    running?.settledMark = nil
     committedLevel = standing?.committed?.configuration.level ?? FeatureLevel.lowest
     let peers = standing?.isLeader == true ? running?.driver.node.status.peers ?? [] : []
     cluster.advance(to: loop.milliseconds, standing, peers: peers)
@@ -25,8 +25,10 @@ extension ReplicaHost {
   /// Notifies the cluster of changes in the log.
   func noticeStanding(_ running: Running) {
     let mark = running.driver.standingMark
-    guard exchange(&running.standingMark, with: mark) != mark else { return }
-    if running.driver.standing != cluster.standing { withCluster { _ in } }
+    guard running.settledMark != mark else { return }
+    let standing = running.driver.standing
+    guard standing == cluster.standing else { return withCluster { _ in } }
+    running.settledMark = standing.isSettled ? mark : nil
   }
 
   private func carryOut(_ action: Cluster.Action) {

@@ -11,8 +11,8 @@ final class Running {
   var isRareSummaryOld = true
   /// The backup state when it was last read, for the time in which the machine is busy.
   var backups: BackupState?
-  /// The mark of the standing that the cluster was last told.
-  var standingMark: Standing.Mark?
+  /// The mark of the standing that the cluster knows; nil unless that is settled.
+  var settledMark: Standing.Mark?
 
   init(_ driver: Driver) {
     self.driver = driver

@@ -48,5 +48,5 @@ package class AnyOutcome: @unchecked Sendable {
 final class BoxedOutcome<Outcome: Sendable>: AnyOutcome, @unchecked Sendable {
   @usableFromInline let outcome: Outcome
 
-  init(_ outcome: consuming Outcome) { self.outcome = outcome }
+  required init(_ outcome: consuming Outcome) { self.outcome = outcome }
 }

@@ -33,6 +33,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The witness of the entries that the node had when it started; nil once they are applied.
   var witness: ApplyWitness?
 
+  /// It is kept so that commands needn't ask the runtime for it.
+  private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
+
   package typealias Effect = AppliedEffect<Machine.Outcome>
 
   /// Creates an applier with a machine in its initial state.
@@ -92,13 +95,13 @@ package struct Applier<Machine: StateMachine>: Sendable {
   mutating func next(knowing known: KnownChain?) throws(MalformedBytes) -> (
     stamp: SessionStamp, effect: AppliedEffect<AnyOutcome>
   )? {
-    let isOld = batch?.source == nil
     guard let operation = try batch?.next() else {
       last = underway
       batch = nil
       witness?.pause()
       return nil
     }
+    let isOld = batch?.source == nil
     let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time)
     witness?.willRun(in: underway, as: next)
     let effect = try run(operation, as: next, at: underway.index, known)
@@ -202,7 +205,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     if case .some = record { note(command, outcome, context) }
     if operation.stamp.session != 0 { sessions.remember(outcome.encoded(), for: operation.stamp) }
     if operation.stamp.session != 0, level >= FeatureLevel.ofBoundedOutcomes { sessions.shed() }
-    return .outcome(BoxedOutcome(outcome))
+    return .outcome(outcomeBox.init(outcome))
   }
 }
 

@@ -50,7 +50,9 @@ extension Applier {
         work.endedCount += 1
         // The state can only be stored, copied or checked between entries. Counter-example to continuing after a
         // resumed entry: if each operation takes longer than a turn, no job ever ends there.
-        if isOverdue() || work.isResumed || entry.mayAskForCheck { break }
+        if work.endedCount == work.entries.count || isOverdue() || work.isResumed || entry.mayAskForCheck {
+          break
+        }
       }
     } catch {
       work.fault = error
