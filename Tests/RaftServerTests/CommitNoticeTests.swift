@@ -59,8 +59,8 @@ struct CommitNoticeTests {
       var count = 0
       for tick in 0..<120 {
         network.now += 1
-        try network.deliver { _, to, frame in
-          if tick >= 20, to == (leader + 1) % 3, frame.header.kind == .message { count += 1 }
+        try network.deliver { from, to, frame in
+          if tick >= 20, from == leader, to == (leader + 1) % 3, frame.header.kind == .message { count += 1 }
           return to != absent
         }
         network.frames.removeAll()
