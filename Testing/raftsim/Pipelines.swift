@@ -15,9 +15,7 @@ struct Pipelines: ParsableCommand {
   func run() throws {
     let reports = PipelineSimulation.run(PipelineKind.allCases, seed: seed, log: trace ? { print($0) } : nil)
     for report in reports {
-      let (place, roundTrips) = (
-        report.isAtLeader ? "leader" : "follower", (10 * report.roundTrips).rounded() / 10
-      )
+      let (place, roundTrips) = (report.isAtLeader ? "leader" : "follower", report.roundTrips)
       print("\(report.kind.rawValue), at the \(place): \(roundTrips) round trips, \(report.entries) entries")
       for violation in report.violations.prefix(3) { print("  broken: \(violation)") }
     }

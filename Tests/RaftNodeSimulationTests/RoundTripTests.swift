@@ -8,8 +8,8 @@ struct RoundTripTests {
   @Test("a pipeline of 100 takes at most four round trips, and reads write no entry", arguments: 0..<4)
   func eachKind(seed: Int) { check(PipelineKind.allCases, seed: seed) }
 
-  @Test("the same holds for random mixes of short commands", arguments: 4..<12)
-  func mixes(seed: Int) { check([.mixed, .mixedReads, .mixed, .mixedJSON], seed: seed) }
+  @Test("the same holds for random mixes of short commands", arguments: 4..<20)
+  func mixes(seed: Int) { check([.mixed, .mixed, .mixed, .mixed, .mixedReads, .mixedJSON], seed: seed) }
 
   @Test("the judge sees the distance and the entries")
   func writesTravel() throws {

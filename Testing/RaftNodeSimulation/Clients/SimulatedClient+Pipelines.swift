@@ -11,12 +11,14 @@ extension SimulatedClient {
     return (0...random.draw(1...(random.oneIn(8) ? 16 : 5))).flatMap { _ -> [Request] in
       let writes = !onlyReads && random.oneIn(2)
       guard random.oneIn(2) else { return countOwn(adding: writes ? 1 : 0) }
-      switch isJSON ? 1 : random.draw(1...3) {
+      switch isJSON ? 1 : random.draw(1...(writes ? 5 : 3)) {
       case 1:
         let key = random.pick(Keys.registers)
         return (writes ? disguise(set(key)) : []) + disguise(get(key))
       case 2: return writes ? writePair() : readPairInTransaction()
-      default: return [writes ? replaceEntry() : readEntry()]
+      case 3: return [writes ? replaceEntry() : readEntry()]
+      case 4: return watchedIncrement()
+      default: return [random.oneIn(2) ? add("RPUSH", to: Keys.queue) : pop(Keys.queue, wait: 10)]
       }
     }
   }
@@ -69,6 +71,28 @@ extension SimulatedClient {
 
   private func select(_ database: Int) -> Request {
     Request(form: .redis(["SELECT", "\(database)"])) { $0 == .unknown || $0 == .reply(.ok) }
+  }
+
+  /// Returns an increment of the shared counter that must not run if another one has followed its read.
+  private func watchedIncrement() -> [Request] {
+    var (isWatching, old): (Bool, Int?) = (false, nil)
+    let watch = Request(form: .redis(["WATCH", Keys.counter])) { answer in
+      isWatching = answer.isReply
+      return !answer.isReply || answer == .reply(.ok)
+    }
+    let read = get(Keys.counter) { value in
+      if isWatching { old = value }
+      return true
+    }
+    let exec = operation(.redis(["EXEC"]), Keys.counter, .increment) { reply in
+      guard case .array(let items) = reply, items.count == 1, let sum = Answer.reply(items[0]).integer
+      else { return nil }
+      return old == nil || old == sum - 1 ? sum : nil
+    }
+    let write = transaction(of: [["INCR", Keys.counter]]) {
+      exec.take($0 == .reply(.null) ? .notExecuted : $0)
+    }
+    return [watch, read] + write
   }
 
   private func readPairInTransaction() -> [Request] {

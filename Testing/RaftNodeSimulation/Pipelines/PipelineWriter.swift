@@ -8,6 +8,8 @@ package enum PipelineKind: String, CaseIterable, Sendable {
   case cachedReads = "CLIENT CACHING YES, MULTI, PTTL, GET, EXEC"
   case readingTransactions = "MULTI, PTTL, GET, EXEC"
   case transactions = "MULTI, INCR, SET, GET, EXEC"
+  case watchedTransactions = "WATCH, GET, MULTI, SET, EXEC"
+  case blockingPops = "RPUSH, BLPOP"
   case selectedReads = "SELECT, GET"
   case selectedWrites = "SELECT, INCR"
   case streamReads = "XREAD"
@@ -65,6 +67,8 @@ final class PipelineWriter {
     case .gets: commands = [get()]
     case .cachedReads, .readingTransactions: commands = readWithLifetime()
     case .transactions: commands = transaction([increment(), set(), get()])
+    case .watchedTransactions: commands = watchedTransaction()
+    case .blockingPops: commands = pushAndPop()
     case .selectedReads: commands = [select(random.draw(0...2)), get()]
     case .selectedWrites: commands = [select(random.draw(0...2)), increment()]
     case .streamReads: commands = [readStream()]
@@ -113,12 +117,14 @@ final class PipelineWriter {
   }
 
   private func anyWrite() -> [Command] {
-    switch random.draw(1...8) {
+    switch random.draw(1...10) {
     case 1: return [append()]
     case 2: return [script(anyOnKey())]
     case 3: return [(["PUBLISH", prefix, "news"], .integer(0))]
     case 4: return [(["INCR", prefix], .error("WRONGTYPE"))]
     case 5, 6: return transaction((0...random.draw(0...3)).map { _ in anyOnKey() })
+    case 7: return watchedTransaction()
+    case 8: return pushAndPop()
     default: return [anyOnKey()]
     }
   }
@@ -189,6 +195,19 @@ final class PipelineWriter {
     for command in commands { all.append((command.words, .status("QUEUED"))) }
     all.append((["EXEC"], .array(commands.map(\.reply))))
     return all
+  }
+
+  private func watchedTransaction() -> [Command] {
+    let read = get()
+    let watch: Command = (["WATCH", read.words[1]], .ok)
+    return [watch, read] + transaction([set()])
+  }
+
+  private func pushAndPop() -> [Command] {
+    let (list, text) = ("\(prefix):list", "\(random.next())")
+    return [
+      (["RPUSH", list, text], .integer(1)), (["BLPOP", list, "0"], .array([bulk(list), bulk(text)])),
+    ]
   }
 
   private func readWithLifetime() -> [Command] {
