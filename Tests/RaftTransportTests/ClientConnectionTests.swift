@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftSystem
 import RaftTestSupport
 import RaftTransport
 import Testing
@@ -20,6 +21,36 @@ struct ClientConnectionTests {
       return try client.receiveAll()
     }
     #expect(answer == request)
+    await node.stop()
+  }
+
+  @Test("input that a handler keeps, and output that has to wait, outlive the reuse of their buffers")
+  func reusedBuffers() async throws {
+    final class LateEcho: StreamHandler {
+      private var pieces: [Bytes] = []
+      func received(_ bytes: Bytes, on connection: StreamConnection) { pieces.append(bytes) }
+      func closed(_ connection: StreamConnection, reason: String) {}
+      func inputEnded(on connection: StreamConnection) {
+        var buffer = ByteBuffer()
+        for piece in pieces {
+          buffer.append(piece[...])
+          connection.write(buffer)
+          buffer.removeAll()
+        }
+        connection.closeAfterFlush()
+      }
+    }
+    let node = try TestNode(1)
+    node.loop.run { node.serve = { _ in LateEcho() } }
+    var request = Bytes(0x41...0x5B)
+    for _ in 0..<19 { request += request }
+    let isSame = try await onThread { [request] in
+      let client = try RawClient(node.endpoint)
+      try client.send(request)
+      client.endOutput()
+      return try client.receiveAll() == request
+    }
+    #expect(isSame)
     await node.stop()
   }
 
