@@ -26,6 +26,24 @@ struct SharedReadContextTests {
     #expect(answers == expected)
   }
 
+  @Test("later reads change no reply that someone still holds, and show nothing of earlier ones")
+  func reusedArrays() {
+    var log = MachineLog()
+    let values = [1, 1, 7, 7, 2, 512, 513].enumerated().map { String(repeating: "\($0)", count: $1) }
+    log.run(values.enumerated().map { "SET k\($0) \($1)" })
+    var held: [(KeyValueAnswer?, KeyValueAnswer)] = []
+    for turn in 0..<24 {
+      let numbers = (0..<(turn == 9 ? 600 : 8)).map { ($0 + turn) % 8 }
+      let calls = numbers.map {
+        KeyValueCall.ofConnection(MachineLog.call("GET k\($0)").arguments, in: MachineLog.namespace)
+      }
+      held.append(
+        (log.machine.readBriefly(.run(calls)), .replies(numbers.map { $0 < 7 ? .bulk(values[$0]) : .null })))
+      for (answer, expected) in held { #expect(answer == expected) }
+      if turn % 3 > 0 { held.removeLast() }
+    }
+  }
+
   @Test("no bookmark is lost if several threads add them at once")
   func bookmarks() {
     let landmarks = Landmarks(namespace: [], prefix: [])

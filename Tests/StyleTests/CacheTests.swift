@@ -5,6 +5,7 @@ struct CacheTests {
   /// The types whose content differs between replicas, and that a command uses while it is applied.
   static let caches = [
     "BlockFinder", "CollectionGarbage", "CompiledScripts", "ExpiryIndex", "LongValueHeads", "NodeBackend",
+    "ReplyArrays",
     "SpareRun",
   ]
 

@@ -12,7 +12,7 @@ struct CommandCall {
   var context = CommandContext.standalone
   /// The rules of the log entry that contains the command.
   var rules = Rules.latest
-  /// Whether the reply may be a ``FlatReply``.
+  /// Whether the reply goes from a query to a connection, so that it may be a ``FlatReply``, or use ``ReplyArrays``.
   var takesFlatReply = false
 
   /// The number of arguments, including the name.
@@ -26,6 +26,16 @@ struct CommandCall {
   func option(_ index: Int) -> String {
     guard !rules.limitsOptions, arguments.length(of: index) <= 64 else { return arguments.option(index) }
     return arguments.withWord(index) { BorrowedBytes($0).capitals }
+  }
+
+  /// Lends an argument to `body`. Unlike a slice, that counts no reference.
+  @inline(__always)
+  func lend<Value>(_ index: Int, to body: (BorrowedBytes) throws(CommandError) -> Value) throws(CommandError)
+    -> Value
+  {
+    try arguments.withWord(index) { word in
+      Result<Value, CommandError> { () throws(CommandError) in try body(BorrowedBytes(word)) }
+    }.get()
   }
 
   /// Lends the arguments from an index on to `body`, two at a time.

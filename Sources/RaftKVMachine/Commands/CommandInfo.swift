@@ -111,6 +111,7 @@ public final class CommandInfo: Sendable {
   }
 
   /// Whether the command accepts this number of arguments in a log entry.
+  @inline(__always)
   func accepts(argumentCount: Int, by rules: Rules) -> Bool {
     hadFixedArity && !rules.hasMemberOptions ? argumentCount == -arity : accepts(argumentCount: argumentCount)
   }

@@ -61,7 +61,7 @@ public enum CommandTable {
     return slots[place(of: name, in: slots)].info
   }
 
-  /// A lowercase name packed into three numbers, so that the lookup for each request allocates no memory.
+  /// A lowercase name and its length, packed into three numbers, so that the lookup for each request allocates no memory.
   private struct PackedName: Equatable {
     private var low: UInt64 = 0
     private var high: UInt64 = 0
@@ -73,16 +73,25 @@ public enum CommandTable {
     /// Creates the name of a free slot.
     init() {}
 
-    /// Returns nil if the name is too long or contains a byte 0, because no command has such a name.
+    /// Returns nil if the name is longer than that of any command.
     @inline(__always)
     init?(_ name: BorrowedBytes) {
-      guard name.count <= 24 else { return nil }
-      for byte in name.elements {
-        guard byte != 0 else { return nil }
-        highest = highest << 8 | high >> 56
-        high = high << 8 | low >> 56
-        low = low << 8 | UInt64(byte &- 0x41 < 26 ? byte | 0x20 : byte)
-      }
+      guard name.count < 24 else { return nil }
+      (low, highest) = (Self.pack(name), UInt64(truncatingIfNeeded: name.count) << 56)
+      guard name.count > 8 else { return }
+      high = Self.pack(name.part(from: 8))
+      highest |= Self.pack(name.part(from: 16))
+    }
+
+    /// Returns up to eight bytes in lowercase.
+    @inline(__always)
+    private static func pack(_ bytes: BorrowedBytes) -> UInt64 {
+      var packed: UInt64 = 0
+      for place in 0..<min(bytes.count, 8) { packed = packed << 8 | UInt64(bytes[place]) }
+      // The sums reach the top bit of a byte from `A` on, and after `Z`.
+      let ascii = packed & 0x7F7F_7F7F_7F7F_7F7F
+      let capitals = (ascii &+ 0x3F3F_3F3F_3F3F_3F3F) & ~(ascii &+ 0x2525_2525_2525_2525)
+      return packed | (capitals & 0x8080_8080_8080_8080) >> 2
     }
   }
 

@@ -35,6 +35,7 @@ package struct Keyspace: Sendable {
   /// The statistics about the data.
   var counts = KeyspaceCounts()
   var deeds = Deeds()
+  var replyArrays = ReplyArrays()
   /// The name under which changes are announced. It is that of the running command, unless the command sets one
   /// that says more, such as `set|expire`.
   var command = ""

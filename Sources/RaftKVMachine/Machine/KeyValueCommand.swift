@@ -228,11 +228,11 @@ public enum KeyValueQuery: Hashable, Sendable {
   /// A key with its metadata.
   case lookup(namespace: Bytes, key: Bytes)
   /// Keys in the order of their bytes.
-  indirect case page(PageQuery)
+  indirect indirect case page(PageQuery)
   /// Namespaces that have keys, starting from a name, up to a limit.
   case namespacePage(from: Bytes, limit: Int)
   /// The latest changes.
-  indirect case changes(ChangeQuery)
+  indirect indirect case changes(ChangeQuery)
   /// All changes from a revision on.
   case changed(from: UInt64)
   /// The published messages from a revision on, unless the replica has forgotten some of them.
@@ -279,11 +279,11 @@ public enum KeyValueAnswer: Hashable, Sendable {
   /// A revision.
   case position(UInt64)
   /// The size of the data.
-  indirect case figures(KeyspaceFigures)
+  indirect indirect case figures(KeyspaceFigures)
   /// The users.
-  indirect case users(UserTable)
+  indirect indirect case users(UserTable)
   /// The backup schedule, and the results of backups.
-  indirect case backups(BackupState)
+  indirect indirect case backups(BackupState)
   /// The user doesn't have the right to ask, or has to log in first.
   case forbidden(needsLogin: Bool)
 }

@@ -106,8 +106,9 @@ extension KeyValueMachine {
   /// - Parameter reserve: The units that must be left after a call for its reply to count.
   private mutating func replies(to calls: [KeyValueCall], leaving reserve: Int) -> [Reply] {
     var step = Step(calls, from: 0, in: readContext)
-    var (bytes, wasDenied) = (0, false)
-    while !step.isOver, bytes < AnswerLimit.readBytes {
+    var wasDenied = false
+    keyspace.replyArrays.rewind()
+    while !step.isOver, keyspace.meter.answeredBytes < AnswerLimit.readBytes {
       let start = step.position
       var isDenied = false
       if let members = step.beginTransaction() {
@@ -122,7 +123,6 @@ extension KeyValueMachine {
         step.replies.removeLast(step.position - start)
         break
       }
-      for place in start..<step.position { bytes += step.replies[place].bytes }
       wasDenied = isDenied
     }
     return step.replies

@@ -175,6 +175,9 @@ package struct WorkMeter: Hashable, Sendable {
     }
   }
 
+  /// The size of the answers so far.
+  var answeredBytes: Int { limits.answerBytes &- answerBytesLeft }
+
   /// The remaining budget.
   var unitsLeft: Int { hasRefused ? 0 : budget - units }
 

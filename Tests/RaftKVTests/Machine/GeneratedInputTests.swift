@@ -8,6 +8,23 @@ import Testing
 
 @Suite("Odd input, of the kinds that the fuzzers generate")
 struct GeneratedInputTests {
+  @Test(
+    "a name finds its command in any case, and with no other change of a byte",
+    arguments: ["get", "bf.add", "georadiusbymember_ro", "zrangebyscore"])
+  func names(_ text: String) {
+    let name = Bytes(text.utf8)
+    for place in name.indices {
+      let accepted = (0...UInt8.max).filter { byte in
+        var changed = name
+        changed[place] = byte
+        return CommandTable.find(changed)?.name == text
+      }
+      #expect(Set(accepted) == [name[place], Bytes(text.uppercased().utf8)[place]])
+    }
+    #expect(CommandTable.find([0] + name) == nil)
+    #expect(CommandTable.find(name + [0]) == nil)
+  }
+
   @Test("no command names a key that a short request lacks")
   func shortRequests() {
     for info in CommandTable.parts {

@@ -49,12 +49,24 @@ enum StringCommands {
   // MARK: - Reading
 
   private static func get(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    var payload: Bytes = []
-    guard let found = try store.find(call.namespace, call.key, upTo: .max, { payload = $1.array }) else {
-      return .null
-    }
-    guard found.header.kind.isString else { throw .wrongType }
+    guard let (kind, payload) = try value(ofKeyAt: 1, call, &store) else { return .null }
+    guard kind.isString else { throw .wrongType }
     return .bulk(payload)
+  }
+
+  /// Reads a value for the reply.
+  @inline(__always)
+  private static func value(ofKeyAt index: Int, _ call: CommandCall, _ store: inout Keyspace)
+    throws(CommandError)
+    -> (kind: StoredValue.Kind, payload: Bytes)?
+  {
+    var payload = call.takesFlatReply ? store.replyArrays.take() : []
+    let kind = try call.lend(index) { key throws(CommandError) in
+      try store.find(call.namespace, key, upTo: .max) { $1.copy(to: &payload) }?.header.kind
+    }
+    if call.takesFlatReply { store.replyArrays.keep(payload) }
+    guard let kind else { return nil }
+    return (kind, payload)
   }
 
   private static func getMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
@@ -62,9 +74,7 @@ enum StringCommands {
     var bytes = 0
     replies.reserveCapacity(min(call.count - 1, 1_024))
     for index in 1..<call.count {
-      let key = call.arguments.slice(index)
-      guard let value = try store.value(namespace: call.namespace, key: key), value.kind.isString
-      else {
+      guard let value = try value(ofKeyAt: index, call, &store), value.kind.isString else {
         replies.append(.null)
         continue
       }
@@ -106,12 +116,8 @@ enum StringCommands {
     if options.onlyIfAbsent && found != nil || options.onlyIfPresent && found == nil {
       return options.returnsOld ? answer : .null
     }
-    let payload = call.arguments.slice(2)
-    try StoredString.checkLength(payload.count, store)
     if expiry != nil { store.command = "set|expire" }
-    try store.set(
-      .string, payload, expiry: options.keepsExpiry ? found?.expiry : expiry, namespace: call.namespace,
-      key: call.key)
+    try put(call, wordAt: 2, expiry: options.keepsExpiry ? found?.expiry : expiry, &store)
     return answer
   }
 
@@ -122,13 +128,25 @@ enum StringCommands {
     return .integer(1)
   }
 
+  /// Stores a value under the command's key.
+  @inline(__always)
+  private static func put(
+    _ payload: some ByteString, _ kind: StoredValue.Kind, expiry: UInt64?, _ call: CommandCall,
+    _ store: inout Keyspace
+  ) throws(CommandError) {
+    try call.lend(1) { key throws(CommandError) in
+      try store.set(kind, payload, expiry: expiry, namespace: call.namespace, key: key)
+    }
+  }
+
   /// Stores an argument under the command's key, with a single copy.
   private static func put(
     _ call: CommandCall, wordAt index: Int, expiry: UInt64? = nil, _ store: inout Keyspace
   ) throws(CommandError) {
-    let payload = call.arguments.slice(index)
-    try StoredString.checkLength(payload.count, store)
-    try store.set(.string, payload, expiry: expiry, namespace: call.namespace, key: call.key)
+    try call.lend(index) { payload throws(CommandError) in
+      try StoredString.checkLength(payload.count, store)
+      try put(payload, .string, expiry: expiry, call, &store)
+    }
   }
 
   private static func set(
@@ -228,14 +246,17 @@ enum StringCommands {
     _ addend: Int64, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     var number: Int64? = 0
-    let old = try store.find(call.namespace, call.key, upTo: NumberText.longest + 1) {
-      number = NumberText.integer(borrowed: $1)
-    }?.header
+    let old = try call.lend(1) { key throws(CommandError) in
+      try store.find(call.namespace, key, upTo: NumberText.longest + 1) {
+        number = NumberText.integer(borrowed: $1)
+      }?.header
+    }
     guard old?.kind.isString ?? true else { throw .wrongType }
     guard let number else { throw .notInteger }
     let (sum, overflow) = number.addingReportingOverflow(addend)
     guard !overflow else { throw .overflow }
-    try setNumber(NumberText.inlineText(sum), old?.kind, expiry: old?.expiry, call, &store)
+    // A JSON number stays one.
+    try put(NumberText.inlineText(sum), old?.kind ?? .string, expiry: old?.expiry, call, &store)
     return .integer(sum)
   }
 
@@ -249,7 +270,7 @@ enum StringCommands {
     let old = try StoredString.find(call.key, upTo: longestFloat, in: call.namespace, &store)?.value
     let number = try old.map { old throws(CommandError) in try float(old.payload, &store) }
     let text = try sum(of: number, and: float(call[2], &store), &store)
-    try setNumber(text, old?.kind, expiry: old?.expiry, call, &store)
+    try put(text, old?.kind ?? .string, expiry: old?.expiry, call, &store)
     return .bulk(text)
   }
 
@@ -282,13 +303,5 @@ enum StringCommands {
     let sum = (number ?? .zero) + addend
     guard !sum.isInfinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
     return Bytes(sum.text.utf8)
-  }
-
-  /// Replaces a number with its new value. A JSON number stays one.
-  private static func setNumber(
-    _ text: some ByteString, _ kind: StoredValue.Kind?, expiry: UInt64?, _ call: CommandCall,
-    _ store: inout Keyspace
-  ) throws(CommandError) {
-    try store.set(kind ?? .string, text, expiry: expiry, namespace: call.namespace, key: call.key)
   }
 }
