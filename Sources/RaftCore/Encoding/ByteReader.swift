@@ -37,6 +37,14 @@ public struct ByteReader: Sendable {
   /// The number of bytes left.
   @inlinable public var remaining: Int { end &- place }
 
+  /// Lets `read` take any number of the remaining bytes. It gets all of them, and returns that number.
+  @inlinable @inline(__always)
+  package mutating func scan(_ read: (ArraySlice<UInt8>) -> Int) {
+    let count = read(bytes[place..<end])
+    precondition(count >= 0 && count <= remaining, "only the remaining bytes can be taken")
+    place += count
+  }
+
   /// Reads one byte.
   @inlinable public mutating func readUInt8() throws(MalformedBytes) -> UInt8 { try readInteger() }
 

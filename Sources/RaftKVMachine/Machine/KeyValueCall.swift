@@ -84,15 +84,58 @@ extension KeyValueCall {
     encoding.append(littleEndian: UInt32(arguments.count))
   }
 
-  public init(from reader: inout ByteReader) throws(MalformedBytes) { self = try Self.read(from: &reader) }
+  public init(from reader: inout ByteReader) throws(MalformedBytes) {
+    self = try Self.read(1, from: &reader)[0]
+  }
 
-  @inline(__always)
-  static func read(from reader: inout ByteReader) throws(MalformedBytes) -> Self {
-    let namespace = try reader.readBytes(usually: Databases.first)
-    let count = try reader.readCount(elementBytes: 4)
-    let words = Words(try reader.readParts(count), count: count)
-    let info = CommandTable.command(of: words)
-    return Self(namespace: namespace, arguments: words, info: info, takesFlatReply: false)
+  /// Reads calls, whose words stay in the reader's buffer.
+  static func read(_ count: Int, from reader: inout ByteReader) throws(MalformedBytes) -> [Self] {
+    var calls: [Self] = []
+    calls.reserveCapacity(min(count, 1 << 20))
+    reader.scan { buffer in
+      buffer.lend { bytes in
+        var (start, namespace) = (0, Databases.first)
+        while calls.count < count, let layout = Layout(in: bytes, at: start) {
+          if !namespace.lend({ $0.equals(layout.namespace) }) { namespace = layout.namespace.array }
+          var words = bytes.part(from: layout.wordsStart)
+          let info = layout.wordCount > 0 ? CommandTable.find(borrowed: words.takeWord()) : nil
+          let range = buffer.startIndex &+ layout.wordsStart..<buffer.startIndex &+ layout.end
+          calls.append(
+            Self(
+              namespace: namespace, arguments: Words(buffer[range], count: layout.wordCount), info: info,
+              takesFlatReply: false))
+          start = layout.end
+        }
+        return start
+      }
+    }
+    guard calls.count == count else { throw MalformedBytes("a call is cut off", offset: reader.offset) }
+    return calls
+  }
+
+  /// The parts of an encoded call.
+  private struct Layout {
+    let namespace: BorrowedBytes
+    let wordCount: Int
+    let wordsStart: Int
+    let end: Int
+
+    /// Returns nil if the bytes end inside the call.
+    @inline(__always)
+    init?(in bytes: BorrowedBytes, at start: Int) {
+      guard let nameBytes = bytes.length(at: start), let count = bytes.length(at: start &+ 4 &+ nameBytes)
+      else {
+        return nil
+      }
+      var place = start &+ 8 &+ nameBytes
+      (namespace, wordCount, wordsStart) = (bytes.part(from: start &+ 4, upTo: nameBytes), count, place)
+      for _ in 0..<count {
+        guard let length = bytes.length(at: place) else { return nil }
+        place &+= 4 &+ length
+      }
+      guard place <= bytes.count else { return nil }
+      end = place
+    }
   }
 }
 

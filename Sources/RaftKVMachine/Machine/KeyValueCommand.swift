@@ -131,11 +131,8 @@ public enum KeyValueCommand: ByteCodable, Hashable {
     case 3:
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
-      var calls: [KeyValueCall] = []
       let count = try reader.readCount(elementBytes: 8)
-      calls.reserveCapacity(min(count, 1 << 20))
-      for _ in 0..<count { calls.append(try KeyValueCall.read(from: &reader)) }
-      self = .run(calls, watched: watched)
+      self = .run(try KeyValueCall.read(count, from: &reader), watched: watched)
     case 4: self = .tick
     case 5:
       var changes: [KeyChange] = []
@@ -228,11 +225,11 @@ public enum KeyValueQuery: Hashable, Sendable {
   /// A key with its metadata.
   case lookup(namespace: Bytes, key: Bytes)
   /// Keys in the order of their bytes.
-  indirect indirect case page(PageQuery)
+  indirect case page(PageQuery)
   /// Namespaces that have keys, starting from a name, up to a limit.
   case namespacePage(from: Bytes, limit: Int)
   /// The latest changes.
-  indirect indirect case changes(ChangeQuery)
+  indirect case changes(ChangeQuery)
   /// All changes from a revision on.
   case changed(from: UInt64)
   /// The published messages from a revision on, unless the replica has forgotten some of them.
@@ -279,11 +276,11 @@ public enum KeyValueAnswer: Hashable, Sendable {
   /// A revision.
   case position(UInt64)
   /// The size of the data.
-  indirect indirect case figures(KeyspaceFigures)
+  indirect case figures(KeyspaceFigures)
   /// The users.
-  indirect indirect case users(UserTable)
+  indirect case users(UserTable)
   /// The backup schedule, and the results of backups.
-  indirect indirect case backups(BackupState)
+  indirect case backups(BackupState)
   /// The user doesn't have the right to ask, or has to log in first.
   case forbidden(needsLogin: Bool)
 }

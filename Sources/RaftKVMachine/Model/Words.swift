@@ -123,6 +123,13 @@ extension BorrowedBytes {
     return true
   }
 
+  /// Returns the number in the four bytes from `offset` on, lowest first; nil if they aren't all there.
+  @inline(__always)
+  func length(at offset: Int) -> Int? {
+    guard offset >= 0, offset <= count &- 4 else { return nil }
+    return Int(UInt32(littleEndian: memory.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
+  }
+
   /// Removes and returns the first word in the bytes of ``Words``.
   @inline(__always)
   mutating func takeWord() -> BorrowedBytes {

@@ -8,6 +8,22 @@ import Testing
 
 @Suite("Odd input, of the kinds that the fuzzers generate")
 struct GeneratedInputTests {
+  @Test("calls that are cut off are malformed, and with any byte changed they are malformed or read exactly")
+  func damagedCalls() throws {
+    let calls = ["SET a 1", "@other GET a", "@other DEL a b c d e f g h i", "@ x", "@none", "GET b"].map(
+      MachineLog.call)
+    let bytes = KeyValueCommand.run(calls).encoded()
+    #expect(try KeyValueCommand(decoding: bytes) == .run(calls))
+    for place in bytes.indices {
+      #expect(throws: MalformedBytes.self) { try KeyValueCommand(decoding: Bytes(bytes[..<place])) }
+      for byte in [0, 1, 9, 255] as Bytes {
+        var changed = bytes
+        changed[place] = byte
+        if let command = try? KeyValueCommand(decoding: changed) { #expect(command.encoded() == changed) }
+      }
+    }
+  }
+
   @Test(
     "a name finds its command in any case, and with no other change of a byte",
     arguments: ["get", "bf.add", "georadiusbymember_ro", "zrangebyscore"])
