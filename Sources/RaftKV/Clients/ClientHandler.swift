@@ -172,14 +172,19 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Runs commands that only read. If `mayShare`, they may be in one step with those of other clients.
   final func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard !dismissesRequest() else { return answered(.failure(.notExecuted(.noLeader))) }
-    turn.read(calls, as: login, mayShare: mayShare, for: self)
+    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls) else {
+      return replica.read(login.marking(.run(calls)), for: 1) { [self] in
+        stepEnded($0.outcome, sharedFrom: nil)
+      }
+    }
+    turn.read(calls, bytes: bytes, as: login, for: self)
   }
 
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and no limit holds them back, they
   /// may be in one step with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
-    let bytes = calls.bytes
-    guard mayShare, bytes <= TurnRequests.stepBytesMax, !dismissesRequest(), context.limiter.admitsAll,
+    guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
+      context.limiter.admitsAll,
       context.writes.admit(bytes, from: quota)
     else { return propose(login.marking(.run(calls))) { [self] in answered($0) } }
     sharedBytes = bytes

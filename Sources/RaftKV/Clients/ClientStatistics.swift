@@ -35,7 +35,7 @@ package final class ClientStatistics: @unchecked Sendable {
 
   /// Counts a client, and gives the replica access to the request durations.
   func connect(_ client: ClientProtocol, to replica: KeyValueReplica) {
-    replica.measureClients { [weak self] in self?.requests.durations ?? RequestDurations() }
+    replica.measureClients { [self] in requests.durations }
     connectedBy[client, default: 0] += 1
     connections &+= 1
   }

@@ -17,8 +17,8 @@ final class Outage: @unchecked Sendable {
   func attach(to replica: KeyValueReplica, dismissing feed: ChangeFeed) {
     guard self.replica == nil else { return }
     (self.replica, isLikely) = (replica, true)
-    replica.whileCutOff { [weak self, weak feed] in
-      self?.isLikely = true
+    replica.whileCutOff { [self, weak feed] in
+      isLikely = true
       feed?.dismissClients(because: Self.reason)
     }
   }

@@ -30,8 +30,10 @@ final class TurnRequests: @unchecked Sendable {
   }
 
   /// The size in bytes, and the number of calls, from which a step takes no more clients.
-  static var stepBytesMax: Int { 32 << 10 }
+  private static var stepBytesMax: Int { 32 << 10 }
   private static var stepCallsMax: Int { 512 }
+  /// The maximum number of one client's calls. Joining more would cost more than a step.
+  private static var memberCallsMax: Int { 24 }
   private static var spareCountMax: Int { 8 }
 
   private unowned let replica: KeyValueReplica
@@ -44,7 +46,13 @@ final class TurnRequests: @unchecked Sendable {
 
   init(of replica: KeyValueReplica) {
     self.replica = replica
-    replica.whenTurnEnds { [weak self] in self?.endTurn() }
+    replica.whenTurnEnds { [self] in endTurn() }
+  }
+
+  /// Returns the size of calls that are few and short enough to share a step, and nil for others.
+  static func sharedBytes(of calls: [KeyValueCall]) -> Int? {
+    let bytes = calls.count <= memberCallsMax ? calls.bytes : .max
+    return bytes <= stepBytesMax ? bytes : nil
   }
 
   /// Proposes short calls together with those of other clients.
@@ -55,14 +63,8 @@ final class TurnRequests: @unchecked Sendable {
     if writes.members.count == 1 { replica.didGather() }
   }
 
-  /// Runs commands that only read, together with those of other clients if `mayShare` and their size allow it.
-  func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, for client: ClientHandler) {
-    let bytes = calls.bytes
-    guard mayShare, bytes <= Self.stepBytesMax else {
-      let step = newStep()
-      step.add(calls, bytes: bytes, of: login, for: client)
-      return submit(reads: step)
-    }
+  /// Runs short calls that only read together with those of other clients.
+  func read(_ calls: [KeyValueCall], bytes: Int, as login: Login, for client: ClientHandler) {
     while !reads.takes(login) { submitReads() }
     reads.add(calls, bytes: bytes, of: login, for: client)
     if reads.members.count == 1 { replica.didGather() }
@@ -70,13 +72,23 @@ final class TurnRequests: @unchecked Sendable {
 
   /// Returns whether no other member of the open step of writes names a key of these calls.
   private func claimKeys(of calls: [KeyValueCall]) -> Bool {
-    claims.beginClient(isFirst: writes.members.isEmpty)
-    for place in calls.indices where !claims.hasConflict {
-      guard let info = calls[place].info else { continue }
-      let request = calls[place].arguments
-      for position in info.keyIndices(of: request) { request.withWord(position) { claims.claim($0) } }
-    }
+    // The keys of the first member matter only once there is a second.
+    guard !writes.members.isEmpty else { return true }
+    if writes.members.count == 1 { claimKeys(of: writes.calls, isFirst: true) }
+    claimKeys(of: calls, isFirst: false)
     return !claims.hasConflict
+  }
+
+  private func claimKeys(of calls: [KeyValueCall], isFirst: Bool) {
+    claims.beginClient(isFirst: isFirst)
+    for place in calls.indices {
+      if let info = calls[place].info { claimKeys(of: calls[place].arguments, info) }
+    }
+  }
+
+  @inline(never)
+  private func claimKeys(of request: Words, _ info: CommandInfo) {
+    for position in info.keyIndices(of: request) { request.withWord(position) { claims.claim($0) } }
   }
 
   private func endTurn() {
@@ -105,14 +117,10 @@ final class TurnRequests: @unchecked Sendable {
     }
   }
 
-  private func submitReads() { submit(reads: exchange(&reads, with: newStep())) }
-
-  private func submit(reads step: Step) {
-    replica.read(step.login.marking(.run(takeCalls(of: step))), for: step.members.count) { [self] result in
-      switch result {
-      case .success(let answer): end(step, with: .success(answer.outcome))
-      case .failure(let error): end(step, with: .failure(error))
-      }
+  private func submitReads() {
+    let step = exchange(&reads, with: newStep())
+    replica.read(step.login.marking(.run(takeCalls(of: step))), for: step.members.count) { [self] in
+      end(step, with: $0.outcome)
     }
   }
 
@@ -120,9 +128,19 @@ final class TurnRequests: @unchecked Sendable {
     let isShared = step.members.count > 1
     for (client, start) in step.members { client.stepEnded(result, sharedFrom: isShared ? start : nil) }
     guard spare.count < Self.spareCountMax else { return }
-    step.members.removeAll(keepingCapacity: true)
+    while !step.members.isEmpty { step.members.removeLast() }
     step.bytes = 0
     spare.append(step)
+  }
+}
+
+extension Result<KeyValueAnswer, ReplicaError> {
+  /// The same as mapping to ``KeyValueAnswer/outcome``, which would look up generic types for each read.
+  var outcome: Result<KeyValueOutcome, ReplicaError> {
+    switch self {
+    case .success(let answer): .success(answer.outcome)
+    case .failure(let error): .failure(error)
+    }
   }
 }
 

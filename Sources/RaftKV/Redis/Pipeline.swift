@@ -58,8 +58,6 @@ final class Pipeline {
   private static var trailingReadsMax: (first: Int, later: Int) { (16, 128) }
   /// The memory that a slot takes besides its reply or its keys, in bytes.
   private static var slotBytes: Int { 64 }
-  /// The maximum number of slots and calls whose memory an idle client keeps.
-  private static var keptCount: Int { 6 }
 
   private(set) var slots: [Slot] = []
   private(set) var calls: [KeyValueCall] = []
@@ -98,10 +96,10 @@ final class Pipeline {
   }
 
   @inline(__always)
-  func append(_ call: consuming KeyValueCall, _ work: Work) {
+  func append(_ request: Words, _ info: CommandInfo, in namespace: Bytes, _ work: Work) {
     if usualCount > 0 { reserve() }
-    (bytes, mayWait) = (bytes + call.bytes, mayWait || work.mayWait)
-    calls.append(call)
+    calls.append(.ofConnection(request, info, in: namespace))
+    (bytes, mayWait) = (bytes + calls[calls.count - 1].bytes, mayWait || work.mayWait)
     slots.append(.call(work))
   }
 
@@ -241,11 +239,24 @@ final class Pipeline {
   }
 
   func removeAll() {
-    usualCount = calls.count > Self.keptCount ? min(calls.count, countMax) : 0
-    slots.removeAll(keepingCapacity: slots.capacity <= Self.keptCount)
-    calls.removeAll(keepingCapacity: calls.capacity <= Self.keptCount)
+    usualCount = calls.count > keptCount ? min(calls.count, countMax) : 0
+    slots.removeAllKeepingLittle()
+    calls.removeAllKeepingLittle()
     if watchingCount > 0 { (openWatches, watchingCount) = ([], 0) }
     (firstSlot, firstCall, bytes, portion, mayWait, isSealed) = (0, 0, 0, nil, false, false)
+  }
+}
+
+/// The maximum number of slots and calls whose memory an idle client keeps.
+private var keptCount: Int { 6 }
+
+extension Array {
+  /// Removes all elements, and keeps their memory if an idle client may.
+  @inline(__always)
+  mutating func removeAllKeepingLittle() {
+    if capacity > keptCount { self = [] }
+    // For so few, this takes half the time of removing them at once.
+    while !isEmpty { removeLast() }
   }
 }
 

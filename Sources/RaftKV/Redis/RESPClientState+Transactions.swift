@@ -10,18 +10,18 @@ extension RESPClientState {
     respond(.ok)
   }
 
-  func enqueue(_ call: KeyValueCall, _ info: CommandInfo, _ part: CommandInfo) {
-    if let fault = transaction.fault(adding: call.arguments) { return refuse(fault) }
-    guard part.accepts(argumentCount: call.arguments.count) else {
+  func enqueue(_ request: Words, _ info: CommandInfo, _ part: CommandInfo) {
+    if let fault = transaction.fault(adding: request) { return refuse(fault) }
+    guard part.accepts(argumentCount: request.count) else {
       return refuse("ERR wrong number of arguments for '\(part.name)' command")
     }
     if info.isConnection,
       ["namespaces", "acl", "monitor"].contains(info.name)
-        || gate.needsPassword(call.arguments, info.name, session)
+        || gate.needsPassword(request, info.name, session)
     {
       return refuse("ERR \(info.name.uppercased()) is not allowed in transactions")
     }
-    transaction.append(call, info, CommandRole(part), at: level)
+    transaction.append(request, info, CommandRole(part), in: session.namespace, at: level)
     respond(.status("QUEUED"))
   }
 

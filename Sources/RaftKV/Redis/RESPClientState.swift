@@ -111,28 +111,27 @@ final class RESPClientState {
   }
 
   /// Adds a valid command on data to the pipeline.
-  @inline(__always)
-  func accept(_ call: consuming KeyValueCall, _ info: CommandInfo) {
+  func accept(_ request: Words, _ info: CommandInfo) {
     if lastCommand !== info { lastCommand = info }
-    if channels.monitors.isWatching { channels.monitors.note(call.arguments, info, in: call.namespace) }
+    if channels.monitors.isWatching { channels.monitors.note(request, info, in: session.namespace) }
     let work = Pipeline.Work(
-      callCount: 1, isWrite: info.isWrite, mayWait: info.mayWait(call.arguments),
-      mayShare: info.sharesStep(call.arguments, at: level),
+      callCount: 1, isWrite: info.isWrite, mayWait: info.mayWait(request),
+      mayShare: info.sharesStep(request, at: level),
       isCached: session.tracking.isOn && useCachingMark())
-    pipeline.append(call, work)
+    pipeline.append(request, info, in: session.namespace, work)
   }
 
   /// Whether a request has the same reply and effect now as after the requests in the pipeline.
-  func mayRunEarly(_ call: KeyValueCall, _ role: CommandRole, isFaulty: Bool) -> Bool {
+  func mayRunEarly(_ request: Words, _ info: CommandInfo, _ role: CommandRole, isFaulty: Bool) -> Bool {
     // Earlier commands may make room for the data.
-    if isFaulty, let info = call.info { return !isDataFull && !needsConfirmation(call.arguments, info) }
+    if isFaulty { return !isDataFull && !needsConfirmation(request, info) }
     if transaction.isOpen, !role.isImmediate { return true }
     return switch role {
     case .exec:
       transaction.isLight
         && pipeline.hasRoom(forCalls: transaction.calls.count + 1, bytes: transaction.encodedBytes)
-    case .watch: hasRoom(toWatch: call.arguments)
-    case .hello: call.arguments.dropFirst().allSatisfy { NumberText.integer($0) == Int64(session.version) }
+    case .watch: hasRoom(toWatch: request)
+    case .hello: request.dropFirst().allSatisfy { NumberText.integer($0) == Int64(session.version) }
     case .independent: !pipeline.mayWait
     default: role.isLight
     }
@@ -146,36 +145,31 @@ final class RESPClientState {
 
   /// Runs a request that doesn't access data, or returns the step that it starts.
   ///
-  /// - Parameter part: Its subcommand, or else its command; nil if that is unknown.
+  /// - Parameter part: Its subcommand, or else its command.
   func perform(
-    _ call: KeyValueCall, _ part: CommandInfo?, _ role: CommandRole, fault: String?, _ facts: () -> ServerInfo
+    _ request: Words, _ info: CommandInfo, _ part: CommandInfo, _ role: CommandRole, fault: String?,
+    _ facts: () -> ServerInfo
   ) -> Begun? {
-    guard let info = call.info, let part else {
-      // A browser may have been tricked into sending a request to this port.
-      ["post", "host:"].contains(call.arguments[0].lowered)
-        ? close() : refuse(CommandTable.unknownCommand(call.arguments))
-      return nil
-    }
     lastCommand = part
     if let fault {
-      if needsConfirmation(call.arguments, info) { return (.access(.confirm), .access(call.arguments)) }
-      noteDenial(of: call.arguments, info, facts)
+      if needsConfirmation(request, info) { return (.access(.confirm), .access(request)) }
+      noteDenial(of: request, info, facts)
       statistics.byCommand.reject(part)
       role == .exec ? cancelTransaction(with: .discarded(because: fault)) : refuse(fault)
       return nil
     }
     // After the login, HELLO comes here again without its password.
-    let comesAgain = role == .hello && gate.credentials(inHello: call.arguments) != nil
+    let comesAgain = role == .hello && gate.credentials(inHello: request) != nil
     if channels.monitors.isWatching, !comesAgain {
-      channels.monitors.note(call.arguments, info, in: call.namespace)
+      channels.monitors.note(request, info, in: session.namespace)
     }
     if transaction.isOpen, !role.isImmediate {
-      enqueue(call, info, part)
+      enqueue(request, info, part)
       return nil
     }
     hasFailed = false
     let errorCount = statistics.byCommand.errorCount
-    let begun = run(call.arguments, info, role, facts)
+    let begun = run(request, info, role, facts)
     if session.tracking.isMarked, info.name != "client" { useCachingMark() }
     if !comesAgain {
       statistics.byCommand.note(part, hasFailed: hasFailed || statistics.byCommand.errorCount > errorCount)
@@ -257,6 +251,11 @@ final class RESPClientState {
     gate.note(
       denial, of: info.part(for: request).name, by: description(facts), isQueued: transaction.isOpen,
       at: facts.wallMicroseconds)
+  }
+
+  func refuseUnknown(_ request: Words) {
+    // A browser may have been tricked into sending a request to this port.
+    ["post", "host:"].contains(request[0].lowered) ? close() : refuse(CommandTable.unknownCommand(request))
   }
 
   func refuse(_ text: String) {

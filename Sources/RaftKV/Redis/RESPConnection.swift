@@ -151,6 +151,7 @@ package final class RESPConnection {
   /// The maximum number of requests answered without access to data before other clients get their turn. Among
   /// commands on data, a turn costs a round trip, so twice as many are allowed, and light ones don't count.
   private static let turnMax = 64
+  private var answeredCount = 0
 
   /// Whether ``next(_:)`` has stopped to let other clients run. The caller must call it again after them.
   package private(set) var hasMore = false
@@ -195,39 +196,73 @@ package final class RESPConnection {
 
   /// Answers the requests that have arrived, or adds them to the pipeline. Returns the step of one that does neither.
   private func acceptRequests(_ facts: () -> ServerInfo) -> Step? {
-    var answered = 0
+    answeredCount = 0
     defer { if state.transaction.isOpen { state.transaction.detach() } }
     while !hasMore, !state.isClosing, hasRoomForOutput, let request = takeRequest() {
-      let call = KeyValueCall.ofConnection(request, in: state.session.namespace)
-      let fault = call.info.flatMap { state.fault(of: call.arguments, $0, discarded: reader.refusal) }
-      let hasRoom = pipeline.hasRoom(forCalls: 1, bytes: call.bytes)
-      if hasRoom, case .none = fault, !state.transaction.isOpen, let info = call.info, !info.isConnection {
-        state.accept(call, info)
-        continue
+      switch accept(request, facts) {
+      case .accepted: continue
+      case .putBack: return nil
+      case .begun(let step): return step
       }
-      let part = call.info?.part(for: call.arguments)
-      let role = part.map { CommandRole($0) } ?? .data
-      guard pipeline.isEmpty || hasRoom && state.mayRunEarly(call, role, isFaulty: fault != nil) else {
-        reader.putBack(call.arguments)
-        break
-      }
-      if pipeline.isEmpty || !role.isLight || fault != nil { answered += 1 }
-      if !role.isLight || fault != nil { state.pipelineBytes = reader.heldBytes }
-      let callCount = pipeline.calls.count
-      let begun = state.perform(call, part, role, fault: fault, facts)
-      // A transaction counts once it ends.
-      if pipeline.calls.count == callCount { state.statistics.requests.note(.resp, .other) }
-      if let begun {
-        (underway, stepBytes) = (begun.underway, call.arguments.memoryBytes)
-        replies.step.work = Pipeline.Work(mayShare: false)
-        if case .access(.confirm) = begun.step { hasNewInput = false }
-        return begun.step
-      }
-      // PUBSUB may have gone through hundreds of thousands of channels.
-      hasMore =
-        answered >= (pipeline.isEmpty ? 1 : 2) * Self.turnMax || state.writer.hasRest || role == .pubsub
     }
     return nil
+  }
+
+  private enum Acceptance {
+    case accepted
+    /// The request has to wait until the pipeline is empty.
+    case putBack
+    case begun(Step)
+  }
+
+  @inline(never)
+  private func accept(_ request: Words, _ facts: () -> ServerInfo) -> Acceptance {
+    guard pipeline.hasRoom(forCalls: 1, bytes: request.bytes.count) else { return putBack(request) }
+    guard let info = CommandTable.command(of: request) else {
+      state.refuseUnknown(request)
+      state.statistics.requests.note(.resp, .other)
+      return noteAnswer(isLight: false)
+    }
+    let fault = state.fault(of: request, info, discarded: reader.refusal)
+    guard case .none = fault, !state.transaction.isOpen, !info.isConnection else {
+      return perform(request, info, fault: fault, facts)
+    }
+    state.accept(request, info)
+    return .accepted
+  }
+
+  @inline(never)
+  private func putBack(_ request: Words) -> Acceptance {
+    reader.putBack(request)
+    return .putBack
+  }
+
+  /// Handles a request that doesn't become a call at once.
+  @inline(never)
+  private func perform(_ request: Words, _ info: CommandInfo, fault: String?, _ facts: () -> ServerInfo)
+    -> Acceptance
+  {
+    let part = info.part(for: request)
+    let (role, isFaulty, callCount) = (CommandRole(part), fault != nil, pipeline.calls.count)
+    guard pipeline.isEmpty || state.mayRunEarly(request, info, role, isFaulty: isFaulty) else {
+      return putBack(request)
+    }
+    if !role.isLight || isFaulty { state.pipelineBytes = reader.heldBytes }
+    let begun = state.perform(request, info, part, role, fault: fault, facts)
+    // A transaction counts once it ends.
+    if pipeline.calls.count == callCount { state.statistics.requests.note(.resp, .other) }
+    guard let begun else { return noteAnswer(isLight: role.isLight && !isFaulty, endsTurn: role == .pubsub) }
+    (underway, stepBytes) = (begun.underway, request.memoryBytes)
+    replies.step.work = Pipeline.Work(mayShare: false)
+    if case .access(.confirm) = begun.step { hasNewInput = false }
+    return .begun(begun.step)
+  }
+
+  /// Counts a request for ``turnMax``. PUBSUB ends the turn, because it may go through hundreds of thousands of channels.
+  private func noteAnswer(isLight: Bool, endsTurn: Bool = false) -> Acceptance {
+    if pipeline.isEmpty || !isLight { answeredCount += 1 }
+    hasMore = endsTurn || answeredCount >= (pipeline.isEmpty ? 1 : 2) * Self.turnMax || state.writer.hasRest
+    return .accepted
   }
 
   private func begin(_ step: Pipeline.Step) -> Step {

@@ -177,7 +177,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     let count = state.writer.bytes.count
     context.statistics.byCommand.sentBytes &+= UInt64(count)
     connection.write(state.writer.bytes)
-    state.writer.removePiece()
+    state.writer.removePiece(&clients.spareOutput)
     return count > 0
   }
 
@@ -342,7 +342,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     case .transaction(let calls, let watched): transact(calls, watched: watched, as: login)
     case .readTransaction(let calls, let watched):
       stepLevel = FeatureLevel.highest
-      read(login.marking(.transaction(calls, watched: watched))) { [self] in answered($0.map(\.outcome)) }
+      read(login.marking(.transaction(calls, watched: watched))) { [self] in answered($0.outcome) }
     case .watch(var keys):
       if replica.currentStatus.level >= FeatureLevel.ofAbsentKeys {
         for index in keys.indices { keys[index].version = WatchedKey.absence }
@@ -410,6 +410,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
     }
     endAsking()
+    if client.step.work.callCount > 4 { client.state.writer.borrow(&clients.spareOutput) }
     client.answer(result, proposedAt: stepLevel, sharedFrom: start, nanoseconds: nanoseconds)
     guard tracking.isOn || client.state.session.tracking.isOn else { return pump() }
     endTrackedStep(at: revision)

@@ -110,7 +110,7 @@ struct RESPParser: Sendable {
   }
 
   private mutating func parse() throws(RESPProtocolError) -> Words? {
-    if let request = try read() { return request }
+    if isInRequest, let request = try read() { return request }
     while laterBytes > 0, let bytes = later.popFirst() {
       laterBytes -= bytes.count
       extend(by: bytes)

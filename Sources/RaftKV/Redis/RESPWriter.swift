@@ -85,9 +85,13 @@ package struct RESPWriter: Sendable {
     return piece
   }
 
-  /// Removes the next piece of the output, which was sent. The memory of a short one is kept for the next.
-  mutating func removePiece() {
-    if bytes.capacity <= Self.keptBytes { bytes.removeAll() } else { bytes = ByteBuffer() }
+  /// Takes the memory of `spare` for the answers to a pipeline.
+  mutating func borrow(_ spare: inout ByteBuffer) { if bytes.isEmpty, !isSilent { swap(&bytes, &spare) } }
+
+  /// Removes the next piece of the output, which was sent. If an idle client can't keep its memory, `spare` gets it.
+  mutating func removePiece(_ spare: inout ByteBuffer) {
+    bytes.removeAll()
+    if bytes.capacity > Self.keptBytes { spare = exchange(&bytes, with: ByteBuffer()) }
     if !rest.isEmpty, !isLent { encodeRest() }
   }
 

@@ -1,6 +1,7 @@
 import Dispatch
 import RaftCore
 import RaftServer
+import RaftSystem
 import RaftTransport
 
 /// The state shared by a node's clients that use the Redis protocol: the list of clients, waiting clients,
@@ -18,6 +19,8 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// The queue that encodes and frees long lists. Counter-example to doing that between other work on the loop: for a
   /// fifth of a second after `KEYS *`, every other request takes three times as long.
   let encoding = DispatchQueue(label: "raftnode.replies")
+  /// An empty buffer that has already grown, for the next client with many answers.
+  var spareOutput = ByteBuffer()
   var masterName = Topology.defaultMasterName
   private var leaders = LeaderMemory()
   private var isWatchingLeader = false

@@ -33,8 +33,6 @@ final class Transaction {
 
   /// The number of commands after which short ones go into bundles. The answer then counts as a long list.
   private static var looseCount: Int { RESPWriter.longCount }
-  /// The maximum number of calls whose memory an idle client keeps.
-  private static var keptCount: Int { 6 }
 
   private let countMax: Int
   /// The number of commands since MULTI; nil before that.
@@ -83,34 +81,36 @@ final class Transaction {
   /// Queues a command.
   ///
   /// - Parameter level: The cluster's feature level.
-  func append(_ call: KeyValueCall, _ info: CommandInfo, _ role: CommandRole, at level: UInt8) {
+  func append(
+    _ request: Words, _ info: CommandInfo, _ role: CommandRole, in namespace: Bytes, at level: UInt8
+  ) {
     if count == Self.looseCount { usesBundles = level >= FeatureLevel.ofReservedCalls }
     count = (count ?? 0) + 1
     if count == Self.looseCount { (isPlain, work.isAlone) = (false, true) }
     if role != .data { (isPlain, isLight) = (false, isLight && role.isLight) }
-    mayGrowData = mayGrowData || info.addsData(with: call.arguments)
+    mayGrowData = mayGrowData || info.addsData(with: request)
     work.isWrite = work.isWrite || info.isWrite
-    work.mayShare = work.mayShare && (info.isConnection || info.sharesStep(call.arguments, at: level))
-    encodedBytes += call.arguments.bytes.count + 15
-    guard usesBundles, role == .data, info.mayBeBundled, CallBundle.Packer.takes(call.arguments) else {
+    work.mayShare = work.mayShare && (info.isConnection || info.sharesStep(request, at: level))
+    encodedBytes += request.bytes.count + 15
+    guard usesBundles, role == .data, info.mayBeBundled, CallBundle.Packer.takes(request) else {
       closeBundle()
-      return add(call)
+      return add(request, info, in: namespace)
     }
-    packer.append(call.arguments)
+    packer.append(request)
     if packer.isFull { closeBundle() }
   }
 
   private func closeBundle() {
     guard usesBundles, packer.count > 0 else { return }
     detach()
-    add(KeyValueCall(namespace: Databases.first, arguments: packer.arguments))
+    add(packer.arguments, nil, in: Databases.first)
     bundleCounts.append(packer.count)
     (packer, detachedCount) = (CallBundle.Packer(), calls.count)
   }
 
-  private func add(_ call: KeyValueCall) {
-    queuedBytes += call.arguments.memoryBytes
-    calls.append(call)
+  private func add(_ request: Words, _ info: CommandInfo?, in namespace: Bytes) {
+    queuedBytes += request.memoryBytes
+    calls.append(.ofConnection(request, info, in: namespace))
   }
 
   /// Gives the latest calls memory of their own, because EXEC may be long in coming.
@@ -127,7 +127,7 @@ final class Transaction {
 
   /// Forgets everything since MULTI.
   func close() {
-    calls.removeAll(keepingCapacity: calls.capacity <= Self.keptCount)
+    calls.removeAllKeepingLittle()
     if usesBundles { (packer, bundleCounts, usesBundles) = (CallBundle.Packer(), [], false) }
     (count, detachedCount, queuedBytes, encodedBytes, work) = (nil, 0, 0, 0, Pipeline.Work())
     (isPlain, isLight, mayGrowData, isAborted) = (true, true, false, false)

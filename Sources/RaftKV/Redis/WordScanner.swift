@@ -40,30 +40,35 @@ struct WordScanner {
   /// Reads a line with a mark and up to five digits, without leading zeros. Returns nil for anything else.
   @inline(__always)
   private mutating func number(after mark: Unicode.Scalar) -> Int? {
-    guard place < bytes.count, bytes[place] == UInt8(ascii: mark) else { return nil }
-    var (number, end) = (0, place + 1)
-    while end < bytes.count, end <= place + 5, bytes[end] &- 0x30 < 10 {
-      number = 10 &* number &+ Int(bytes[end] &- 0x30)
-      end &+= 1
-      if number == 0 { break }
+    guard place &+ 4 <= bytes.count, bytes[place] == UInt8(ascii: mark), digit(at: place &+ 1) < 10 else {
+      return nil
     }
-    guard end > place + 1, hasLineBreak(at: end) else { return nil }
-    place = end + 2
+    var (number, end) = (digit(at: place &+ 1), place &+ 2)
+    while !isLineBreak(at: end) {
+      guard number > 0, number < 10_000, digit(at: end) < 10, end &+ 3 <= bytes.count else { return nil }
+      (number, end) = (10 &* number &+ digit(at: end), end &+ 1)
+    }
+    place = end &+ 2
     return number
   }
 
   /// Reads a bulk string. Returns nil if it hasn't arrived whole, or has an unusual form.
   @inline(__always)
   private mutating func bulk() -> UnsafeRawBufferPointer? {
-    guard let length = number(after: "$"), length <= wordBytesMax, hasLineBreak(at: place + length) else {
-      return nil
-    }
-    defer { place += length + 2 }
-    return UnsafeRawBufferPointer(rebasing: bytes[place..<place + length])
+    guard let length = number(after: "$"), length <= wordBytesMax else { return nil }
+    let (start, end) = (place, place &+ length)
+    guard end &+ 2 <= bytes.count, isLineBreak(at: end), let base = bytes.baseAddress else { return nil }
+    place = end &+ 2
+    return UnsafeRawBufferPointer(start: base + start, count: length)
   }
 
+  /// Returns 10 or more for a byte that isn't a digit.
   @inline(__always)
-  private func hasLineBreak(at place: Int) -> Bool {
-    place + 1 < bytes.count && bytes[place] == 0x0D && bytes[place + 1] == 0x0A
+  private func digit(at place: Int) -> Int { Int(bytes[place] &- 0x30) }
+
+  /// The caller has checked that both bytes have arrived.
+  @inline(__always)
+  private func isLineBreak(at place: Int) -> Bool {
+    UInt16(littleEndian: bytes.loadUnaligned(fromByteOffset: place, as: UInt16.self)) == 0x0A0D
   }
 }

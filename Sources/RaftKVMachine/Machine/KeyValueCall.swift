@@ -27,7 +27,14 @@ extension KeyValueCall {
   /// Returns a call whose reply goes to a Redis connection.
   package static func ofConnection(_ request: consuming Words, in namespace: consuming Bytes) -> Self {
     let info = CommandTable.command(of: request)
-    return Self(namespace: namespace, arguments: request, info: info, takesFlatReply: true)
+    return ofConnection(request, info, in: namespace)
+  }
+
+  /// Does the same for a request whose command has already been looked up.
+  package static func ofConnection(
+    _ request: consuming Words, _ info: consuming CommandInfo?, in namespace: consuming Bytes
+  ) -> Self {
+    Self(namespace: namespace, arguments: request, info: info, takesFlatReply: true)
   }
 
   /// Creates a call from separate words.
