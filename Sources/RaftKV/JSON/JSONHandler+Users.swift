@@ -14,7 +14,7 @@ extension JSONHandler {
     }
     let (access, isAdministrative) = (context.access, operation.isAdministrative)
     let users =
-      isAdministrative ? access.source?.users() : access.users(for: login, at: arrival)
+      isAdministrative ? access.source?.users() : access.users(for: login)
     if isAdministrative {
       // Until the node knows the users, it can't check any rights.
       guard users != nil || access.source == nil else {

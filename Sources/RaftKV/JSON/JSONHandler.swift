@@ -13,8 +13,6 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   var client: JSONConnection
   /// The user who is logged in on the connection.
   var login = Login.anonymous
-  /// The time when bytes last arrived, in milliseconds.
-  private(set) var arrival: UInt64 = 0
   /// The number of the first request that arrived after the node last made sure that it knows the users.
   var confirmedEnd: UInt64 = 0
   /// The reason why the latest read in the log has failed.
@@ -46,8 +44,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
     client.arrivedAt = connection.loop.nanoseconds
-    arrival = client.arrivedAt / 1_000_000
-    client.received(bytes, at: arrival)
+    client.received(bytes, at: client.arrivedAt / 1_000_000)
     pump()
   }
 

@@ -151,8 +151,11 @@ final class Pipeline {
 
   /// Returns the next step, or nil if the first slot is a WATCH that needs its versions.
   ///
-  /// - Parameter level: The cluster's feature level.
-  func nextStep(at level: UInt8) -> Step? {
+  /// - Parameters:
+  ///   - level: The cluster's feature level.
+  ///   - isLate: Whether requests have waited for the previous step. Their first reads then join the entry.
+  ///     Counter-example: a pipeline arrives in two packets, and each half takes a query and an entry.
+  func nextStep(at level: UInt8, isLate: Bool) -> Step? {
     var (step, throughWrite, trailingReads) = (Step(), Step(), 0)
     var isWatching = watched.count > 0
     let hasMarks = level >= FeatureLevel.ofSharedSteps
@@ -179,13 +182,14 @@ final class Pipeline {
       if place == firstSlot {
         step.work.isWrite = next.isWrite
       } else if next.isWrite, !step.work.isWrite {
-        break
+        guard isLate, hasMarks, portion == nil, trailingReads <= Self.trailingReadsMax.later else { break }
+        step.work.isWrite = true
       }
       step.add(next, at: place)
       if next.isWrite { (throughWrite, trailingReads) = (step, 0) } else { trailingReads += 1 }
       if step.work.isWrite, step.work.callCount >= portion ?? .max || next.mayWait && !hasMarks { break }
     }
-    let readsMax = firstSlot == 0 ? Self.trailingReadsMax.first : Self.trailingReadsMax.later
+    let readsMax = firstSlot == 0 && !isLate ? Self.trailingReadsMax.first : Self.trailingReadsMax.later
     return step.end == 0 ? nil : step.work.isWrite && trailingReads > readsMax ? throughWrite : step
   }
 
@@ -220,7 +224,9 @@ final class Pipeline {
 
   /// Gives a reply to the slots of ``keysToWatch``.
   func answerWatches(with reply: Reply) {
-    for place in watchingSlots { if case .watch = slots[place] { slots[place] = .reply(reply) } }
+    let places = watchingSlots
+    openWatches.removeAll(where: places.contains)
+    for place in places { if case .watch = slots[place] { slots[place] = .reply(reply) } }
   }
 
   // MARK: - Removing

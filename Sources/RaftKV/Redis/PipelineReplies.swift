@@ -68,7 +68,11 @@ final class PipelineReplies {
     // budget. Counter-example: a client's SET is rejected because another client has popped a million elements.
     var done = first
     while done < end, !replies[done].isOverBudget(proposedAt: level) { done += 1 }
-    if done == first, start == nil { done = min(pipeline.slots[pipeline.firstSlot].work.callCount, end) }
+    if done == first, start == nil {
+      let work = pipeline.slots[pipeline.firstSlot].work
+      // A read that didn't fit into an entry gets another try as a query.
+      if work.isWrite == step.work.isWrite { done = min(work.callCount, end) }
+    }
     let isRepeated = isWaiting
     let (place, count) = write(replies, in: first..<done, &tally)
     if !isRepeated {

@@ -21,6 +21,8 @@ package final class RESPConnection {
   private var stepBytes = 0
   /// Whether bytes have arrived since the node last began to confirm its users.
   private var hasNewInput = false
+  /// Whether bytes have arrived during the latest step.
+  private var isInputLate = false
   /// The last message to the client.
   private var farewell: String?
   /// The time when the latest step ended, in milliseconds. A wait in a pipeline starts only then.
@@ -79,7 +81,7 @@ package final class RESPConnection {
   /// Handles bytes that arrived at `now`, in milliseconds on any monotonic clock.
   package func received(_ bytes: Bytes, at now: UInt64) {
     guard !state.isClosing else { return }
-    hasNewInput = true
+    (hasNewInput, isInputLate) = (true, isInputLate || isUnderway)
     reader.append(bytes, at: now)
   }
 
@@ -181,7 +183,8 @@ package final class RESPConnection {
     guard hasRequests, !hasMore, !isUnderway, hasRoomForOutput else { return nil }
     if isWaiting { return waiting?.isWoken == true ? begin(pipeline.repeatedStep) : nil }
     if !pipeline.isEmpty { replies.answerReadySlots() }
-    if pipeline.isEmpty, !state.writer.hasRest, let step = acceptRequests(facts) { return step }
+    let isLate = exchange(&isInputLate, with: false)
+    if !state.writer.hasRest, let step = acceptRequests(facts) { return step }
     // UNWATCH may have answered a WATCH in the first slot.
     if pipeline.watchingCount > 0 { replies.answerReadySlots() }
     guard !pipeline.isEmpty else {
@@ -189,7 +192,9 @@ package final class RESPConnection {
       return nil
     }
     hasMore = false
-    if let step = pipeline.nextStep(at: state.level) { return begin(step) }
+    if let step = pipeline.nextStep(at: state.level, isLate: isLate && !state.isDataFull) {
+      return begin(step)
+    }
     underway = .watch
     return .watch(pipeline.keysToWatch)
   }

@@ -72,9 +72,6 @@ final class AccessControl: @unchecked Sendable {
   private static let waitingOfOriginMax = 16
   /// The maximum number of remembered logins.
   private static let rememberedMax = 16_384
-  /// The interval at which a node without access control checks for new users, in milliseconds. Until the
-  /// next check, it may still answer commands that touch no data.
-  private static let openMilliseconds: UInt64 = 100
 
   private(set) var source: Source?
   /// The replica's summary. It has the users even on an outvoted node, which must still tell its operator from strangers.
@@ -89,8 +86,6 @@ final class AccessControl: @unchecked Sendable {
   private var waitingOfOrigin: [UInt64: Int] = [:]
   /// The number of logins with an unknown user or a wrong password.
   private(set) var failedLogins: UInt64 = 0
-  private var isOpen = false
-  private var lookedAt: UInt64 = 0
 
   /// Connects to a replica. Only the first call has an effect, because there is only one replica.
   func attach(to replica: KeyValueReplica) {
@@ -112,18 +107,6 @@ final class AccessControl: @unchecked Sendable {
         guard let replica else { return handler(.failure(.notExecuted(.stopping))) }
         replica.propose(command, within: nil, then: handler)
       })
-  }
-
-  /// Returns the users if the client's requests need checks, or nil if everything is allowed.
-  ///
-  /// - Parameters:
-  ///   - login: The client's login.
-  ///   - now: The approximate time by the loop's clock, in milliseconds.
-  func users(for login: Login, at now: UInt64) -> UserTable? {
-    if isOpen, login.isAnonymous, now < lookedAt &+ Self.openMilliseconds { return nil }
-    guard let users = summary?.users else { return nil }
-    (isOpen, lookedAt) = (users.isOpen, now)
-    return users.isOpen && login.isAnonymous ? nil : users
   }
 
   /// Returns the users if the client's requests need checks, or nil if everything is allowed.

@@ -71,6 +71,16 @@ struct PipelineTests {
     #expect(client.steps.map(\.isLogged) == [false, false, true])
   }
 
+  @Test("a pipeline that arrives in two parts takes two steps", arguments: ["", "INCR n\n"])
+  func twoParts(write: String) {
+    var client = Client()
+    begin("GET n\n" + write, on: client)
+    client.connection.received(Bytes("GET k\nINCR k\n".utf8), at: 0)
+    client.connection.answer(.success(.replies([.null])))
+    #expect(client.send("").hasSuffix("|$-1|:1|"))
+    #expect(client.steps.count == 1)
+  }
+
   @Test("if a step fails, the replies between its calls stay in place")
   func failure() {
     var client = Client()
