@@ -2,7 +2,6 @@
 
 import argparse
 import os
-import shutil
 import sys
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -12,7 +11,7 @@ from harness.cluster import NeverHappened
 
 from . import records
 from .lockstep import conduct
-from .profiles import Profile
+from .profiles import Profile, keep
 from .rows import DATABASES, MEMORY, Clients
 
 # The number of nodes, their store, the beginning of the name for each counted node, and the rows.
@@ -71,8 +70,7 @@ def count(executable: Path, names: set[str], top: int = 0, kept: Path | None = N
                     if top:
                         print(profile.details(top), flush=True)
                     if kept:
-                        kept.mkdir(parents=True, exist_ok=True)
-                        shutil.copyfile(path, kept / f"{name}.{row.requests}")
+                        keep(path, kept / f"{name}.{row.requests}")
                     path.unlink()
     return results
 

@@ -30,6 +30,12 @@ def part_of(function: str) -> str | None:
     return next((part for part, words in RUNTIME.items() if any(word in name for word in words.lower().split())), None)
 
 
+def keep(profile: Path, copy: Path) -> None:
+    """Copies a profile without its summary, in which callgrind includes work from before the count."""
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    copy.write_bytes(re.sub(rb"\nsummary:.*", b"", profile.read_bytes()))
+
+
 class Profile:
     """The counts of all threads of a node, by function, without those of lockstep.c."""
 
