@@ -252,7 +252,8 @@ def main():
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     phases = [options.phase or ""]
     if options.long and not options.only:
-        phases, options.jobs = [name for name in PHASES if name not in ("sanitizers", "upgrades")], LONG_JOBS
+        phases = [name for name in PHASES if name not in ("costs", "sanitizers", "upgrades")]
+        options.jobs = LONG_JOBS
     elif not options.phase and build(options).returncode:
         sys.exit(1)
     for number in range(options.rounds):
