@@ -38,6 +38,8 @@ final class PipelineWriter {
 
   /// Whether the client has a cache, and therefore uses RESP3.
   let isTracking: Bool
+  /// Whether a mix has BLPOP instead of CLIENT SETNAME. Other clients see a name, so it must wait for an earlier BLPOP.
+  private let mayBlock: Bool
   private let kind: PipelineKind
   private let prefix: String
   private var random: RandomSource
@@ -48,6 +50,7 @@ final class PipelineWriter {
   init(_ kind: PipelineKind, prefix: String, random: RandomSource) {
     var random = random
     isTracking = kind == .cachedReads || [.mixed, .mixedReads].contains(kind) && random.oneIn(2)
+    mayBlock = kind == .mixed && random.oneIn(2)
     (self.kind, self.prefix, self.random) = (kind, prefix, random)
   }
 
@@ -109,7 +112,8 @@ final class PipelineWriter {
     case 3: return readWithLifetime()
     case 4: return transaction((0..<random.draw(0...3)).map { _ in random.oneIn(3) ? readStream() : get() })
     case 5: return [(["ECHO", text], bulk(text)), (["PING"], .status("PONG"))]
-    case 6: return [(["CLIENT", "SETNAME", text], .ok), (["CLIENT", "GETNAME"], bulk(text))]
+    case 6 where !mayBlock:
+      return [(["CLIENT", "SETNAME", text], .ok), (["CLIENT", "GETNAME"], bulk(text))]
     case 7: return [(["MULTI"], .ok), (["INCR", anyKey()], .status("QUEUED")), (["DISCARD"], .ok)]
     case 8: return [random.oneIn(2) ? (["GET"], .error("ERR")) : (["GET", prefix], .error("WRONGTYPE"))]
     default: return [get()]
@@ -124,7 +128,7 @@ final class PipelineWriter {
     case 4: return [(["INCR", prefix], .error("WRONGTYPE"))]
     case 5, 6: return transaction((0...random.draw(0...3)).map { _ in anyOnKey() })
     case 7: return watchedTransaction()
-    case 8: return pushAndPop()
+    case 8 where mayBlock: return pushAndPop()
     default: return [anyOnKey()]
     }
   }
