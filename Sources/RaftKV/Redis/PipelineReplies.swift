@@ -158,6 +158,8 @@ final class PipelineReplies {
         state.conclude(details, with: replies[...])
       }
     case .changed: state.writer.write(.nullArray)
+    case .refused:
+      state.writer.write(.discarded(because: "NOPERM this user may no longer run one of its commands"))
     default: state.writer.write(.unreadable)
     }
     pipeline.remove(upTo: step.end, callCount: work.callCount)

@@ -33,16 +33,22 @@ extension KeyValueMachine {
     if let rights { step.checkAll(against: rights, &keyspace.meter) }
     guard areUnchanged(watched) else { return .changed }
     keyspace.isFull = marks.contains(.whileFull)
+    defer {
+      keyspace.reclaimExpired(limit: reclaimedWithCommand)
+      keyspace.reclaimMembers(limit: membersWithCommand)
+      keyspace.isFull = false
+    }
     if marks.contains(.transaction) {
-      if let refusal = transact(&step, upTo: calls.count) { step.replies = [.error(refusal.text)] }
+      let denial = transact(&step, upTo: calls.count)
+      if let refusal = keyspace.meter.refusal { return .replies([.error(refusal.text)]) }
+      if let denial {
+        return .refused(KeyChangeRefusal(position: 0, reason: denial.changeReason, version: 0))
+      }
     } else if keyspace.rules.limitsWork {
       pipeline(&step, stopsAtWait: marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps)
     } else {
       pipelineByBytes(&step)
     }
-    keyspace.reclaimExpired(limit: reclaimedWithCommand)
-    keyspace.reclaimMembers(limit: membersWithCommand)
-    keyspace.isFull = false
     return .replies(step.replies)
   }
 
@@ -58,9 +64,12 @@ extension KeyValueMachine {
   private mutating func pipeline(_ step: inout Step, stopsAtWait: Bool) {
     while !step.isOver {
       if keyspace.rules.sharesSteps, let members = step.beginTransaction() {
-        if let refusal = transact(&step, upTo: members.upperBound) { step.refuse(members, with: refusal) }
+        let denial = transact(&step, upTo: members.upperBound)
+        if let error = keyspace.meter.refusal ?? denial.map({ CommandError($0.text) }) {
+          step.refuse(members, with: error)
+        }
       } else {
-        executeNext(of: &step, isInTransaction: false)
+        _ = executeNext(of: &step, isInTransaction: false)
         if stopsAtWait, step.hasToWait { return }
       }
     }
@@ -71,62 +80,74 @@ extension KeyValueMachine {
   private mutating func pipelineByBytes(_ step: inout Step) {
     var budget = ByteBudget()
     for call in step.calls {
-      let reply = step.denial ?? budget.execute(call.arguments, namespace: call.namespace, on: &keyspace)
+      let reply =
+        step.denial.map { Reply.error($0.text) }
+        ?? budget.execute(call.arguments, namespace: call.namespace, on: &keyspace)
       step.add(reply)
     }
   }
 
-  /// Runs all calls before a position, or none if they exceed a limit, whose error it then returns. Other errors undo
-  /// only their own command, as in Redis.
+  /// Runs all calls before a position, or none if they exceed a limit. From level 8 on, a denial also undoes all, and is
+  /// returned. Other errors undo only their own command, as in Redis.
   ///
   /// Counter-example to stopping at the limit: a transaction takes 100 from one account, adds many members to a set,
   /// and never gives the 100 to the other account.
-  private mutating func transact(_ step: inout Step, upTo end: Int) -> CommandError? {
+  private mutating func transact(_ step: inout Step, upTo end: Int) -> Denial? {
     let formerSettings = settings
+    var denial: Denial?
     keyspace.beginTransaction()
-    while step.position < end, !keyspace.meter.hasRefused { executeNext(of: &step, isInTransaction: true) }
-    keyspace.endTransaction(isKept: !keyspace.meter.hasRefused)
-    guard keyspace.meter.hasRefused else { return nil }
-    settings = formerSettings
-    return keyspace.meter.refusal
+    while step.position < end, !keyspace.meter.hasRefused, denial == nil {
+      if let found = executeNext(of: &step, isInTransaction: true), keyspace.rules.sharesSteps {
+        denial = found
+      }
+    }
+    let isKept = !keyspace.meter.hasRefused && denial == nil
+    keyspace.endTransaction(isKept: isKept)
+    if !isKept { settings = formerSettings }
+    return denial
   }
 
+  /// Answers the next call. Returns the reason if it, or a call in its bundle, is denied.
   @inline(__always)
-  private mutating func executeNext(of step: inout Step, isInTransaction: Bool) {
-    if let denial = step.denial { return step.add(denial) }
-    if step.executeNext(on: &keyspace, isQuery: false) { return }
-    let reply = execute(other: step.calls[step.position], in: step.context, takesBundle: isInTransaction)
+  private mutating func executeNext(of step: inout Step, isInTransaction: Bool) -> Denial? {
+    if let denial = step.denial {
+      step.add(.error(denial.text))
+      return denial
+    }
+    if step.executeNext(on: &keyspace, isQuery: false) { return nil }
+    let (call, context) = (step.calls[step.position], step.context)
+    guard isInTransaction, let bundle = CallBundle(call) else {
+      step.add(execute(other: call, in: context))
+      return nil
+    }
+    let (reply, denial) = execute(bundle, in: context) { $0.execute(other: $1, in: context) }
     step.add(reply)
+    return denial
   }
 
   /// Runs a call whose name isn't that of a command, or one of a bundle.
   @inline(never)
-  private mutating func execute(other call: KeyValueCall, in context: CommandContext, takesBundle: Bool)
-    -> Reply
-  {
-    if takesBundle, let bundle = CallBundle(call) {
-      return execute(bundle, in: context) { $0.execute(other: $1, in: context, takesBundle: false) }
-    }
+  private mutating func execute(other call: KeyValueCall, in context: CommandContext) -> Reply {
     if keyspace.rules.hasReservedCalls, case .set(let changes) = ReservedCall(call) {
       return change(settings: changes)
     }
     return CommandInterpreter.execute(call.arguments, namespace: call.namespace, in: context, on: &keyspace)
   }
 
-  /// Passes those calls of a bundle to `run` that the rights allow.
+  /// Passes those calls of a bundle to `run` that the rights allow. Returns the bundle's reply, and the first denial.
+  @inline(never)
   mutating func execute(
     _ bundle: CallBundle, in context: CommandContext, by run: (inout Self, KeyValueCall) -> Reply
-  )
-    -> Reply
-  {
-    var replies: [Reply] = []
+  ) -> (reply: Reply, denial: Denial?) {
+    var (replies, first) = ([Reply](), Denial?.none)
     replies.reserveCapacity(bundle.count)
     for call in bundle.calls {
       guard !keyspace.meter.hasRefused else { break }
       let denial = context.rights?.denial(of: call, &keyspace.meter)
+      first = first ?? denial
       replies.append(denial.map { .error($0.text) } ?? run(&self, call))
     }
-    return CallBundle.reply(from: replies)
+    return (CallBundle.reply(from: replies), first)
   }
 
   /// Changes settings from the next entry on. This takes no budget, so that no limit can keep an operator from raising it.

@@ -168,7 +168,7 @@ extension KeyValueMachine {
   @inline(never)
   private mutating func read(other call: KeyValueCall, takesBundle: Bool) -> Reply {
     if takesBundle, let bundle = CallBundle(call) {
-      return execute(bundle, in: readContext) { $0.read(other: $1, takesBundle: false) }
+      return execute(bundle, in: readContext) { $0.read(other: $1, takesBundle: false) }.reply
     }
     guard call.info?.isWrite != true else {
       return .error("ERR a command that changes something is proposed, not asked")

@@ -62,9 +62,9 @@ extension KeyValueMachine {
       }
     }
 
-    /// The reply to the next call if it's one of those.
+    /// The reason against the next call if it's one of those.
     @inline(__always)
-    var denial: Reply? { denials?[position].map { .error($0.text) } }
+    var denial: Denial? { denials?[position] }
 
     // MARK: - Transactions among other calls
 

@@ -175,7 +175,7 @@ extension Rights {
 
 extension Denial {
   /// The reason, as the error of a rejected change.
-  fileprivate var changeReason: KeyChangeRefusal.Reason {
+  var changeReason: KeyChangeRefusal.Reason {
     switch self {
     case .loginRequired: .loginRequired
     case .tooMuchWork: .tooMuchWork

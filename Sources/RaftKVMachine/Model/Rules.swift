@@ -149,6 +149,6 @@ struct Rules: Hashable, Sendable {
   /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.
   var countsPassingMemory: Bool { level >= 8 }
   /// Whether a step can have several transactions, can end at a command that has to wait, and gives each script its own
-  /// random numbers.
+  /// random numbers. A denied call then undoes its transaction, which may have waited since its connection checked it.
   var sharesSteps: Bool { level >= FeatureLevel.ofSharedSteps }
 }

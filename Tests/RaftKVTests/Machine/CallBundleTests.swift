@@ -23,6 +23,24 @@ struct CallBundleTests {
     "EVAL return_redis.call('incr','s#') 0",
   ]
 
+  @Test("one denied call undoes its transaction, in each form, and no other call")
+  func denied() throws {
+    var user = User(name: Bytes("app".utf8))
+    try user.apply(["on", "nopass", "~a", "+@all"].map { Bytes($0.utf8) })
+    var log = MachineLog()
+    log.apply(.users([UserChange(name: user.name, expected: 0, user: user)]))
+    let (login, lines) = (Login(user: user.name, generation: log.revision), ["SET a 5", "SET b 5"])
+    let (get, error) = (MachineLog.call("GET a"), Reply.error(Denial.key([]).text))
+    for calls in [lines.map(MachineLog.call), [Self.bundle(lines)]] {
+      let alone = log.apply(.by(login, .run(calls, marks: .transaction)))
+      #expect(alone == .refused(KeyChangeRefusal(position: 0, reason: .forbidden, version: 0)))
+      let shared = log.apply(.by(login, .run([KeyValueCall.transaction(of: calls.count)] + calls + [get])))
+      let expected: [Reply] = Array(repeating: error, count: calls.count + 1) + [.null]
+      #expect(shared == .replies(expected))
+    }
+    #expect(log.events.isEmpty)
+  }
+
   @Test(
     "bundled calls do what loose ones do, with any rights and limits", arguments: 1...6 as ClosedRange<UInt64>
   )
@@ -31,7 +49,8 @@ struct CallBundleTests {
     func draw(_ range: Range<Int>) -> Int { Int.random(in: range, using: &random) }
     var user = User(name: Bytes("app".utf8))
     try user.apply(["on", "nopass", "~?0", "+@all", "-flushdb"].map { Bytes($0.utf8) })
-    var log = MachineLog()
+    // From level 8 on, a denied call would undo all others.
+    var log = MachineLog(level: 7)
     log.apply(.users([UserChange(name: user.name, expected: 0, user: user)]))
     let logins = [
       Login.anonymous, Login(user: user.name, generation: log.revision), Login(user: [0], generation: 1),
