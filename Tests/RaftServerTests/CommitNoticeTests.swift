@@ -50,11 +50,11 @@ struct CommitNoticeTests {
     #expect(network.drivers.map(\.applier.machine.value) == [301, 301, 301])
   }
 
-  @Test("an idle leader sends half as many heartbeats, unless a member doesn't answer")
-  func resting() throws {
+  @Test("an idle leader keeps the rate of its heartbeats, whether or not all members answer")
+  func idle() throws {
     var network = try DriverNetwork(3)
     let leader = try network.elect()
-    network.drivers[leader].core.node.restWhenIdle()
+    network.drivers[leader].core.node.alignHeartbeats()
     func heartbeats(without absent: Int?) throws -> Int {
       var count = 0
       for tick in 0..<120 {
@@ -68,7 +68,7 @@ struct CommitNoticeTests {
       return count
     }
     let counts = [try heartbeats(without: nil), try heartbeats(without: (leader + 2) % 3)]
-    #expect(counts == [10, 20])
+    #expect(counts == [20, 20])
   }
 
   @Test("whatever clients do, at most one commit in a hundred is announced late", arguments: 1...8)

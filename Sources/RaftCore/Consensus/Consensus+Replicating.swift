@@ -136,16 +136,13 @@ extension Consensus {
 
   /// The time of the round after the one that begins now.
   ///
-  /// An idle cluster spends most of its processor time on heartbeats. It still gets three in an election timeout, and the full
-  /// rate as soon as one stays unanswered. Failovers are no slower, because a follower counts from the last heartbeat.
+  /// Counter-example to sending half as many while the cluster is idle: a leader that stalls for 235 ms loses its office one
+  /// time in four.
   private var nextHeartbeat: Ticks {
-    let (interval, last, round) = (options.heartbeatTicks, log.lastIndex, heartbeatRound)
-    guard restsWhenIdle, 6 * interval <= options.electionTimeoutTicksMin, reads.count == 0,
-      progress.peers.allSatisfy({ $0.match == last && $0.ackedRound + 1 == round })
-    else { return now + interval }
-    // At round times, the timers of a node share their wake-ups.
-    let rest = UInt64((progress.peers.isEmpty ? 4 : 2) * interval)
-    return Ticks((now.rawValue / rest + 1) * rest)
+    guard alignsHeartbeats else { return now + options.heartbeatTicks }
+    let isAlone = progress.peers.isEmpty && reads.count == 0
+    let interval = UInt64((isAlone ? 4 : 1) * options.heartbeatTicks)
+    return Ticks((now.rawValue / interval + 1) * interval)
   }
 
   mutating func updateHeldByAll() {

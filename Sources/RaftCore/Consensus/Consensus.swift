@@ -68,8 +68,8 @@ struct Consensus: Sendable {
   /// The watch for a state machine that stalls.
   var applying = ApplyWatch()
   var heartbeatDeadline = Ticks.zero
-  /// Whether an idle leader sends fewer heartbeats.
-  var restsWhenIdle = false
+  /// Whether heartbeats are due at multiples of their interval.
+  var alignsHeartbeats = false
   /// The number of heartbeat rounds in this leadership.
   var heartbeatRound: UInt64 = 0
   /// The index of the empty entry that opened this leadership.

@@ -66,8 +66,8 @@ extension RaftNode {
   /// stalled. Call it repeatedly while the pause lasts.
   public mutating func excuseApplier() { engine.applying.excuse(engine.now) }
 
-  /// Halves the rate of heartbeats while every member has all entries, and answers.
-  package mutating func restWhenIdle() { engine.restsWhenIdle = true }
+  /// Moves heartbeats forward to round times, at which the timers of a node share their wake-ups.
+  package mutating func alignHeartbeats() { engine.alignsHeartbeats = true }
 
   /// Whether there are changes for ``takeWrite()`` to return.
   @inlinable public var hasUnsavedChanges: Bool { engine.writes.isDirty }

@@ -21,6 +21,7 @@ extension DriverCore {
   /// Handles the loss of a connection to a peer. Frames sent on it may or may not have arrived.
   mutating func linkDown(_ peer: NodeID, _ trafficClass: TrafficClass) {
     _ = links.set(false, peer, trafficClass, now: now.ticks)
+    effects.forget(peer)
     // The peer may return with another version.
     if trafficClass == .consensus { links.setLevel(nil, of: peer) }
     if trafficClass == .consensus { checksLinkChanged(to: peer, isUp: false) }

@@ -83,6 +83,9 @@ package struct DriverEffects: Sendable {
     }
   }
 
+  /// Frees the empty outboxes of a peer, which may never return under its ID.
+  mutating func forget(_ peer: NodeID) { outboxes.removeAll { $0.peer == peer && $0.writer.count == 0 } }
+
   /// Drops all frames that haven't been sent.
   mutating func disown() { (outboxes, hasFrames) = ([], false) }
 

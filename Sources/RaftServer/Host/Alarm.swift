@@ -2,7 +2,8 @@ import RaftTransport
 
 /// A timer that is replaced only if something is due earlier, because creating a timer costs more than a flush.
 final class Alarm {
-  var action: () -> Void = {}
+  /// Receives the time at which it should have run.
+  var action: (_ due: UInt64) -> Void = { _ in }
   /// The time to which earlier deadlines are put off.
   var earliest: UInt64 = 0
   private var timer: LoopTimer?
@@ -14,9 +15,10 @@ final class Alarm {
     guard deadline < due else { return }
     timer?.cancel()
     due = deadline
+    let expected = max(deadline, loop.milliseconds)
     timer = loop.schedule(at: deadline) { [weak self] in
       self?.due = .max
-      self?.action()
+      self?.action(expected)
     }
   }
 

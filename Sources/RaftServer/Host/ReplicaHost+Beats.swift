@@ -19,7 +19,7 @@ extension ReplicaHost {
     beatTimer?.cancel()
     beatTimer = loop.schedule(at: due) { [weak self] in
       guard let self else { return }
-      measurements.metrics.loopDelays.record(loop.nanoseconds &- min(due &* 1_000_000, loop.nanoseconds))
+      noteDelay(ofTimerAt: due)
       _ = withDriver { _ in }
       beat()
     }
@@ -28,6 +28,12 @@ extension ReplicaHost {
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()
     tellFellows(.beat) { if let bytes = space.room.own { $0.write(UInt64(bytes)) } }
+  }
+
+  /// Records how late a timer runs.
+  func noteDelay(ofTimerAt due: UInt64) {
+    let now = loop.nanoseconds
+    measurements.metrics.loopDelays.record(now - min(due &* 1_000_000, now))
   }
 
   /// Sends the next beat now if it is due soon, so that it shares the wake-up and the packet of a heartbeat or its reply. The beat

@@ -93,7 +93,7 @@ extension ReplicaHost {
       return false
     }
     first = nil
-    running?.driver.core.node.restWhenIdle()
+    running?.driver.core.node.alignHeartbeats()
     running?.driver.core.space = space.volume
     guard let path = options.checks?.folder, let cluster else { return true }
     let folder = CheckFolder(

@@ -111,8 +111,11 @@ final class ReplicaHost: @unchecked Sendable {
     space = DiskSpace(options, loop: loop, report: self.report)
     held = HeldSnapshots(disk, loop: loop, notices: observers.checks)
     held.whenStoreFails = { [weak self] in self?.fail($0) }
-    flushAlarm.action = { [weak self] in self?.flush() }
-    clusterAlarm.action = { [weak self] in self?.withCluster { _ in } }
+    flushAlarm.action = { [weak self] due in
+      self?.noteDelay(ofTimerAt: due)
+      self?.flush()
+    }
+    clusterAlarm.action = { [weak self] _ in self?.withCluster { _ in } }
   }
 
   /// Opens the port and starts looking for the peers.

@@ -22,7 +22,7 @@ public protocol StateMachine: Sendable {
   associatedtype Answer: Sendable
 
   /// Applies a command to the state. Return expected errors as values of `Outcome`, which must be the same on
-  /// every replica.
+  /// every replica. Calls come one at a time, but not always from the same thread.
   mutating func apply(_ command: Command, at context: ApplyContext) -> Outcome
 
   /// The version of this code, 1 or more. Raise it when you add a command or change what one does. The default is 1.

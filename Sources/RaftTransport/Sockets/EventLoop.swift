@@ -2,7 +2,7 @@ import Dispatch
 import RaftCore
 import RaftSystem
 
-/// The single thread that runs everything in a node's shell, such as sockets, timers and posted work.
+/// Runs everything in a node's shell, such as sockets, timers and posted work, on one thread at a time.
 ///
 /// It waits in one system call for the next event, which is arriving data, a deadline or posted work (see
 /// `LoopThread`). Classes that own sockets are confined to one loop, and check this at their entry points.
