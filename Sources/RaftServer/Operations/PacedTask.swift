@@ -25,7 +25,7 @@ package final class PacedTask: @unchecked Sendable {
   /// - Parameter period: The length of a period in milliseconds. Periods begin at its multiples.
   package init(following replica: any FollowedReplica, period: UInt64, _ work: @escaping () -> Void) {
     (loop, self.period, self.work) = (replica.loop, period, work)
-    alarm.action = { [weak self, weak alarm] in
+    alarm.action = { [weak self, weak alarm] _ in
       if let self { fire() } else { alarm?.stop() }
     }
     // This runs in nearly every turn, for which a weak reference is too slow.
