@@ -209,6 +209,15 @@ struct EntryMaker {
     let (namespace, key, text) = (
       Self.namespaces[0], CommandMaker.key(&random), CommandMaker.argument(&random)
     )
+    if level >= FeatureLevel.ofSharedSteps, random.isOne(in: 3) {
+      let page = PageQuery(
+        namespace: namespace, from: key, to: random.one(of: nil, text), limit: random.below(4), bytesMax: 1_000,
+        hasValues: random.isOne(in: 2))
+      let query: KeyValueQuery = random.one(
+        of: .get(namespace: namespace, key: key), .lookup(namespace: namespace, key: key), .page(page),
+        .namespacePage(from: text, limit: page.limit), .position)
+      if let read = LoggedRead(query) { return read.command }
+    }
     var value = random.isOne(in: 2) ? [0x22] + text + (random.isOne(in: 2) ? [0x22] : []) : text
     // Version 0.2 trusted the proposer to send JSON. Otherwise, it stored a value that no snapshot may contain.
     if level == 0, !JSONParser.accepts(value) { value = [0x30] }
