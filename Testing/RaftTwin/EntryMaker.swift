@@ -211,7 +211,8 @@ struct EntryMaker {
     )
     if level >= FeatureLevel.ofSharedSteps, random.isOne(in: 3) {
       let page = PageQuery(
-        namespace: namespace, from: key, to: random.one(of: nil, text), limit: random.below(4), bytesMax: 1_000,
+        namespace: namespace, from: key, to: random.one(of: nil, text), limit: random.below(4),
+        bytesMax: 1_000,
         hasValues: random.isOne(in: 2))
       let query: KeyValueQuery = random.one(
         of: .get(namespace: namespace, key: key), .lookup(namespace: namespace, key: key), .page(page),

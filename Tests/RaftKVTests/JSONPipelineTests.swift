@@ -76,6 +76,29 @@ struct JSONPipelineTests {
     #expect(client.held.count == 1, "the last put waits for the read")
   }
 
+  @Test("a stale read before the writes stays out of the log")
+  func leadingStaleRead() {
+    let client = holding([#"{"type":"get","key":"k","consistency":"stale"}"#, put])
+    #expect(client.held.count == 1)
+    #expect(!client.connection.pipeline.isLogged(0))
+  }
+
+  @Test(
+    "the size of the members decides whether a read is short, and whether the log runs it",
+    arguments: ["SET k", "HSET k f", "RPUSH k", "XADD k * f"], [1_000, 200_000, 600_000])
+  func largeMembers(command: String, size: Int) throws {
+    var client = TestClient()
+    let words = command.utf8.split(separator: 0x20).map { Bytes($0) } + [Bytes(repeating: 0x61, count: size)]
+    _ = client.apply(.run([KeyValueCall(namespace: Databases.first, arguments: words)]))
+    let page = PageQuery(namespace: Databases.first, from: [], to: nil, limit: 1, bytesMax: 1)
+    for query in [KeyValueQuery.get(namespace: Databases.first, key: words[1]), .page(page)] {
+      #expect(client.machine.expectsShortAnswer(to: query) == (size == 1_000))
+      let read = try #require(LoggedRead(query))
+      let answer = read.answer(in: client.apply(read.command))
+      #expect(answer == (size == 600_000 ? nil : client.machine.read(query)))
+    }
+  }
+
   @Test("a read in the log needs level 8, and the rights of its user")
   func levelAndRights() throws {
     let read = try #require(LoggedRead(.get(namespace: [1], key: [2])))

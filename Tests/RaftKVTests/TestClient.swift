@@ -129,6 +129,7 @@ struct TestClient {
     }
     var copy = machine
     return read.answer(in: copy.apply(read.command, at: ApplyContext(revision: index, time: time)))
+      ?? .notText
   }
 
   /// Runs a command at the next index of the log.

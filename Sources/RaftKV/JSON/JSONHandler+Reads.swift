@@ -60,9 +60,14 @@ extension JSONHandler {
     guard let read = LoggedRead(query) else {
       preconditionFailure("only queries that the log can hold join it")
     }
-    // A read has no effect, whether or not it has run.
-    propose(author.marking(read.command)) {
-      handler($0.map(read.answer).mapError { .notExecuted($0.reason) })
+    propose(author.marking(read.command)) { result in
+      switch result {
+      // If the client tries again, the node knows that the answer is long.
+      case .success(let outcome):
+        handler(read.answer(in: outcome).map { .success($0) } ?? .failure(.notExecuted(.busy)))
+      // A read has no effect, whether or not it has run.
+      case .failure(let error): handler(.failure(.notExecuted(error.reason)))
+      }
     }
   }
 

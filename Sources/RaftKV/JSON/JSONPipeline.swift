@@ -149,7 +149,7 @@ struct JSONPipeline: Sendable {
   ) -> Lane? {
     guard answeredBytes < outputBytesMax else { return nil }
     // Counter-example to following logged reads too: after one write, an endless pipeline of reads stays in the log.
-    if running.hasWrites || writesWaiting > 0, running.admits(.loggedRead),
+    if running.hasWrites || writesWaiting > 0 && !operation.isStale, running.admits(.loggedRead),
       slots[startedCount].bytes <= wholeBytesMax, logHasRoom(below: min(bytesMax, Self.loggingBytesMax)),
       let query = operation.query, mayJoin(query, true)
     {

@@ -69,6 +69,15 @@ extension ClientOperation {
     }
   }
 
+  /// Whether the operation is a read that needs no leader. Later writes must not make it depend on one.
+  var isStale: Bool {
+    switch self {
+    case .readStale: true
+    case .authenticated(_, let operation): operation.isStale
+    default: false
+    }
+  }
+
   /// The query that the operation asks; nil if it has none.
   var query: KeyValueQuery? {
     switch self {

@@ -17,7 +17,7 @@ extension KeyValueMachine {
     case .reserved(.start(let changes)) where keyspace.rules.hasFirstSettings && rights == nil:
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
     case .reserved(.query(let read)) where keyspace.rules.sharesSteps:
-      return LoggedRead.outcome(of: answer(read.query, checking: rights))
+      return perform(read, with: rights)
     case .reserved: return perform(calls, from: 0, watched: watched, [], with: rights)
     case .commands(let first, let marks):
       return perform(calls, from: first, watched: watched, marks, with: rights)

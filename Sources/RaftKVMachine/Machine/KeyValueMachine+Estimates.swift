@@ -2,49 +2,74 @@ import RaftCore
 import RaftStore
 
 extension KeyValueMachine {
-  /// The size up to which an answer is short, and the size that a listed key or a member is assumed to add.
-  private static var shortAnswerBytes: Int { 128 << 10 }
-  private static var itemBytes: Int { 64 }
-
-  /// Returns whether the answer to a JSON client's query is likely to be short. It reads no long value and no member.
+  /// Returns whether a JSON client's query reads so little that many such queries may run together.
   package func expectsShortAnswer(to query: KeyValueQuery) -> Bool {
-    var bytes = 0
-    switch query {
-    case .get(let namespace, let key), .lookup(let namespace, let key):
-      bytes = estimatedBytes(at: KeyLayout.storedKey(namespace: namespace, key: key))
-    case .page(let page):
-      if let upper = page.upper, !page.lower.lexicographicallyPrecedes(upper) { break }
-      let range = KeyLayout.range(of: page.namespace)
-      var keys: [Bytes] = []
-      keyspace.backend.scan(
-        from: range.lower + page.lower, to: page.upper.map { range.lower + $0 } ?? range.upper, upTo: 0
-      ) { stored, record in
-        keys.append(stored)
-        bytes += stored.count + Self.itemBytes + record.total / KeyPage.unwantedShare
-        return keys.count < page.limit && bytes <= Self.shortAnswerBytes
-      }
-      for key in keys where page.hasValues && bytes <= Self.shortAnswerBytes {
-        bytes += estimatedBytes(at: key)
-      }
-    case .namespacePage(_, let limit): return limit <= Self.shortAnswerBytes / Self.itemBytes
-    case .position: break
-    default: return false
-    }
-    return bytes <= Self.shortAnswerBytes
+    var allowance = ReadAllowance(bytes: 128 << 10)
+    return allowance.covers(query, in: keyspace)
   }
 
-  private func estimatedBytes(at stored: Bytes) -> Int {
-    var (bytes, isCollection) = (0, false)
-    keyspace.backend.lend(stored, upTo: StoredValue.headRange.count) { head, total in
-      (bytes, isCollection) = (total, StoredValue.Header(borrowed: head)?.kind.isCollection == true)
+  /// Runs a read in the log, unless its data has grown a lot since the node found it short. Counter-example to trusting
+  /// that: another client makes the value huge, and every replica reads it a hundred times while all writes wait.
+  mutating func perform(_ read: LoggedRead, with rights: Rights?) -> KeyValueOutcome {
+    var allowance = ReadAllowance(bytes: 512 << 10)
+    guard allowance.covers(read.query, in: keyspace) else { return .changed }
+    return LoggedRead.outcome(of: answer(read.query, checking: rights))
+  }
+}
+
+/// A limit on the records that a query would read. It adds up their sizes, and stops at the first one that doesn't fit.
+private struct ReadAllowance {
+  /// The size that each record counts for beyond its bytes, which limits their number.
+  private static let recordBytes = 64
+
+  var bytes: Int
+
+  private mutating func take(_ size: Int) -> Bool {
+    bytes -= size + Self.recordBytes
+    return bytes >= 0
+  }
+
+  mutating func covers(_ query: KeyValueQuery, in keyspace: borrowing Keyspace) -> Bool {
+    switch query {
+    case .get(let namespace, let key), .lookup(let namespace, let key):
+      covers(valueAt: KeyLayout.storedKey(namespace: namespace, key: key), in: namespace, keyspace.backend)
+    case .page(let page): covers(page, at: keyspace.time, keyspace.backend)
+    case .namespacePage(_, let limit): limit <= bytes / Self.recordBytes
+    case .position: true
+    default: false
     }
-    guard isCollection else { return bytes }
-    keyspace.backend.lend(stored) { record, _ in
-      let collection = StoredValue(encoded: record.array).flatMap {
-        StoredCollection($0, namespace: [], key: [])
-      }
-      bytes += min(collection?.count ?? 0, Self.shortAnswerBytes) * Self.itemBytes
+  }
+
+  private mutating func covers(_ page: PageQuery, at time: UInt64, _ backend: NodeBackend) -> Bool {
+    if let upper = page.upper, !page.lower.lexicographicallyPrecedes(upper) { return true }
+    let range = KeyLayout.range(of: page.namespace)
+    var keys: [Bytes] = []
+    backend.scan(
+      from: range.lower + page.lower, to: page.upper.map { range.lower + $0 } ?? range.upper,
+      upTo: StoredValue.headRange.count
+    ) { stored, record in
+      if StoredValue.Header(record.bytes)?.isExpired(at: time) == false { keys.append(stored) }
+      // A page also reads the record after its last one.
+      return take(stored.count + record.total / KeyPage.unwantedShare) && keys.count <= page.limit
     }
-    return bytes
+    guard bytes >= 0, page.hasValues else { return bytes >= 0 }
+    return keys.prefix(page.limit).allSatisfy { covers(valueAt: $0, in: page.namespace, backend) }
+  }
+
+  private mutating func covers(valueAt stored: Bytes, in namespace: Bytes, _ backend: NodeBackend) -> Bool {
+    var (size, isCollection) = (0, false)
+    backend.lend(stored, upTo: StoredValue.headRange.count) { head, total in
+      (size, isCollection) = (total, StoredValue.Header(borrowed: head)?.kind.isCollection == true)
+    }
+    guard take(size), isCollection else { return bytes >= 0 }
+    var value: StoredValue?
+    backend.lend(stored) { record, _ in value = StoredValue(encoded: record.array) }
+    guard let value, let collection = StoredCollection(value, namespace: namespace, key: Bytes()),
+      !collection.isPacked
+    else { return true }
+    guard collection.count <= bytes / Self.recordBytes else { return false }
+    let prefix = StoredCollection.prefix(of: collection.id, in: namespace)
+    backend.scan(from: prefix, to: prefix.afterAllWithPrefix, upTo: 0) { take($0.count + $1.total) }
+    return bytes >= 0
   }
 }

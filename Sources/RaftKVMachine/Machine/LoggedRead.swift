@@ -90,8 +90,9 @@ package struct LoggedRead: Hashable, Sendable {
     }
   }
 
-  /// Returns the answer in the outcome of ``command``.
-  package func answer(in outcome: KeyValueOutcome) -> KeyValueAnswer {
+  /// Returns the answer in the outcome of ``command``; nil if the data was too large to read in the log.
+  package func answer(in outcome: KeyValueOutcome) -> KeyValueAnswer? {
+    if case .changed = outcome { return nil }
     if case .refused(let refusal) = outcome {
       return .forbidden(needsLogin: refusal.reason == .loginRequired)
     }
