@@ -285,18 +285,11 @@ extension Pipeline.Slot {
 }
 
 extension CommandInfo {
-  /// Whether a request may be in one step with those of other clients, at a feature level.
-  @inline(__always)
-  func sharesStep(_ request: Words, at level: UInt8) -> Bool {
-    mayShareStep
-      || isScript && level >= FeatureLevel.ofSharedSteps && keyIndices(of: request).contains { _ in true }
-  }
-
-  /// Whether a request waits if it finds nothing. A stream that is named like the option only costs a little time.
-  @inline(__always)
+  /// Whether a request for this blocking command waits if it finds nothing. A stream that is named like the option only
+  /// costs a little time.
+  @inline(never)
   func mayWait(_ request: Words) -> Bool {
-    isBlocking
-      && (keys != .behindStreams
-        || request.indices.contains { request.length(of: $0) == 5 && request.option($0) == "BLOCK" })
+    keys != .behindStreams
+      || request.indices.contains { request.length(of: $0) == 5 && request.option($0) == "BLOCK" }
   }
 }

@@ -115,8 +115,8 @@ final class RESPClientState {
     if lastCommand !== info { lastCommand = info }
     if channels.monitors.isWatching { channels.monitors.note(request, info, in: session.namespace) }
     let work = Pipeline.Work(
-      callCount: 1, isWrite: info.isWrite, mayWait: info.mayWait(request),
-      mayShare: info.sharesStep(request, at: level),
+      callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking && info.mayWait(request),
+      mayShare: info.mayShareStep,
       isCached: session.tracking.isOn && useCachingMark())
     pipeline.append(request, info, in: session.namespace, work)
   }

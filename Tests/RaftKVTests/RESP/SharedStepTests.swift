@@ -122,7 +122,7 @@ struct SharedStepTests {
     await stage.stop()
   }
 
-  @Test("short transactions and scripts share a step from level 8 on", arguments: [7, 8] as [UInt8])
+  @Test("short transactions share a step from level 8 on, and scripts never", arguments: [7, 8] as [UInt8])
   func transactions(level: UInt8) async throws {
     let stage = try await Stage(clients: 3, heldLevel: level)
     let replies = stage.ask([
@@ -131,7 +131,7 @@ struct SharedStepTests {
     ])
     let queued = "+OK\r\n+QUEUED\r\n*1\r\n"
     #expect(replies == [0: queued + ":1\r\n", 1: queued + ":2\r\n", 2: ":1\r\n"])
-    #expect(Set(try await stage.revisions()).count == (level == 8 ? 1 : 3))
+    #expect(Set(try await stage.revisions()).count == (level == 8 ? 2 : 3))
     await stage.stop()
   }
 
