@@ -150,6 +150,7 @@ extension KeyValueAnswer {
     switch self {
     case .replies(let replies): .replies(replies)
     case .versions: .changed
+    case .forbidden: .refused(KeyChangeRefusal(position: 0, reason: .forbidden, version: 0))
     default: .done
     }
   }

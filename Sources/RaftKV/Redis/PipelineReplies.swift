@@ -168,7 +168,7 @@ final class PipelineReplies {
   private func fail(_ error: ReplicaError, isShared: Bool, _ tally: inout StepTally) {
     var places = pipeline.firstSlot..<step.end
     // The reason may be the command of another client, or only one of this client's.
-    if error == .notExecuted(.notSupportedYet) || error == .notExecuted(.tooLarge),
+    if case .notExecuted(let reason) = error, [.notSupportedYet, .tooLarge, .dataFull].contains(reason),
       isShared || places.count > 1
     {
       return pipeline.retry(inPortionsOf: isShared ? nil : 1)
@@ -180,7 +180,7 @@ final class PipelineReplies {
     if let last = places.last(where: { pipeline.slots[$0].work.isWrite }) {
       places = places.lowerBound..<last + 1
     }
-    let refusal = step.work.isWrite ? .notExecuted(error.reason == .dataFull ? .busy : error.reason) : error
+    let refusal = step.work.isWrite ? .notExecuted(error.reason) : error
     var count = 0
     for place in places where !answerIfReady(at: place) {
       let work = pipeline.slots[place].work

@@ -171,7 +171,7 @@ public struct KeyChangeRefusal: ByteCodable, Hashable {
   /// The current version of its key; 0 if the key is absent.
   public var version: UInt64
 
-  init(position: Int, reason: Reason, version: UInt64) {
+  package init(position: Int, reason: Reason, version: UInt64) {
     self.position = position
     self.reason = reason
     self.version = version

@@ -14,7 +14,7 @@ extension KeyValueCall {
   /// on, and a query always.
   ///
   /// Its own reply is OK. If the transaction exceeds a limit, it's undone, and the mark and all its calls get that error.
-  /// In the log, the same holds if a call is denied.
+  /// The same holds if a call is denied.
   /// The answer to a query never ends inside a transaction.
   package static func transaction(of count: Int) -> KeyValueCall {
     count < shortMarks.count ? shortMarks[count] : makeMark(count)

@@ -112,7 +112,10 @@ extension KeyValueMachine {
       let start = step.position
       var isDenied = false
       if let members = step.beginTransaction() {
-        if let refusal = read(&step, upTo: members.upperBound) { step.refuse(members, with: refusal) }
+        let denial = firstDenial(in: calls[step.position..<members.upperBound]).map { CommandError($0.text) }
+        if let refusal = denial ?? read(&step, upTo: members.upperBound) {
+          step.refuse(members, with: refusal)
+        }
       } else {
         isDenied = denyNext(of: &step)
         if !isDenied, !wasDenied { readNext(of: &step, isInTransaction: false) }
@@ -133,16 +136,33 @@ extension KeyValueMachine {
   private mutating func answer(transaction calls: [KeyValueCall], watched: [WatchedKey], leaving reserve: Int)
     -> KeyValueAnswer
   {
+    if let denial = firstDenial(in: calls.dropFirst()) {
+      return .forbidden(needsLogin: denial == .loginRequired)
+    }
     guard areUnchanged(watched) else { return .versions([]) }
     var step = Step(calls, from: 1, in: readContext)
     if let refusal = read(&step, upTo: calls.count) { step.replies = [.error(refusal.text)] }
     return .replies(keyspace.meter.unitsLeft < reserve ? [] : step.replies)
   }
 
-  /// Runs the calls of a transaction. If they exceed a limit, it stops, and returns that error.
+  /// Returns the reason why one of a transaction's calls must not run; nil if all may.
+  @inline(never)
+  private mutating func firstDenial(in calls: ArraySlice<KeyValueCall>) -> Denial? {
+    guard let rights = readContext.rights else { return nil }
+    for call in calls {
+      if let denial = rights.denial(of: call, &keyspace.meter) { return denial }
+      guard let bundle = CallBundle(call) else { continue }
+      for member in bundle.calls {
+        if let denial = rights.denial(of: member, &keyspace.meter) { return denial }
+      }
+    }
+    return nil
+  }
+
+  /// Runs the calls of a transaction that the rights allow as a whole. If they exceed a limit, it stops, and returns that error.
   private mutating func read(_ step: inout Step, upTo end: Int) -> CommandError? {
     while step.position < end, !keyspace.meter.hasRefused {
-      if !denyNext(of: &step) { readNext(of: &step, isInTransaction: true) }
+      readNext(of: &step, isInTransaction: true)
     }
     return keyspace.meter.refusal
   }

@@ -81,6 +81,26 @@ struct PipelineTests {
     #expect(client.steps.count == 1)
   }
 
+  @Test("if the data fills up before a step, only the request that adds data fails")
+  func filledUp() {
+    var client = Client()
+    begin("SET a 1\nGET a\nDEL b\n", on: client)
+    client.connection.answer(.failure(.notExecuted(.dataFull)))
+    begin("", on: client)
+    client.connection.answer(.failure(.notExecuted(.dataFull)))
+    #expect(client.send("") == "-\(Reply.dataFullText)|$-1|:0|")
+  }
+
+  @Test("a transaction of reads fails as a whole if its user has lost a right", arguments: ["", "WATCH a\n"])
+  func revoked(watch: String) {
+    var (client, other) = (Client(), Client())
+    _ = client.send("ACL SETUSER u on nopass ~* +@all\nAUTH u x\n" + watch + "MULTI\nGET a\nSTRLEN a\n")
+    (other.machine, other.index) = (client.machine, client.index)
+    #expect(other.send("ACL SETUSER u -strlen\n") == "+OK|")
+    (client.machine, client.index) = (other.machine, other.index)
+    #expect(client.send("EXEC\n").hasPrefix("-EXECABORT Transaction discarded because of: NOPERM"))
+  }
+
   @Test("if a step fails, the replies between its calls stay in place")
   func failure() {
     var client = Client()
