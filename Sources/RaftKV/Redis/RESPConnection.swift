@@ -178,9 +178,13 @@ package final class RESPConnection {
   private var hasRoomForOutput: Bool { state.writer.bytes.count < options.outputBytesMax }
 
   /// Returns the next step, or nil if there is none at the moment.
+  @inline(__always)
   package func next(_ facts: () -> ServerInfo) -> Step? {
     hasMore = state.writer.hasRest
-    guard hasRequests, !hasMore, !isUnderway, hasRoomForOutput else { return nil }
+    return hasRequests && !hasMore && !isUnderway && hasRoomForOutput ? findStep(facts) : nil
+  }
+
+  private func findStep(_ facts: () -> ServerInfo) -> Step? {
     if isWaiting { return waiting?.isWoken == true ? begin(pipeline.repeatedStep) : nil }
     if !pipeline.isEmpty { replies.answerReadySlots() }
     let isLate = exchange(&isInputLate, with: false)

@@ -10,6 +10,14 @@ import RaftTransport
 final class RESPHandler: ClientHandler, @unchecked Sendable {
   let clients: RedisClients
   let client: RESPConnection
+  // Each request uses these parts. Reaching one through another object would count a reference each time.
+  private let state: RESPClientState
+  private let channels: Channels
+  private let statistics: ClientStatistics
+  private let limiter: DataLimiter
+  private let outage: Outage
+  private let access: AccessControl
+  private let outputBytesMax: Int
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
@@ -38,8 +46,12 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     client = RESPConnection(
       id: clients.nextID(on: connection.loop), options: clients.options, statistics: context.statistics,
       channels: clients.channels, settings: clients.settings)
+    (state, channels, outputBytesMax) = (client.state, clients.channels, clients.options.outputBytesMax)
+    (statistics, limiter, outage, access) = (
+      context.statistics, context.limiter, context.outage, context.access
+    )
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
-    client.state.session.login = login ?? context.access.login(of: connection)
+    state.session.login = login ?? access.login(of: connection)
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
   }
@@ -47,12 +59,12 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
   override var isIdle: Bool { client.isIdle }
   override var names: (user: Bytes, client: Bytes) {
-    (client.state.session.login.user, client.state.session.name)
+    (state.session.login.user, state.session.name)
   }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
-    context.statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
+    statistics.byCommand.receivedBytes &+= UInt64(bytes.count)
     let now = connection.loop.nanoseconds
     if !client.isUnderway {
       (arrival, laterArrival) = (now, nil)
@@ -112,22 +124,22 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
       if let event, !rights.maySee(event) { return }
     }
-    let bytes = message.encoded(for: pattern, version: client.state.session.version)
+    let bytes = message.encoded(for: pattern, version: state.session.version)
     if hasMessages { messages += bytes } else { messages = bytes }
     if messages.count >= Self.messageBytesMax { sendMessages() }
   }
 
   /// The current rights of the client; nil if it has all.
   var limitedRights: Rights? {
-    let login = client.state.session.login
-    let rights = context.access.users(for: login)?.rights(of: login)
+    let login = state.session.login
+    let rights = access.users(for: login)?.rights(of: login)
     return rights?.isUnrestricted == true ? nil : rights
   }
 
   var hasMessages: Bool { !messages.isEmpty }
 
   /// Whether the client is subscribed to channels, or blocked until a key changes.
-  var awaitsChanges: Bool { client.state.subscriptions.count > 0 || waiter != nil }
+  var awaitsChanges: Bool { state.subscriptions.count > 0 || waiter != nil }
 
   /// Closes the connection of a client that awaits changes. A blocked client gets the error with which Redis ends a wait.
   func dismiss(because reason: String) {
@@ -149,11 +161,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// Sends the lines of commands to a monitor.
   func show(commands lines: Bytes) {
     guard !isOver else { return }
-    let (login, request): (Login, Words) = (client.state.session.login, [Bytes("monitor".utf8)])
+    let (login, request): (Login, Words) = (state.session.login, [Bytes("monitor".utf8)])
     // The user may have changed since the client sent MONITOR.
-    if let users = context.access.users(for: login) {
+    if let users = access.users(for: login) {
       guard let info = CommandTable.command(of: request),
-        users.rights(of: login).denial(of: request, info, in: client.state.session.namespace) == nil
+        users.rights(of: login).denial(of: request, info, in: state.session.namespace) == nil
       else { return end(telling: [], "its user has lost the right to MONITOR") }
     }
     guard connection.pendingBytes < Monitors.unreadBytesMax else {
@@ -165,17 +177,16 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   private func send(_ bytes: Bytes) {
     guard !bytes.isEmpty else { return }
-    context.statistics.byCommand.sentBytes &+= UInt64(bytes.count)
+    statistics.byCommand.sentBytes &+= UInt64(bytes.count)
     connection.write(bytes)
   }
 
   /// Sends the next piece of the answers, and returns whether there was one.
   @discardableResult
   private func sendOutput() -> Bool {
-    let state = client.state
     guard !state.writer.bytes.isEmpty || state.writer.hasRest else { return false }
     let count = state.writer.bytes.count
-    context.statistics.byCommand.sentBytes &+= UInt64(count)
+    statistics.byCommand.sentBytes &+= UInt64(count)
     connection.write(state.writer.bytes)
     state.writer.removePiece(&clients.spareOutput)
     return count > 0
@@ -212,7 +223,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   func sendPushes() {
     guard !isOver, client.hasOutput else { return }
-    if client.state.writer.hasRest {
+    if state.writer.hasRest {
       if !isYielding { yield() }
     } else {
       sendOutput()
@@ -221,8 +232,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   private func updateTracking() {
-    guard tracking.isOn || client.state.session.tracking.isOn else { return }
-    tracking = client.state.session.tracking
+    guard tracking.isOn || state.session.tracking.isOn else { return }
+    tracking = state.session.tracking
     clients.tracking.update(self)
   }
 
@@ -243,28 +254,28 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if isReadingPaused { client.noteNotReading(at: connection.loop.milliseconds) }
     // Stop serving the client until it reads its answers. A woken client must still take its turn, because no
     // other client was woken for its element.
-    while connection.pendingBytes < client.options.outputBytesMax || client.waiting?.isWoken == true {
+    while connection.pendingBytes < outputBytesMax || client.waiting?.isWoken == true {
       // Leave the queue first. Otherwise, the next command could kill a client that passes its turn to this one.
       if waiter != nil, !client.isWaiting { noteWaiting() }
       if isDismissed { client.dismiss(because: Outage.reason) }
       if client.hasRequests, !client.isUnderway { updateConditions() }
-      let counted = context.statistics.commands
+      let counted = statistics.commands
       let hadOutput = client.hasOutput
       let step = client.next { facts() }
       // CONFIG RESETSTAT lowers the count.
-      commandCount &+= max(context.statistics.commands, counted) - counted
+      commandCount &+= max(statistics.commands, counted) - counted
       updateTracking()
-      if client.state.writer.hasRest, let job = client.lendOutput() { encode(job) }
+      if state.writer.hasRest, let job = client.lendOutput() { encode(job) }
       // The replies to MULTI and its commands leave with that to EXEC, unless a message could overtake them.
-      let isHeld = !hadOutput && client.isExecuting && !client.state.subscriptions.isListening
+      let isHeld = !hadOutput && client.isExecuting && !state.subscriptions.isListening
       let hasSent = !isHeld && sendOutput()
-      if clients.channels.monitors.hasEntries {
+      if channels.monitors.hasEntries {
         clients.tellMonitors(of: connection.remoteAddress, at: context.wallMicroseconds())
         // Counting the memory of a monitor can end any client.
         if isOver { break }
       }
       guard let step else {
-        if client.state.writer.isLent { break }
+        if state.writer.isLent { break }
         // Counter-example to continuing here: a client sends INFO nine thousand times at once. The node does
         // nothing else for a second, and the other nodes elect a new leader.
         if client.hasMore {
@@ -279,23 +290,22 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       if client.isUnderway { break }
     }
     // Even if the client doesn't read, the memory of its long answer must count.
-    if client.state.writer.hasUnmeasured, let job = client.lendOutput() { encode(job) }
+    if state.writer.hasUnmeasured, let job = client.lendOutput() { encode(job) }
     isPumping = false
-    client.channels.renewBudget()
+    channels.renewBudget()
     if tracking.isOn { clients.tracking.send() }
     settle()
   }
 
   /// Tells the connection what it needs to know about the node to check requests.
   private func updateConditions() {
-    let state = client.state
     (state.isDataFull, state.isCutOff, state.level) = (
-      context.limiter.isFull, context.outage.isOn, replica.committedLevel
+      limiter.isFull, outage.isOn, replica.committedLevel
     )
-    if state.isDataFull { state.areDisksFull = context.limiter.isLimitedByDisks }
-    let edition = context.access.edition
+    if state.isDataFull { state.areDisksFull = limiter.isLimitedByDisks }
+    let edition = access.edition
     guard state.gate.edition != edition else { return }
-    (state.gate.users, state.gate.edition) = (context.access.users(for: state.session.login), edition)
+    (state.gate.users, state.gate.edition) = (access.users(for: state.session.login), edition)
   }
 
   private func encode(_ job: RESPWriter.EncodingJob) {
@@ -325,7 +335,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if tracking.isOn, let calls = client.cachedCalls {
       clients.tracking.beginStep(of: client.id, caching: calls)
     }
-    let login = client.state.session.login
+    let login = state.session.login
     switch step {
     case .write(let calls):
       if client.step.work.mayWait {
@@ -333,7 +343,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         clients.follow(replica)
         isAsking = true
       }
-      stepLevel = client.state.level
+      stepLevel = state.level
       // NOLOOP recognizes the client's changes by their revision, which all members of a step share.
       write(calls, as: login, mayShare: client.step.work.mayShare && !tracking.isNoLoop)
     case .read(let calls):
@@ -359,11 +369,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         pump()
       }
     case .access(let step):
-      context.access.carryOut(step, as: login, from: connection.origin) { [self] answer in
+      access.carryOut(step, as: login, from: connection.origin) { [self] answer in
         claimOutcome()
         guard !isOver else { return }
         if case .loggedIn(.success(let login)) = answer {
-          client.state.gate.users = context.access.users(for: login)
+          state.gate.users = access.users(for: login)
         }
         client.answer(access: answer)
         pump()
@@ -396,11 +406,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(microseconds: nanoseconds / 1_000)
     // A CONFIG SET must apply to the client's next command.
-    if !client.step.work.mayShare { context.limiter.currentSettings() }
+    if !client.step.work.mayShare { limiter.currentSettings() }
     client.answerTime = now / 1_000_000
     isServed = false
     if case .failure(.notExecuted(.dataFull)) = result {
-      client.state.areDisksFull = context.limiter.isLimitedByDisks
+      state.areDisksFull = limiter.isLimitedByDisks
     }
     if waiter != nil, case .success(.replies(let replies)) = result {
       switch replies.first {
@@ -410,9 +420,9 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
     }
     endAsking()
-    if client.step.work.callCount > 4 { client.state.writer.borrow(&clients.spareOutput) }
+    if client.step.work.callCount > 4 { state.writer.borrow(&clients.spareOutput) }
     client.answer(result, proposedAt: stepLevel, sharedFrom: start, nanoseconds: nanoseconds)
-    guard tracking.isOn || client.state.session.tracking.isOn else { return pump() }
+    guard tracking.isOn || state.session.tracking.isOn else { return pump() }
     endTrackedStep(at: revision)
     pump()
     // The client may have stopped reading or tracking, while another one awaits its invalidations.
@@ -429,21 +439,21 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     settings.slow.note(
       latest, microseconds: microseconds, at: context.wallMicroseconds() / 1_000_000,
       by: connection.remoteAddress,
-      client.state.session.shortName, max: settings.slowCountMax)
+      state.session.shortName, max: settings.slowCountMax)
   }
 
   private func settle() {
     countMemory()
     guard !isOver else { return }
     if waiter != nil || client.isWaiting { noteWaiting() }
-    if client.state.subscriptions.count > 0 { clients.follow(replica) }
-    context.statistics.note(max(client.arrival, client.answerTime))
-    let isBlocked = connection.pendingBytes >= client.options.outputBytesMax
+    if state.subscriptions.count > 0 { clients.follow(replica) }
+    statistics.note(max(client.arrival, client.answerTime))
+    let isBlocked = connection.pendingBytes >= outputBytesMax
     guard client.isFinished else {
       return settle(wantsReading: client.wantsReading(isBlocked: isBlocked), deadline: client.nextDeadline)
     }
-    guard client.state.wantsFile else { return finish(client.takeOutput()) }
-    transfer = transfer ?? RDBTransfer(for: self, as: client.state.session.login)
+    guard state.wantsFile else { return finish(client.takeOutput()) }
+    transfer = transfer ?? RDBTransfer(for: self, as: state.session.login)
     transfer?.pump()
   }
 
