@@ -17,6 +17,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   private let quota: WriteQuota.Origin
   /// The part of that quota which the client's calls in a shared step take, in bytes.
   private var sharedBytes: Int?
+  private let memory: ClientMemory
   private var account: ClientMemory.Account?
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
@@ -39,13 +40,13 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   ) {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
-    quota = context.writes.join(connection.origin)
+    (memory, quota) = (context.memory, context.writes.join(connection.origin))
     (connectedAt, activity) = (connection.loop.milliseconds, replica.recentActivity)
     context.statistics.connect(language, to: replica)
     context.access.attach(to: replica)
     context.limiter.attach(to: replica)
     context.outage.attach(to: replica, dismissing: context.feed)
-    account = context.memory.open(for: self, from: connection.origin)
+    account = memory.open(for: self, from: connection.origin)
   }
 
   // MARK: - Overridden by each protocol
@@ -93,7 +94,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     context.writes.leave(quota)
     context.census.retire(self)
     forget()
-    if let account { context.memory.close(account) }
+    if let account { memory.close(account) }
   }
 
   private func end(_ refusal: ClientRefusal) { end(telling: text(of: refusal), refusal.reason) }
@@ -125,7 +126,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   }
 
   /// Updates the memory that the client uses. This may close the connection.
-  func countMemory() { if let account { context.memory.note(heldBytes, for: account) } }
+  func countMemory() { if let account { memory.note(heldBytes, for: account) } }
 
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {

@@ -74,20 +74,23 @@ final class CommandCounts: @unchecked Sendable {
     var (count, failed) = (UInt64(0), UInt64(0))
     for index in range {
       let place = first + index - range.lowerBound
+      if replies?[place].isFailure ?? true { failed += 1 }
+      count += 1
+      if index + 1 < range.upperBound, calls[index + 1].info === calls[index].info,
+        calls[index].info?.subcommands.isEmpty == true
+      {
+        continue
+      }
+      defer { (count, failed) = (0, 0) }
       guard let info = calls[index].info else {
         if calls[index].transactionCount == nil, let bundle = CallBundle(calls[index]) {
           note(bundle, replies?[place], nanoseconds: nanoseconds)
         }
         continue
       }
-      count += 1
-      if replies?[place].isFailure ?? true { failed += 1 }
-      let isWhole = info.subcommands.isEmpty
-      if isWhole, index + 1 < range.upperBound, calls[index + 1].info === info { continue }
       note(
-        isWhole ? info : info.part(for: calls[index].arguments), calls: count, failed: failed,
-        nanoseconds: nanoseconds)
-      (count, failed) = (0, 0)
+        info.subcommands.isEmpty ? info : info.part(for: calls[index].arguments), calls: count,
+        failed: failed, nanoseconds: nanoseconds)
     }
   }
 

@@ -6,6 +6,8 @@ import RaftServer
 final class PipelineReplies {
   private let state: RESPClientState
   private let pipeline: Pipeline
+  private let channels: Channels
+  private let counts: CommandCounts
   /// The slots of the latest step.
   var step = Pipeline.Step()
   /// The first command of the pipeline, if it's waiting for an element.
@@ -15,9 +17,11 @@ final class PipelineReplies {
   /// Whether the client has ended its input.
   var isInputOver = false
 
-  init(_ state: RESPClientState) { (self.state, pipeline) = (state, state.pipeline) }
-
-  private var channels: Channels { state.channels }
+  init(_ state: RESPClientState) {
+    (self.state, pipeline, channels, counts) = (
+      state, state.pipeline, state.channels, state.statistics.byCommand
+    )
+  }
 
   /// Whether a command waits for an element.
   var isWaiting: Bool { if case .none = waiting { false } else { true } }
@@ -76,7 +80,7 @@ final class PipelineReplies {
     let isRepeated = isWaiting
     let (place, count) = write(replies, in: first..<done, &tally)
     if !isRepeated {
-      state.statistics.byCommand.note(
+      counts.note(
         pipeline.calls, in: pipeline.firstCall..<pipeline.firstCall + count + (isWaiting ? 1 : 0), replies,
         from: first,
         nanoseconds: tally.nanoseconds)
@@ -146,7 +150,7 @@ final class PipelineReplies {
     switch outcome {
     case .replies(let replies):
       let first = pipeline.firstCall + 1
-      state.statistics.byCommand.note(
+      counts.note(
         pipeline.calls, in: first..<first + min(replies.count, work.callCount - 1), replies,
         nanoseconds: tally.nanoseconds)
       // Only a transaction with its mark is undone.
@@ -190,7 +194,7 @@ final class PipelineReplies {
       count += work.callCount
     }
     if !isRepeated {
-      state.statistics.byCommand.note(
+      counts.note(
         pipeline.calls, in: pipeline.firstCall..<pipeline.firstCall + count, nil,
         nanoseconds: tally.nanoseconds)
     }

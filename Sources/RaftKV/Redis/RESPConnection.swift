@@ -15,6 +15,7 @@ package final class RESPConnection {
   let state: RESPClientState
   let pipeline: Pipeline
   private let replies: PipelineReplies
+  private let statistics: ClientStatistics
   private let reader: RequestReader
   private var underway: UnderwayStep?
   /// The memory use of a request that is in progress outside the pipeline, in bytes.
@@ -35,7 +36,7 @@ package final class RESPConnection {
     let server = ServerCommands(options: options, statistics: statistics, settings: settings)
     state = RESPClientState(id: id, server: server, channels: channels)
     (pipeline, replies) = (state.pipeline, PipelineReplies(state))
-    reader = RequestReader(options)
+    (self.statistics, reader) = (statistics, RequestReader(options))
   }
 
   package var options: RESPOptions { state.server.options }
@@ -229,7 +230,7 @@ package final class RESPConnection {
     guard pipeline.hasRoom(forCalls: 1, bytes: request.bytes.count) else { return putBack(request) }
     guard let info = CommandTable.command(of: request) else {
       state.refuseUnknown(request)
-      state.statistics.requests.note(.resp, .other)
+      statistics.requests.note(.resp, .other)
       return noteAnswer(isLight: false)
     }
     let fault = state.fault(of: request, info, discarded: reader.refusal)
@@ -259,7 +260,7 @@ package final class RESPConnection {
     if !role.isLight || isFaulty { state.pipelineBytes = reader.heldBytes }
     let begun = state.perform(request, info, part, role, fault: fault, facts)
     // A transaction counts once it ends.
-    if pipeline.calls.count == callCount { state.statistics.requests.note(.resp, .other) }
+    if pipeline.calls.count == callCount { statistics.requests.note(.resp, .other) }
     guard let begun else { return noteAnswer(isLight: role.isLight && !isFaulty, endsTurn: role == .pubsub) }
     (underway, stepBytes) = (begun.underway, request.memoryBytes)
     replies.step.work = Pipeline.Work(mayShare: false)
@@ -293,7 +294,7 @@ package final class RESPConnection {
     if hasNewInput || state.gate.isCurrent == false { state.gate.isCurrent = nil }
     do throws(RESPProtocolError) {
       guard let request = try reader.parse() else { return nil }
-      state.statistics.countCommand()
+      statistics.countCommand()
       return request
     } catch {
       turnAway(error.text)
@@ -330,7 +331,7 @@ package final class RESPConnection {
       state.take(result, of: change)
     case .watch?, .namespaces?, .access?: state.writer.write(.unreadable)
     }
-    state.statistics.count(tally)
+    statistics.count(tally)
   }
 
   /// Handles the result of a ``Step/watch(_:)``.
