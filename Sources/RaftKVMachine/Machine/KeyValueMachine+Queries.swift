@@ -137,7 +137,9 @@ extension KeyValueMachine {
     -> KeyValueAnswer
   {
     if let denial = firstDenial(in: calls.dropFirst()) {
-      return .forbidden(needsLogin: denial == .loginRequired)
+      guard denial == .tooMuchWork else { return .forbidden(needsLogin: denial == .loginRequired) }
+      // The whole budget may be enough to match the keys with the user's patterns.
+      return .replies(reserve > 0 ? [] : [.error(keyspace.meter.refusal?.text ?? denial.text)])
     }
     guard areUnchanged(watched) else { return .versions([]) }
     var step = Step(calls, from: 1, in: readContext)
@@ -188,7 +190,8 @@ extension KeyValueMachine {
   @inline(never)
   private mutating func read(other call: KeyValueCall, takesBundle: Bool) -> Reply {
     if takesBundle, let bundle = CallBundle(call) {
-      return execute(bundle, in: readContext) { $0.read(other: $1, takesBundle: false) }.reply
+      // The rights to its calls are already checked, and paid for.
+      return execute(bundle, in: .standalone) { $0.read(other: $1, takesBundle: false) }.reply
     }
     guard call.info?.isWrite != true else {
       return .error("ERR a command that changes something is proposed, not asked")

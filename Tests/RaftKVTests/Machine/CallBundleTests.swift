@@ -42,15 +42,15 @@ struct CallBundleTests {
   }
 
   @Test(
-    "bundled calls do what loose ones do, with any rights and limits", arguments: 1...6 as ClosedRange<UInt64>
+    "bundled calls do what loose ones do, with any rights and limits",
+    arguments: 1...6 as ClosedRange<UInt64>, [7, 8] as [UInt8]
   )
-  func sameAsLoose(_ seed: UInt64) throws {
+  func sameAsLoose(_ seed: UInt64, level: UInt8) throws {
     var random = RandomSource(seed: seed)
     func draw(_ range: Range<Int>) -> Int { Int.random(in: range, using: &random) }
     var user = User(name: Bytes("app".utf8))
     try user.apply(["on", "nopass", "~?0", "+@all", "-flushdb"].map { Bytes($0.utf8) })
-    // From level 8 on, a denied call would undo all others.
-    var log = MachineLog(level: 7)
+    var log = MachineLog(level: level)
     log.apply(.users([UserChange(name: user.name, expected: 0, user: user)]))
     let logins = [
       Login.anonymous, Login(user: user.name, generation: log.revision), Login(user: [0], generation: 1),
@@ -69,7 +69,10 @@ struct CallBundleTests {
         log.apply(.by(login, .run(groups.map { Self.bundle($0) }, marks: .transaction))))
       let expected = Self.replies(
         loose.apply(.by(login, .run(groups.joined().map(MachineLog.call), marks: .transaction))))
-      if expected[0].isOverSetting {
+      if expected.isEmpty {
+        // From level 8 on, a denied call undoes all others.
+        #expect(level == 8 && login != .anonymous && (found.isEmpty || found[0].isOverSetting))
+      } else if expected[0].isOverSetting {
         undoneCount += 1
         #expect(found == expected)
       } else {
@@ -79,6 +82,22 @@ struct CallBundleTests {
       #expect(log.events == loose.events)
     }
     #expect((1...30).contains(undoneCount))
+  }
+
+  @Test("a reading transaction isn't denied because its rights take long to check")
+  func slowRights() throws {
+    var user = User(name: Bytes("app".utf8))
+    let rules = ["on", "nopass", "+@all"] + (0..<200).map { "~*:\($0):*" }
+    try user.apply(rules.map { Bytes($0.utf8) })
+    var log = MachineLog()
+    log.apply(.users([UserChange(name: user.name, expected: 0, user: user)]))
+    let login = Login(user: user.name, generation: log.revision)
+    let calls = (0..<1_000).map { MachineLog.call("GET tenant:199:\($0)") }
+    let query = KeyValueQuery.by(login, .transaction(calls, watched: []))
+    var machine = log.machine
+    let brief = machine.ask(query, isBrief: true)
+    #expect(brief == .replies([]))
+    #expect(machine.read(query) == .replies(Array(repeating: .null, count: 1_000)))
   }
 
   @Test("a bundle is about half the size of its calls, and equal replies are kept once")

@@ -327,7 +327,7 @@ struct SharedStepTests {
   @Test("two clients' writes to one key have different versions")
   func sameKey() async throws {
     let stage = try await Stage(clients: 4)
-    let many = (380..<400).map { "SET k\($0) v" }
+    let many = ["MSET" + (0..<400).map { " k\($0) v" }.joined()]
     _ = stage.ask([0: many, 1: ["SET k399 w"]])
     let sets = try await stage.revisions(of: "k399")
     #expect(sets.count == 2 && Set(sets).count == 2)
