@@ -24,8 +24,8 @@ struct JSONPipelineTests {
     arguments: 1...20 as ClosedRange<UInt64>)
   func mixed(seed: UInt64) {
     var random = RandomSource(seed: seed)
-    let requests =
-      (0..<99).map { number in
+    let between: [String] =
+      (0..<98).map { number in
         let key = #""key":"k\#(random.next() % 5)","namespace":"n\#(random.next() % 3)""#
         let forms = [
           #""put","value":\#(number)"#, #""put","value":"é\n","ttl":9"#,
@@ -36,7 +36,9 @@ struct JSONPipelineTests {
           #""namespaces","limit":2"#, #""ping""#,
         ]
         return #"{"type":\#(forms[Int(random.next() % UInt64(forms.count))]),\#(key)}"#
-      } + [put]
+      }
+    // A stale read before the first write would be answered first, by the node alone.
+    let requests = [put] + between + [put]
     var (client, single) = (holding(requests), TestClient())
     #expect(client.held.count == 100)
     while !client.held.isEmpty { client.release() }
