@@ -60,9 +60,10 @@ struct MachineUpgradeTests {
   @Test(
     "a new command is held back, and runs after the upgrade", arguments: [SimulationProfile.calm, .hostile])
   func sound(profile: SimulationProfile) {
-    let report = SecondCounter<NoMistake>.upgrade(seed: 3, profile: profile)
-    #expect(report.violations == [])
-    #expect(report.heldBack > 0 && report.newCommands > 0)
+    let reports = (1...4).map { SecondCounter<NoMistake>.upgrade(seed: $0, profile: profile) }
+    #expect(reports.flatMap(\.violations) == [])
+    // Under faults, a seed may send no new command to an upgraded node while old ones remain.
+    #expect(reports.contains { $0.heldBack > 0 && $0.newCommands > 0 })
   }
 
   @Test("a new command without a new version is found")
