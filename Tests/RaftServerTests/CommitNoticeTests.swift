@@ -50,14 +50,14 @@ struct CommitNoticeTests {
     #expect(network.drivers.map(\.applier.machine.value) == [301, 301, 301])
   }
 
-  @Test("an idle leader keeps the rate of its heartbeats, whether or not all members answer")
+  @Test("a leader that has long been idle sends half as many heartbeats, unless a member doesn't answer")
   func idle() throws {
     var network = try DriverNetwork(3)
     let leader = try network.elect()
     network.drivers[leader].core.node.alignHeartbeats()
     func heartbeats(without absent: Int?) throws -> Int {
       var count = 0
-      for tick in 0..<120 {
+      for tick in 0..<100 {
         network.now += 1
         try network.deliver { from, to, frame in
           if tick >= 20, from == leader, to == (leader + 1) % 3, frame.header.kind == .message { count += 1 }
@@ -67,8 +67,8 @@ struct CommitNoticeTests {
       }
       return count
     }
-    let counts = [try heartbeats(without: nil), try heartbeats(without: (leader + 2) % 3)]
-    #expect(counts == [20, 20])
+    let counts = try [nil, nil, (leader + 2) % 3].map(heartbeats)
+    #expect(counts == [16, 8, 16])
   }
 
   @Test("whatever clients do, at most one commit in a hundred is announced late", arguments: 1...8)

@@ -46,7 +46,8 @@ extension Consensus {
   /// The best transfer target: of the voters that respond, the one with the most complete log.
   var bestTransferTarget: NodeID? {
     progress.peers.filter { peer in
-      configuration.voters.contains(peer.id) && peer.lastHeard + 3 * options.heartbeatTicks > now
+      configuration.voters.contains(peer.id)
+        && peer.lastHeard + (3 * options.heartbeatTicks + restTicks) > now
     }.max { ($0.match, $0.id) < ($1.match, $1.id) }?.id
   }
 
@@ -88,7 +89,7 @@ extension Consensus {
     let heard = Quorum.agreed(configuration, scratch: &scratch) { voter in
       voter == id ? now.rawValue : progress[voter]?.lastHeard.rawValue ?? 0
     }
-    return Ticks(heard) + options.electionTimeoutTicksMin > now
+    return Ticks(heard) + (options.electionTimeoutTicksMin + restTicks) > now
   }
 
   /// Steps down at the driver's request, after transferring leadership if a voter can take over.
@@ -274,7 +275,7 @@ extension Consensus {
     guard isApplyingOverdue, transfer == nil, !isLeaving else { return }
     let candidates = progress.peers.filter { peer in
       configuration.voters.contains(peer.id) && !applying.offered.contains(peer.id)
-        && peer.lastHeard + 3 * options.heartbeatTicks > now
+        && peer.lastHeard + (3 * options.heartbeatTicks + restTicks) > now
     }
     guard let target = candidates.max(by: { ($0.match, $0.id) < ($1.match, $1.id) })?.id else { return }
     if applying.offered.isEmpty { outputs.trace(.applyingOverdue(term: hardState.term)) }

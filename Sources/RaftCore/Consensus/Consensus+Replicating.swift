@@ -120,7 +120,8 @@ extension Consensus {
   mutating func broadcastHeartbeat(after answered: UInt64? = nil, into outputs: inout Outputs) {
     heartbeatRound += 1
     let isForAll = answered.map { round in progress.peers.allSatisfy { $0.ackedRound >= round } } ?? true
-    heartbeatDeadline = isForAll ? nextHeartbeat : min(heartbeatDeadline, now + 1)
+    let planned = planHeartbeat()
+    heartbeatDeadline = isForAll ? planned : min(heartbeatDeadline, now + 1)
     if configuration.usesLeaseReads { lease.roundSent(heartbeatRound, at: now) }
     if reads.wantsRound, hasCommittedInTerm { reads.open(round: heartbeatRound) }
     updateHeldByAll()
@@ -134,15 +135,26 @@ extension Consensus {
     confirmReads(into: &outputs)
   }
 
-  /// The time of the round after the one that begins now.
-  ///
-  /// Counter-example to sending half as many while the cluster is idle: a leader that stalls for 235 ms loses its office one
-  /// time in four.
-  private var nextHeartbeat: Ticks {
+  /// Returns the time of the round after the one that begins now.
+  private mutating func planHeartbeat() -> Ticks {
     guard alignsHeartbeats else { return now + options.heartbeatTicks }
+    let (last, round) = (log.lastIndex, heartbeatRound)
+    let isQuiet =
+      reads.count == 0 && last == quiet.index
+      && progress.peers.allSatisfy { $0.match == last && $0.ackedRound + 1 == round }
+    quiet = (last, isQuiet ? quiet.rounds + 1 : 0)
     let isAlone = progress.peers.isEmpty && reads.count == 0
-    let interval = UInt64((isAlone ? 4 : 1) * options.heartbeatTicks)
+    let interval = UInt64(isAlone ? 4 * options.heartbeatTicks : options.heartbeatTicks + restTicks)
     return Ticks((now.rawValue / interval + 1) * interval)
+  }
+
+  /// The further time between heartbeats in a cluster that nobody has used for twenty rounds.
+  ///
+  /// The leader waits that much longer for answers too. Counter-example to the usual wait: a leader that stalls for 235 ms
+  /// steps down one time in four.
+  var restTicks: Int {
+    let interval = options.heartbeatTicks
+    return quiet.rounds >= 20 && 6 * interval <= options.electionTimeoutTicksMin ? interval : 0
   }
 
   mutating func updateHeldByAll() {

@@ -70,6 +70,8 @@ struct Consensus: Sendable {
   var heartbeatDeadline = Ticks.zero
   /// Whether heartbeats are due at multiples of their interval.
   var alignsHeartbeats = false
+  /// The number of rounds in a row without a read, a missing answer, or an entry after this index.
+  var quiet = (index: LogIndex.zero, rounds: 0)
   /// The number of heartbeat rounds in this leadership.
   var heartbeatRound: UInt64 = 0
   /// The index of the empty entry that opened this leadership.

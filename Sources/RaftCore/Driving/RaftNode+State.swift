@@ -66,7 +66,8 @@ extension RaftNode {
   /// stalled. Call it repeatedly while the pause lasts.
   public mutating func excuseApplier() { engine.applying.excuse(engine.now) }
 
-  /// Moves heartbeats forward to round times, at which the timers of a node share their wake-ups.
+  /// Moves heartbeats forward to round times, at which the timers of a node share their wake-ups, and halves their
+  /// rate while the cluster is unused.
   package mutating func alignHeartbeats() { engine.alignsHeartbeats = true }
 
   /// Whether there are changes for ``takeWrite()`` to return.
