@@ -68,7 +68,7 @@ struct KeyspaceCountsTests {
       #expect(total >= 0 && machines[1].dataBytes >= 0)
     }
     #expect(machines[0].keyspace.counts.expired > 0)
-    #expect(machines[1].dataBytes == machines[1].keyspace.counts.bytes)
+    #expect(machines[1].dataBytes == machines[1].keyspace.counts.totalBytes)
 
     // Another replica that starts from a snapshot, and this one after a restart.
     var writer = SnapshotWriter()

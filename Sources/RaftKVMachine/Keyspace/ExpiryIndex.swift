@@ -15,6 +15,10 @@ struct ExpiryIndex: Sendable {
   /// Returns the time under which the index lists a stored value, given its start; nil if it isn't listed.
   static func time(of record: Bytes) -> UInt64? { record.lend { RecordSummary($0).due } }
 
+  /// Returns the size of the record that lists a stored key.
+  @inline(__always)
+  static func recordBytes(of stored: some ByteString) -> Int { stored.count &+ 8 }
+
   /// Returns the key in the index for the stored key of a value.
   static func key(at expiry: UInt64, of stored: Bytes) -> Bytes {
     var key: Bytes = []
@@ -87,9 +91,11 @@ struct ExpiryIndex: Sendable {
 
   /// Removes the expiry times of the `count` keys of a namespace, whose stored keys are in `range`. It scans
   /// either the index or the keys, whichever is shorter.
+  ///
+  /// - Returns: The size of the removed records.
   static func removeAll(
     in range: (lower: Bytes, upper: Bytes), keys count: Int, in backend: inout NodeBackend
-  ) {
+  ) -> Int {
     var (keys, visited) = ([Bytes](), 0)
     scan(backend) { expiry, stored in
       visited += 1
@@ -104,5 +110,6 @@ struct ExpiryIndex: Sendable {
       }
     }
     for key in keys { backend.delete(key) }
+    return keys.reduce(0) { $0 + $1.count }
   }
 }

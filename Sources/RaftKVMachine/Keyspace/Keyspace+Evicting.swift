@@ -41,6 +41,8 @@ extension Keyspace {
     stored.lend {
       erase((found, total), at: $0, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
     }
-    return stored.count + total + Eviction.overheadBytes
+    let indexBytes =
+      rules.evictionsCountExpiries && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
+    return stored.count + total + max(indexBytes, Eviction.overheadBytes)
   }
 }

@@ -81,16 +81,17 @@ extension Keyspace {
     if count > Self.removedSingly {
       let bytes =
         counts.bytes(of: namespace, keys: count) ?? counts.measure(namespace, keys: count, in: backend)
-      ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
+      counts.indexBytes &-= ExpiryIndex.removeAll(in: range, keys: count, in: &backend)
       backend.delete(from: range.lower, to: range.upper)
       counts.clear(namespace, keys: count, bytes: bytes)
     } else {
-      var (keys, bytes) = ([Bytes](), 0)
+      var (keys, bytes, indexBytes) = ([Bytes](), 0, 0)
       backend.scan(from: range.lower, to: range.upper, upTo: StoredValue.headRange.count) { stored, value in
         keys.append(stored)
         bytes += stored.count + value.total
         if let expiry = ExpiryIndex.time(of: value.bytes) {
           keys.append(ExpiryIndex.key(at: expiry, of: stored))
+          indexBytes += ExpiryIndex.recordBytes(of: stored)
         }
         return true
       }
@@ -99,9 +100,11 @@ extension Keyspace {
       for key in keys where !isRange || StoredTable(of: key) != .values { backend.delete(key) }
       if isRange { backend.delete(from: range.lower, to: range.upper) }
       counts.clear(namespace, keys: count, bytes: counts.bytes(of: namespace, keys: count) ?? bytes)
+      counts.indexBytes &-= indexBytes
     }
     garbage.addAll(of: namespace, in: &backend)
     NamespaceCounts.set(0, of: namespace, in: &backend)
+    if count > 0 { counts.indexBytes &-= NamespaceCounts.recordBytes(of: namespace) }
     note(.cleared, namespace, Bytes())
   }
 
@@ -153,8 +156,8 @@ extension Keyspace {
 // MARK: - Reporting
 
 extension Keyspace {
-  /// The size of all keys, values and members, as counted along the way.
-  package var countedBytes: Int { counts.bytes }
+  /// The size of all keys, values, members and indexes, as counted along the way.
+  package var countedBytes: Int { counts.totalBytes }
 
   package var figures: KeyspaceFigures {
     let databases = (0..<Databases.count).compactMap { number -> KeyspaceFigures.Database? in

@@ -274,8 +274,10 @@ extension Keyspace {
     if oldDue != new.due {
       if let oldDue { ExpiryIndex.remove(stored, at: oldDue, in: &backend) }
       if let due = new.due { expiries.add(stored, at: due, in: &backend) }
+      if oldDue == nil { counts.indexBytes &+= ExpiryIndex.recordBytes(of: stored) }
+      if new.due == nil { counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored) }
     }
-    if old == nil { NamespaceCounts.add(1, to: namespace, in: &backend) }
+    if old == nil { NamespaceCounts.add(1, to: namespace, in: &backend, &counts) }
     let isNew = wasExpired ?? true
     guard new.isPacked else {
       return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
@@ -306,13 +308,16 @@ extension Keyspace {
   ) {
     let (old, total) = found
     backend.delete(borrowed: stored)
-    if let due = old.due { ExpiryIndex.remove(stored, at: due, in: &backend) }
+    if let due = old.due {
+      ExpiryIndex.remove(stored, at: due, in: &backend)
+      counts.indexBytes &-= ExpiryIndex.recordBytes(of: stored)
+    }
     if rules.notesRemovals { RemovedKeys.note(stored, version: old.header?.version ?? 0, in: &backend) }
     if !keepsMembers, let id = old.collection {
       garbage.add(id, of: namespace, in: &backend)
     }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)
-    NamespaceCounts.add(-1, to: namespace, in: &backend)
+    NamespaceCounts.add(-1, to: namespace, in: &backend, &counts)
     let wasThere = old.header?.isExpired(at: time) == false
     note(wasThere ? .deleted : .expired, of: stored, nameBytes: namespace.count + keyBytes)
   }

@@ -6,6 +6,10 @@ import RaftStore
 struct KeyspaceCounts: Hashable, Sendable {
   /// The size of all keys and values in bytes, as stored.
   private(set) var bytes = 0
+  /// The size of the records that are derived from the keys: the ``ExpiryIndex`` and the ``NamespaceCounts``.
+  /// Counter-example to leaving them out: an expiry repeats its key, so long keys with tiny values fill the disks at half
+  /// of the limit.
+  var indexBytes = 0
   /// The number of all keys.
   private(set) var keys = 0
   /// The size of the keys and values in each numbered database, without the members of collections.
@@ -23,6 +27,9 @@ struct KeyspaceCounts: Hashable, Sendable {
   var evicted: UInt64 = 0
   /// The number of changes to keys since the node started.
   var changes: UInt64 = 0
+
+  /// The size of the data with its indexes.
+  var totalBytes: Int { bytes &+ indexBytes }
 
   /// The size of all keys and values without the members of collections.
   var valueBytes: Int { (0..<Databases.count).reduce(namedBytes) { $0 &+ databaseBytes[$1 / 4][$1 % 4] } }
@@ -123,9 +130,21 @@ extension KeyspaceCounts {
   private mutating func count(_ key: Bytes, head: Bytes, valueBytes: Int) {
     let table = StoredTable(of: key)
     if table == .members { change(bytes: key.count + valueBytes) }
+    if table == .keyCounts { indexBytes &+= key.count + valueBytes }
     guard table == .values else { return }
+    if ExpiryIndex.time(of: head) != nil { indexBytes &+= ExpiryIndex.recordBytes(of: key) }
     let expires = StoredValue.Header(head)?.expiry != nil
     add(key, valueBytes, expires: expires, in: KeyLayout.splitNamespace(key)?.namespace ?? [])
+  }
+
+  /// Returns the ``indexBytes`` by reading the indexes. Up to version 0.5, they weren't counted.
+  static func measureIndexes(in backend: NodeBackend) -> Int {
+    var bytes = 0
+    backend.scan(from: StoredTable.expiries.prefix, to: StoredTable.keyCounts.end, upTo: 0) { key, value in
+      bytes += key.count + value.total
+      return true
+    }
+    return bytes
   }
 
   /// Mends the size of the namespaces without a number. Up to version 0.4, clearing one of them could leave its size
@@ -190,7 +209,7 @@ extension KeyspaceCounts {
   /// data for good.
   init?(reading backend: NodeBackend) {
     var (counts, budget) = (KeyspaceCounts(), Self.startBudget)
-    for table in [StoredTable.values, .members] {
+    for table in [StoredTable.values, .keyCounts, .members] {
       backend.scan(from: table.prefix, to: table.end, upTo: StoredValue.headRange.count) { stored, value in
         counts.count(stored, head: value.bytes, valueBytes: value.total)
         budget -= stored.count + value.total + Self.recordCost
@@ -205,6 +224,8 @@ extension KeyspaceCounts {
   /// estimate.
   init(estimating backend: NodeBackend, bytes: Int) {
     var counts = KeyspaceCounts()
+    counts.indexBytes = Self.measureIndexes(in: backend)
+    let bytes = max(bytes - counts.indexBytes, 0)
     ExpiryIndex.scan(backend) { _, stored in
       if let name = KeyLayout.split(stored) { counts.change(name.namespace, keys: 0, bytes: 0, expiring: 1) }
       return true

@@ -19,13 +19,20 @@ enum NamespaceCounts {
     key(of: namespace).lend { set(count, at: $0, in: &backend) }
   }
 
-  static func add(_ change: Int, to namespace: Bytes, in backend: inout NodeBackend) {
+  /// Returns the size of a namespace's record.
+  static func recordBytes(of namespace: Bytes) -> Int { StoredTable.prefixBytes + namespace.count + 8 }
+
+  static func add(
+    _ change: Int, to namespace: Bytes, in backend: inout NodeBackend, _ counts: inout KeyspaceCounts
+  ) {
     StoredTable.keyCounts.lendKey(upTo: namespace.count) {
       $0.append(string: namespace)
     } to: { key in
       var count = change
       backend.seek(key) { if $1 == 8 { count += Int(truncatingIfNeeded: $0.littleEndian(at: 0)) } }
       set(count, at: key, in: &backend)
+      if count == change { counts.indexBytes &+= recordBytes(of: namespace) }
+      if count <= 0 { counts.indexBytes &-= recordBytes(of: namespace) }
     }
   }
 

@@ -171,6 +171,8 @@ struct NodeStore: Sendable {
 
   /// Saves statistics in the node's own store, together with the pairs.
   func keep(_ counts: borrowing KeyspaceCounts, at time: UInt64) {
-    if let state { counts.write(into: &state.counts, at: time) }
+    guard let state else { return }
+    counts.write(into: &state.counts, at: time)
+    state.indexBytes = counts.indexBytes
   }
 }

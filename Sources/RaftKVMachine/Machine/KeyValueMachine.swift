@@ -111,7 +111,7 @@ public struct KeyValueMachine: StateMachine {
   }
 
   /// The approximate size of the data in bytes, either in memory or as stored.
-  public var dataBytes: Int { keyspace.backend.memoryBytes ?? max(keyspace.counts.bytes, 0) }
+  public var dataBytes: Int { keyspace.backend.memoryBytes ?? max(keyspace.counts.totalBytes, 0) }
 
   /// Continues from existing data that includes all commands up to `revision`. Earlier changes are unknown.
   public mutating func resume(after revision: UInt64) {
@@ -129,6 +129,8 @@ extension KeyValueMachine: StoredStateMachine {
     self = KeyValueMachine(backend: NodeBackend(in: state), history: keyspace.history)
     if let counts = state.storedCounts.flatMap({ KeyspaceCounts($0, at: keyspace.time) }) {
       keyspace.counts = counts
+      keyspace.counts.indexBytes =
+        state.storedIndexBytes ?? KeyspaceCounts.measureIndexes(in: keyspace.backend)
       keyspace.counts.recountNamed(in: keyspace.backend, fileBytes: state.estimatedBytes)
     } else {
       keyspace.counts =

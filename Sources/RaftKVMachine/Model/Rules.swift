@@ -144,6 +144,8 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.6
 
+  /// Whether an eviction counts the expiry record of a long key as freed. Before, it removed too many such keys.
+  var evictionsCountExpiries: Bool { level >= 8 }
   /// Whether OBJECT HELP describes what a node does. Before, it described Redis.
   var hasOwnHelp: Bool { level >= 8 }
   /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.

@@ -37,6 +37,9 @@ public final class MachineState: @unchecked Sendable {
   /// together with the changes made before them. After a crash, ``storedCounts`` returns the numbers that
   /// match the recovered state.
   public var counts: [Int] = []
+  /// The size of the state machine's indexes, which is stored with the ``counts``. It has a record of its own, because
+  /// version 0.5 discards counts of another length.
+  package var indexBytes: Int?
   /// The failure that makes the device unreliable, or nil if there is none.
   public private(set) var failure: StoreError?
   /// The first failure to write sealed changes. Nothing is written after it. Otherwise, the record of the
@@ -172,6 +175,15 @@ public final class MachineState: @unchecked Sendable {
     return counts
   }
 
+  /// The ``indexBytes`` stored last. Its record repeats the counts, so it's nil once an older version has changed them.
+  package var storedIndexBytes: Int? {
+    guard let counts = value(of: [], .counts), let record = value(of: [1], .counts),
+      record.starts(with: counts)
+    else { return nil }
+    var reader = ByteReader(Bytes(record.dropFirst(counts.count)))
+    return (try? reader.readUInt64()).map { Int(truncatingIfNeeded: $0) }
+  }
+
   /// The approximate size of the data on the device, in bytes.
   public var estimatedBytes: Int { device.estimatedBytes }
 
@@ -180,6 +192,9 @@ public final class MachineState: @unchecked Sendable {
     var writer = ByteWriter(capacity: 8 * counts.count)
     for count in counts { writer.write(UInt64(truncatingIfNeeded: count)) }
     set(writer.bytes, for: [], .counts)
+    guard let indexBytes else { return }
+    writer.write(UInt64(truncatingIfNeeded: indexBytes))
+    set(writer.bytes, for: [1], .counts)
   }
 
   // MARK: - For its owner

@@ -6,7 +6,7 @@ import RaftSystem
 struct StateKey {
   enum Owner: UInt8 {
     case node, machine
-    /// The owner of one empty key, for the state machine's numbers. Scans of the other keys never reach it.
+    /// The owner of the state machine's numbers. Scans of the other keys never reach them.
     case counts
 
     /// Returns the form of a key on the device.

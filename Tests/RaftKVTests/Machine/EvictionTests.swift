@@ -97,6 +97,20 @@ struct EvictionTests {
     #expect(log.evicted == evicted)
   }
 
+  @Test("the expiry of a long key counts as freed", arguments: [(7, 16), (8, 10)])
+  func longKeys(level: Int, evicted: Int) {
+    var log = MachineLog()
+    log.level = UInt8(level)
+    let victims = (10..<30).map { number in
+      let key = String(repeating: "k", count: 198) + "\(number)"
+      log.run("SET \(key) v EX 100")
+      return WatchedKey(namespace: MachineLog.namespace, key: Bytes(key.utf8), version: log.revision)
+    }
+    let eviction = Eviction(revision: log.revision, bytes: 4_400, victims: victims)
+    log.apply(.run([ReservedCall.evict(eviction).call]))
+    #expect(log.run("DBSIZE") == .integer(Int64(20 - evicted)))
+  }
+
   @Test("the members of an evicted hash count as freed")
   func hugeHash() {
     var log = MachineLog()

@@ -13,8 +13,8 @@ from harness.state import contents
 
 MEBIBYTE = 1 << 20
 VALUE_BYTES = 4_000
-# The tables of values and of members, as in Docs/internals/disk-format.md.
-VALUES, MEMBERS = 1, 8
+# The tables that count as data, as in Docs/internals/disk-format.md.
+VALUES, EXPIRIES, KEY_COUNTS, MEMBERS = 1, 2, 3, 8
 
 
 @dataclass
@@ -90,9 +90,9 @@ def recounted_bytes(node: Node, *tables: int) -> int:
 def miscounted_bytes(node: Node) -> int:
     """The difference between the size that a node without collections reports, and that of its snapshot's pairs."""
     # Without this wait, members of removed collections could go between the snapshot and the status.
-    values = recounted_bytes(node, VALUES)
+    values = recounted_bytes(node, VALUES, EXPIRIES, KEY_COUNTS)
     eventually(f"only {values} bytes of values count", lambda: node.status()["data_bytes"] <= values)
-    return abs(int(node.status()["data_bytes"]) - recounted_bytes(node, VALUES, MEMBERS))
+    return abs(int(node.status()["data_bytes"]) - recounted_bytes(node, VALUES, EXPIRIES, KEY_COUNTS, MEMBERS))
 
 
 def run_all(client: RedisClient, commands: Iterable[Command], depth: int = 200) -> None:
