@@ -17,11 +17,22 @@ struct DiskRoomTests {
     func measure(free: UInt64, minute: UInt64) -> Int? {
       let space = VolumeSpace(freeBytes: free << 20, bytes: 10 << 30)
       room.measure(space, folderBytes: 3 << 30, ReplicaOptions(), at: minute * 60_000)
-      return room.own.map { $0 >> 20 }
+      return room.own.map { $0.current >> 20 }
     }
     let course = [(7_168, 0), (7_100, 20), (1_024, 34), (1_024, 35), (7_168, 36), (100, 37)]
     let rooms = course.map { measure(free: UInt64($0), minute: UInt64($1)) }
     #expect(rooms == [4_565, 4_520, 4_520, 917, 4_565, 704])
+    #expect(room.own.map { $0.lasting >> 20 } == 4_565)
+    #expect(measure(free: 100, minute: 51) == 704 && room.own?.lasting == room.own?.current)
+  }
+
+  @Test("a beat has the lasting room only if that is larger", arguments: [(5, 8), (9, 16)])
+  func beat(lasting: Int, length: Int) {
+    var writer = ByteWriter()
+    DiskRoom.Size(current: 5, lasting: lasting).encode(into: &writer)
+    var reader = ByteReader(writer.bytes)
+    let size = DiskRoom.Size(from: &reader)
+    #expect(writer.bytes.count == length && size?.current == 5 && size?.lasting == lasting)
   }
 
   @Test(
@@ -47,8 +58,9 @@ struct DiskRoomTests {
     var room = DiskRoom()
     var limits: [Int?] = []
     for (number, bytes) in [(0, 10), (3, 5), (1, 500), (2, 300), (0, 0), (2, nil)] as [(Int, Int?)] {
-      room.note(bytes, of: ids[number], in: configuration)
-      limits.append(room.limit)
+      room.note(bytes.map { .init(current: $0, lasting: 2 * $0) }, of: ids[number], in: configuration)
+      limits.append(room.limit?.current)
+      #expect(room.limit?.lasting == room.limit.map { 2 * $0.current })
     }
     #expect(limits == [nil, nil, 500, 300, 300, 500])
   }

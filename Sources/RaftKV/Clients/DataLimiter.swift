@@ -42,12 +42,10 @@ final class DataLimiter: @unchecked Sendable {
   }
 
   /// Whether writes that may add data are rejected.
-  var isFull: Bool {
-    evictor.excess != nil && (evictor.settings.policy == .noEviction || evictor.isStuck)
-  }
+  var isFull: Bool { evictor.isOverLimit && !evictor.makesRoom }
 
   /// Whether any write may be proposed now, whatever it does.
-  var admitsAll: Bool { waiting.isEmpty && (evictor.excess == nil || !isFull && !evictor.isFarOver) }
+  var admitsAll: Bool { waiting.isEmpty && (!evictor.isOverLimit || !isFull && !evictor.isFarOver) }
 
   /// Whether the limit on the data is that of the disks.
   var isLimitedByDisks: Bool {

@@ -27,7 +27,7 @@ final class Evictor: @unchecked Sendable {
   private var pressure: (first: UInt64, last: UInt64)?
 
   var policy: DataPolicy {
-    DataPolicy(bytesMax: settings.dataBytesMax(own: nil), evicts: settings.policy != .noEviction && !isStuck)
+    DataPolicy(bytesMax: settings.dataBytesMax(own: nil), evicts: makesRoom)
   }
 
   func attach(to replica: KeyValueReplica) {
@@ -38,10 +38,25 @@ final class Evictor: @unchecked Sendable {
     if let latest = summary?.settings, latest != settings { (settings, isStuck) = (latest, false) }
   }
 
-  /// The limit on the data, and the bytes beyond it; nil if the data is within any limit.
-  var excess: (limit: Int, bytes: Int)? {
+  /// Whether the data exceeds any limit.
+  var isOverLimit: Bool {
+    guard let size else { return false }
+    return size.bytes > min(bytesMax, size.limit ?? .max)
+  }
+
+  /// Whether evictions bring the data within all limits. They don't follow a limit that may soon rise again.
+  /// Counter-example: another program fills the disk for ten seconds, and an idle cache loses most of its keys.
+  var makesRoom: Bool {
+    settings.policy != .noEviction && !isStuck && size?.limit ?? .max >= target
+  }
+
+  /// The size down to which keys are evicted.
+  private var target: Int { min(bytesMax, size?.lastingLimit ?? .max) }
+
+  /// The target, and the bytes beyond it; nil if there are none.
+  private var excess: (limit: Int, bytes: Int)? {
     guard let size else { return nil }
-    let (limit, bytes) = (min(bytesMax, size.limit ?? .max), size.bytes)
+    let (limit, bytes) = (target, size.bytes)
     return bytes > limit ? (limit, bytes - limit) : nil
   }
 
@@ -76,7 +91,7 @@ final class Evictor: @unchecked Sendable {
       guard case .success(.replies(let replies)) = answer else { return end() }
       // Counter-example to trusting `limit`: it is lifted while the read waits, so the choice is newer than that change.
       refresh()
-      guard settings.dataBytesMax(own: size?.limit) == limit else { return goOn(on: replica) }
+      guard target == limit else { return goOn(on: replica) }
       // Clients are served between the steps of a search.
       if replies == [ReservedCall.undecided] { return replica.loop.async { self.goOn(on: replica) } }
       isStuck = replies == [.null]

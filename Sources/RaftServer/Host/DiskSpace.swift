@@ -18,7 +18,7 @@ final class DiskSpace: @unchecked Sendable {
 
   init(_ options: ReplicaOptions, loop: EventLoop, report: @escaping (ReplicaEvent) -> Void) {
     (self.options, self.loop, self.report) = (options, loop, report)
-    dataSize.limit = options.dataBytesMax
+    (dataSize.limit, dataSize.lastingLimit) = (options.dataBytesMax, options.dataBytesMax)
   }
 
   /// Starts measuring a directory every two seconds, and passes its size to the handler on the loop. The measurement
@@ -44,9 +44,10 @@ final class DiskSpace: @unchecked Sendable {
   }
 
   /// Records a member's room; nil if it has no disk.
-  func note(room bytes: Int?, of member: NodeID, in configuration: Configuration) {
-    room.note(bytes, of: member, in: configuration)
-    dataSize.limit = options.dataBytesMax ?? room.limit
+  func note(room size: DiskRoom.Size?, of member: NodeID, in configuration: Configuration) {
+    room.note(size, of: member, in: configuration)
+    dataSize.limit = options.dataBytesMax ?? room.limit?.current
+    dataSize.lastingLimit = options.dataBytesMax ?? room.limit?.lasting
   }
 
   func stop() {

@@ -27,7 +27,7 @@ extension ReplicaHost {
     guard running != nil else { return }
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()
-    tellFellows(.beat) { if let bytes = space.room.own { $0.write(UInt64(bytes)) } }
+    tellFellows(.beat) { space.room.own?.encode(into: &$0) }
   }
 
   /// Records how late a timer runs.
@@ -45,7 +45,7 @@ extension ReplicaHost {
 
   func receiveBeat(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
-    note(room: (try? reader.readUInt64()).map { Int(clamping: $0) }, of: peer)
+    note(room: DiskRoom.Size(from: &reader), of: peer)
     _ = withDriver { $0.receive(frame, from: peer) }
   }
 
@@ -59,7 +59,7 @@ extension ReplicaHost {
     }
   }
 
-  private func note(room bytes: Int?, of member: NodeID) {
-    if let running { space.note(room: bytes, of: member, in: running.driver.configuration) }
+  private func note(room: DiskRoom.Size?, of member: NodeID) {
+    if let running { space.note(room: room, of: member, in: running.driver.configuration) }
   }
 }

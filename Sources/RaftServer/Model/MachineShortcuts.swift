@@ -56,4 +56,6 @@ extension StateMachine {
 package final class DataSize {
   package internal(set) var bytes = 0
   package internal(set) var limit: Int?
+  /// The limit for evictions. It is above ``limit`` while other files fill the disks, which may soon be gone.
+  package internal(set) var lastingLimit: Int?
 }

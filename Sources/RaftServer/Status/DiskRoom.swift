@@ -5,13 +5,21 @@ import RaftCore
 /// The majority decides. Counter-example to going by the smallest disk: another program fills one member's disk, and the
 /// whole cluster evicts its cache. That member stops instead, which loses nothing.
 struct DiskRoom {
+  /// A room in bytes.
+  struct Size {
+    /// The size beyond which writes are rejected.
+    var current: Int
+    /// The size beyond which keys are evicted. It ignores files that have only just filled the disk.
+    var lasting: Int
+  }
+
   /// The latest figure of each member. It outlasts a member's absence. Counter-example to counting only those that
   /// answer: a large member restarts, and for a few seconds the smallest one decides.
-  private var rooms: [(id: NodeID, bytes: Int)] = []
+  private var rooms: [(id: NodeID, size: Size)] = []
   /// The room that a majority of the voters has; nil if they have no disks, or haven't told.
-  private(set) var limit: Int?
+  private(set) var limit: Size?
   /// The room of this node; nil without a disk.
-  private(set) var own: Int?
+  private(set) var own: Size?
   private var confirmedAt: UInt64 = 0
 
   /// Returns the size of the data that fits into a node's folder.
@@ -28,8 +36,9 @@ struct DiskRoom {
 
   /// Records a measurement of this node's disk.
   ///
-  /// A room that is much smaller counts only after a quarter of an hour, unless the disk is almost full. Counter-example to following
+  /// A room that is much smaller counts only after a quarter of an hour. Counter-example to following
   /// at once: an export keeps two temporary copies of the data on the same disk, and the cache evicts most of its keys.
+  /// If the disk is almost full, the smaller room stops writes meanwhile.
   ///
   /// - Parameters:
   ///   - folderBytes: The size of the node's folder.
@@ -40,18 +49,39 @@ struct DiskRoom {
     guard let space, space.bytes > 0 else { return }
     let bytes = Self.dataBytes(
       fitting: Int(min(space.freeBytes, 1 << 56) + min(folderBytes, 1 << 56)), options)
-    if bytes >= own ?? 0 || space.isLow || now >= confirmedAt + 15 * 60_000 { own = bytes }
+    var lasting = max(own?.lasting ?? 0, bytes)
+    // A cache rather evicts a few keys than rejects writes.
+    if space.isLow && bytes >= lasting / 16 * 15 || now >= confirmedAt + 15 * 60_000 { lasting = bytes }
+    own = Size(current: space.isLow ? bytes : lasting, lasting: lasting)
     // A figure that is nearly reached stays confirmed. Otherwise, its time could end in the middle of an export.
-    if bytes >= (own ?? 0) / 16 * 15 { confirmedAt = now }
+    if bytes >= lasting / 16 * 15 { confirmedAt = now }
   }
 
-  private subscript(id: NodeID) -> Int? { rooms.first { $0.id == id }?.bytes }
+  private subscript(id: NodeID) -> Size? { rooms.first { $0.id == id }?.size }
 
   /// Records a member's room; nil if it has no disk.
-  mutating func note(_ bytes: Int?, of id: NodeID, in configuration: Configuration) {
+  mutating func note(_ size: Size?, of id: NodeID, in configuration: Configuration) {
     rooms.removeAll { $0.id == id || configuration.member($0.id) == nil }
-    if let bytes { rooms.append((id, bytes)) }
-    let sizes = configuration.voters.map { self[$0] ?? .max }.sorted(by: >)
-    limit = sizes.isEmpty || sizes[sizes.count / 2] == .max ? nil : sizes[sizes.count / 2]
+    if let size { rooms.append((id, size)) }
+    func ofMajority(_ bytes: (Size) -> Int) -> Int {
+      let sizes = configuration.voters.map { self[$0].map(bytes) ?? .max }.sorted(by: >)
+      return sizes.isEmpty ? .max : sizes[sizes.count / 2]
+    }
+    let common = Size(current: ofMajority { $0.current }, lasting: ofMajority { $0.lasting })
+    limit = common.current == .max ? nil : common
+  }
+}
+
+extension DiskRoom.Size {
+  /// Reads the room in a beat; nil if it has none.
+  init?(from reader: inout ByteReader) {
+    guard let current = try? reader.readUInt64() else { return nil }
+    let lasting = max((try? reader.readUInt64()) ?? 0, current)
+    self.init(current: Int(clamping: current), lasting: Int(clamping: lasting))
+  }
+
+  func encode(into writer: inout ByteWriter) {
+    writer.write(UInt64(current))
+    if lasting > current { writer.write(UInt64(lasting)) }
   }
 }
