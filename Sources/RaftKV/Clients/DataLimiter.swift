@@ -4,7 +4,7 @@ import RaftServer
 import RaftTransport
 
 /// Applies the limit on the data to a node's clients. Without eviction, it says when writes are rejected. With
-/// eviction, it holds back writes that outrun it.
+/// eviction, it holds back writes that outrun it. Writes also wait for the room of removed collections.
 ///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class DataLimiter: @unchecked Sendable {
@@ -12,6 +12,8 @@ final class DataLimiter: @unchecked Sendable {
   private static let period: UInt64 = 50
   /// The time after which a write no longer waits for evictions, in milliseconds.
   private static let patience: UInt64 = 1_000
+  /// The time after which a write that waits for the room of removed collections is rejected, in milliseconds.
+  private static let reclaimingPatience: UInt64 = 5_000
 
   private let evictor = Evictor()
   private weak var replica: KeyValueReplica?
@@ -44,6 +46,12 @@ final class DataLimiter: @unchecked Sendable {
   /// Whether writes that may add data are rejected.
   var isFull: Bool { evictor.isOverLimit && !evictor.makesRoom }
 
+  /// Whether the data is full, and waiting wouldn't help. Counter-example to rejecting whenever it's full: a client
+  /// deletes a long list to make room, and gets OOM until enough of its elements are reclaimed.
+  var staysFull: Bool { isFull && !evictor.needsReclaiming }
+
+  private var isMakingRoom: Bool { evictor.isFarOver || evictor.needsReclaiming }
+
   /// Whether any write may be proposed now, whatever it does.
   var admitsAll: Bool { waiting.isEmpty && (!evictor.isOverLimit || !isFull && !evictor.isFarOver) }
 
@@ -59,7 +67,7 @@ final class DataLimiter: @unchecked Sendable {
 
   /// Whether a write has to go through ``whenRoom(_:)``. If others wait, it must not overtake them.
   func holdsBack(_ command: KeyValueCommand) -> Bool {
-    !waiting.isEmpty || evictor.isFarOver && command.mayGrowData
+    !waiting.isEmpty || isMakingRoom && command.mayGrowData
   }
 
   /// Runs a write once evictions have made room, or have failed to.
@@ -76,8 +84,9 @@ final class DataLimiter: @unchecked Sendable {
 
   private func release() {
     let now = replica?.loop.milliseconds ?? .max
+    let patience = evictor.needsReclaiming ? Self.reclaimingPatience : Self.patience
     while let first = waiting.first,
-      !evictor.isRunning || !evictor.isFarOver || now - first.since >= Self.patience
+      !evictor.isRunning || !isMakingRoom || now - first.since >= patience
     {
       waiting.removeFirst()
       first.write()

@@ -15,7 +15,7 @@ final class Evictor: @unchecked Sendable {
   }
   /// The limit on the data in those settings, which each request needs.
   private var bytesMax = Int.max
-  /// Whether an eviction is being chosen or proposed.
+  /// Whether an eviction is being chosen or proposed, or a tick that reclaims.
   private(set) var isRunning = false
   /// Whether the policy found no key to evict the last time.
   private(set) var isStuck = false
@@ -66,6 +66,9 @@ final class Evictor: @unchecked Sendable {
     return excess.bytes > excess.limit / 20
   }
 
+  /// Whether the data is too large, and only the members of removed collections can make room.
+  var needsReclaiming: Bool { isOverLimit && !makesRoom && summary?.hasGarbage == true }
+
   /// Whether keys have to be evicted, and can be.
   var hasWork: Bool { settings.policy != .noEviction && !isStuck && excess != nil }
 
@@ -77,8 +80,9 @@ final class Evictor: @unchecked Sendable {
     return settings.policy.followsUse && !isStuck && !isFarOver && now - first < 3 * ReadReporter.period
   }
 
-  /// Starts to evict, if that is needed and allowed.
+  /// Starts to reclaim or evict, if that is needed and allowed.
   func start(on replica: KeyValueReplica) {
+    if !isRunning, needsReclaiming { return propose(.tick, on: replica) }
     guard !isRunning, settings.policy != .noEviction else { return }
     guard let limit = excess?.limit else {
       isStuck = false
@@ -96,10 +100,15 @@ final class Evictor: @unchecked Sendable {
       if replies == [ReservedCall.undecided] { return replica.loop.async { self.goOn(on: replica) } }
       isStuck = replies == [.null]
       guard case .bulk(let word)? = replies.first else { return end() }
-      replica.propose(.run([KeyValueCall(namespace: [], arguments: [word])]), within: nil) { [self] outcome in
-        guard case .success = outcome else { return end() }
-        goOn(on: replica)
-      }
+      propose(.run([KeyValueCall(namespace: [], arguments: [word])]), on: replica)
+    }
+  }
+
+  private func propose(_ command: KeyValueCommand, on replica: KeyValueReplica) {
+    isRunning = true
+    replica.propose(command, within: nil) { [self] outcome in
+      guard case .success = outcome else { return end() }
+      goOn(on: replica)
     }
   }
 

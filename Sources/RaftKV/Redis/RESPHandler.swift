@@ -300,7 +300,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// Tells the connection what it needs to know about the node to check requests.
   private func updateConditions() {
     (state.isDataFull, state.isCutOff, state.level) = (
-      limiter.isFull, outage.isOn, replica.committedLevel
+      limiter.staysFull, outage.isOn, replica.committedLevel
     )
     if state.isDataFull { state.areDisksFull = limiter.isLimitedByDisks }
     let edition = access.edition

@@ -8,6 +8,8 @@ import RaftStore
 struct CollectionGarbage: Sendable {
   /// Whether there may be any. It only avoids scans.
   private var mayExist = true
+  /// Whether reclaiming has work left, as far as this node has seen. No result of an entry depends on it.
+  private(set) var isPending = false
 
   private static func key(of id: UInt64, in namespace: Bytes) -> Bytes {
     var key = StoredTable.garbage.prefix
@@ -26,6 +28,7 @@ struct CollectionGarbage: Sendable {
   mutating func add(_ id: UInt64, of namespace: Bytes, in backend: inout NodeBackend) {
     backend.put([], for: Self.key(of: id, in: namespace))
     mayExist = true
+    isPending = true
   }
 
   /// Marks all members in a namespace for removal. Later collections have higher numbers, and aren't
@@ -35,6 +38,7 @@ struct CollectionGarbage: Sendable {
     guard latest > 0 else { return }
     backend.put([1], for: Self.key(of: latest, in: namespace))
     mayExist = true
+    isPending = true
   }
 
   /// Returns the first records of the table.
@@ -86,6 +90,7 @@ struct CollectionGarbage: Sendable {
       guard left > 0 else { break }
       backend.delete(mark.key)
     }
+    isPending = left <= 0 || marks.count >= max(limit / 4, 1)
     return removed
   }
 }

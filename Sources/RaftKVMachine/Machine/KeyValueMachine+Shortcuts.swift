@@ -16,6 +16,8 @@ package final class KeyValueShortcuts: MachineShortcuts {
   private var notable: [NotableChange] = []
   /// The use of keys, as the current machine knows it.
   package private(set) var use: KeyUse?
+  /// Whether ticks may free the members of removed collections.
+  package private(set) var hasGarbage = false
 
   /// The users and the settings that the node has applied; nil if it doesn't know them yet.
   package var users: UserTable? { isAvailable ? latestUsers : nil }
@@ -33,6 +35,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
       (latestUsers, userChanges) = (machine.users, userChanges + 1)
     }
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
+    hasGarbage = machine.keyspace.garbage.isPending
     if use !== machine.use { use = machine.use }
   }
 

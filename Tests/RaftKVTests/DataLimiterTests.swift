@@ -1,0 +1,40 @@
+import RaftCore
+import RaftTestSupport
+import RaftTransport
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+@testable import RaftServer
+
+@Suite("Making room on a full node", .realTime, .serialized)
+struct DataLimiterTests {
+  @Test("a write waits for the room of a deleted list", arguments: [(50_000, "+OK"), (1, "-OOM")])
+  func removedList(limit: Int, reply: String) async throws {
+    let stage = try await Stage(clients: 1)
+    #expect(stage.ask(0, "RPUSH jobs" + String(repeating: " job", count: 4_000)) == ":4000\r\n")
+    #expect(stage.ask(0, "CONFIG SET maxmemory \(limit)") == "+OK\r\n")
+    #expect(stage.ask(0, "SET key 1").hasPrefix("-OOM"))
+    #expect(stage.ask(0, "DEL jobs") == ":1\r\n")
+    #expect(stage.ask(0, "SET key 1").hasPrefix(reply))
+    await stage.stop()
+  }
+
+  @Test("a cache rejects writes in a brief shortage, and evicts in a lasting one", arguments: [false, true])
+  func shortage(lasts: Bool) async throws {
+    let stage = try await Stage(clients: 1)
+    for line in ["CONFIG SET maxmemory-policy allkeys-lru", "SET key 1"] {
+      #expect(stage.ask(0, line) == "+OK\r\n")
+    }
+    let (limiter, evictor, replica) = (DataLimiter(), Evictor(), stage.replica)
+    let found = replica.loop.run {
+      (replica.dataSize.limit, replica.dataSize.lastingLimit) = (1, lasts ? 1 : 1 << 20)
+      limiter.attach(to: replica)
+      evictor.attach(to: replica)
+      evictor.refresh()
+      return (rejects: limiter.staysFull, evicts: evictor.hasWork)
+    }
+    #expect(found.rejects != lasts && found.evicts == lasts)
+    await stage.stop()
+  }
+}
