@@ -12,7 +12,7 @@ from pathlib import Path
 
 from harness.clients import Refused
 from harness.cluster import NeverHappened
-from living import disks, memory, space, years
+from living import disks, memory, shapes, space, years
 from living.accounts import Trial
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -41,10 +41,14 @@ SCENES: list[Callable[[Trial], None]] = [
     disks.full_disks,
     disks.full_cache,
     disks.small_member,
+    shapes.shapes,
+    shapes.brief_shortage,
+    shapes.removed_list,
     years.rounds,
     years.queues,
     outage,
 ]
+LONG_SCENES = [shapes.shapes, shapes.brief_shortage, shapes.removed_list, years.queues]
 
 
 def main() -> None:
@@ -59,7 +63,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     results = []
     for scene in SCENES:
-        if scene.__name__ not in options.only or options.short and scene is years.queues:
+        if scene.__name__ not in options.only or options.short and scene in LONG_SCENES:
             continue
         trial = Trial(options.executable.resolve(), *((64, 0.1) if options.short else (1_024, 1.0)))
         start = time.monotonic()
