@@ -29,6 +29,7 @@ package enum NodeFeature: String, CaseIterable, Sendable {
   case largeJSON = "JSON requests read on another thread"
   case longRead = "reads on a frozen view"
   case longReply = "pieces of replies encoded on another thread"
+  case fetch = "fetches on another thread"
   case standIn = "turns of the stand-in"
   case backPressure = "writes to a full socket"
   case reset = "resets of connections"

@@ -9,6 +9,8 @@ struct TwinReplica {
   var machine = KeyValueMachine()
   /// The store; nil if the machine keeps its data in memory.
   private var stored: (database: RocksDatabase, state: MachineState)?
+  /// The records of earlier entries that haven't been fetched yet.
+  private var lateRecords: [WantedRecord] = []
 
   /// Creates an empty replica. A database is in a temporary folder, which is removed with it.
   init(hasDatabase: Bool) throws(FuzzFailure) {
@@ -64,6 +66,15 @@ struct TwinReplica {
   private mutating func resume(after context: ApplyContext) {
     machine.resume(after: context.revision)
     KeyValueShortcuts().resume(&machine, at: context.level)
+  }
+
+  /// Fetches the records of a command before it runs, or after later entries have changed them, or never.
+  mutating func fetch(for command: KeyValueCommand) {
+    guard let state = stored?.state, let cache = state.cache else { return }
+    let records = RecordForecast(command).records
+    lateRecords += records + cache.missing(records, above: state)
+    guard lateRecords.count >= 8 else { return }
+    for record in exchange(&lateRecords, with: []).suffix(7) { cache.fetch(record) }
   }
 
   /// Writes the recent changes to the database, as a running node does. The state keeps them as a cache.

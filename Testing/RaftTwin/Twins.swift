@@ -38,6 +38,7 @@ struct Twins {
     let (previous, next) = (context, context.next(level: level, after: milliseconds))
     context = next
     var outcome = KeyValueOutcome.done
+    warm.fetch(for: decoded)
     watch { outcome = warm.machine.apply(decoded, at: next) }
     try checkSignals(in: outcome)
     if case .replies(let replies) = outcome { try ReplyCheck.check(replies) }

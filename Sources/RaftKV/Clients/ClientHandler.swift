@@ -14,6 +14,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   let timeout: UInt64
   private let language: ClientProtocol
   private let turn: TurnRequests
+  private let readAhead: ReadAhead
   private let quota: WriteQuota.Origin
   /// The part of that quota which the client's calls in a shared step take, in bytes.
   private var sharedBytes: Int?
@@ -41,6 +42,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
     (memory, quota) = (context.memory, context.writes.join(connection.origin))
+    readAhead = replica.readAhead
     (connectedAt, activity) = (connection.loop.milliseconds, replica.recentActivity)
     context.statistics.connect(language, to: replica)
     context.access.attach(to: replica)
@@ -164,6 +166,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Runs a linearizable read.
   func read(_ query: KeyValueQuery, then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void) {
     guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
+    // It doesn't wait for the fetch, because the next read of a JSON pipeline could overtake it, and see older data.
+    if readAhead.isOn { replica.fetch(RecordForecast(query).records) }
     replica.read(query, .linearizable, within: nil) { [self] result in
       if case .failure = result { noteFailure() }
       handler(result)
@@ -173,6 +177,20 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Runs commands that only read. If `mayShare`, they may be in one step with those of other clients.
   final func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard !dismissesRequest() else { return answered(.failure(.notExecuted(.noLeader))) }
+    if readAhead.isOn, waitsForDisk(calls, as: login, mayShare: mayShare) { return }
+    submit(reads: calls, as: login, mayShare: mayShare)
+  }
+
+  /// Returns whether the calls need records from the disk. If so, it submits them once those are in the cache.
+  @inline(never)
+  private func waitsForDisk(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) -> Bool {
+    replica.fetch(RecordForecast(KeyValueQuery.run(calls)).records) { [self] in
+      submit(reads: calls, as: login, mayShare: mayShare)
+    }
+  }
+
+  @inline(__always)
+  private func submit(reads calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls) else {
       return replica.read(login.marking(.run(calls)), for: 1) { [self] in
         stepEnded($0.outcome, sharedFrom: nil)

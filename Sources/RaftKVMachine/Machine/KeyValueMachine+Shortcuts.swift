@@ -53,6 +53,10 @@ package final class KeyValueShortcuts: MachineShortcuts {
     }
   }
 
+  package func wantedRecords(of command: KeyValueCommand) -> [WantedRecord] {
+    RecordForecast(command).records
+  }
+
   package func recall(_ query: KeyValueQuery) -> KeyValueAnswer? {
     switch query {
     case .users: return .users(latestUsers)

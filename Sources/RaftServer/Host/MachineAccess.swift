@@ -25,6 +25,8 @@ protocol HostedMachine: AnyObject, Sendable {
   func backups(in applier: any DrivenApplier) -> BackupState?
   /// Returns whether an encoded command is one that even an idle cluster proposes.
   func isHousekeeping(_ command: ByteReader) -> Bool
+  /// Returns the records that an encoded command will probably read.
+  func wantedRecords(of command: ByteReader) -> [WantedRecord]
   /// Returns an empty store in memory, and the applier for it.
   func openAfresh(as node: NodeID, at address: String) throws(StoreError) -> (
     any LogStore & SnapshotStore, any DrivenApplier
@@ -70,6 +72,12 @@ final class MachineAccess<Machine: StateMachine>: HostedMachine, @unchecked Send
   }
 
   func isHousekeeping(_ command: ByteReader) -> Bool { ownBackups?.isHousekeeping(command) == true }
+
+  func wantedRecords(of command: ByteReader) -> [WantedRecord] {
+    var reader = command
+    guard let shortcuts, let command = try? Machine.Command(from: &reader) else { return [] }
+    return shortcuts.wantedRecords(of: command)
+  }
 
   func openAfresh(as node: NodeID, at address: String) throws(StoreError) -> (
     any LogStore & SnapshotStore, any DrivenApplier

@@ -23,6 +23,7 @@ extension ReplicaHost {
     if taken >= MachineUse.sliceMilliseconds { running.driver.advance(to: moment) }
     let isKept = running.driver.takeBack(&running.job, after: Int(taken))
     summarize(running)
+    if taken > 0 { noticeDiskSpeed(running) }
     if isKept { progress.didObserve(through: running.driver.appliedIndex) }
     if isKept, isObserved { passOnChanges(running) }
     return true

@@ -82,6 +82,7 @@ extension ReplicaHost {
       readClock()
       now = latestTime
     }
+    if now - begin >= 1_000_000 { noticeDiskSpeed(running) }
     // During a slow query, the stand-in may have received entries that it couldn't apply.
     if usesMachine, running.driver.hasReadActions || now - begin >= 1_000_000 { scheduleFlush() }
   }

@@ -71,11 +71,12 @@ extension ReplicaHost {
     transport.stop { [self] in close(writing: state) }
   }
 
-  /// Closes the store as soon as no command or query uses it any more.
+  /// Closes the store as soon as no command, query or fetch uses it any more.
   private func close(writing state: MachineState?) {
     guard !isMachineBusy, longReads.count == 0 else {
       return awaitingMachine.append { [self] in close(writing: state) }
     }
+    guard readAhead.pool.stop(orElse: { [self] in close(writing: state) }) else { return }
     disk.close(writing: state) { [self] in
       report(.stopped)
       shutdown.didClose()

@@ -63,6 +63,7 @@ final class ReplicaHost: @unchecked Sendable {
   /// The callers waiting for a read, by ticket.
   var readers = TicketTable<PendingRead>()
   var longReads = LongReads()
+  let readAhead: ReadAhead
   let machine: any HostedMachine
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
   var isMachineBusy = false
@@ -108,6 +109,7 @@ final class ReplicaHost: @unchecked Sendable {
       options: options, seed: self.random.next())
     transport = DispatchTransport(loop: loop, options: options.transport, seed: self.random.next())
     self.memberFile = memberFile
+    readAhead = ReadAhead(beside: loop)
     space = DiskSpace(options, loop: loop, report: self.report)
     held = HeldSnapshots(disk, loop: loop, notices: observers.checks)
     held.whenStoreFails = { [weak self] in self?.fail($0) }
@@ -289,6 +291,7 @@ final class ReplicaHost: @unchecked Sendable {
       repeat { running.driver.flushRequests() } while serveStore(running)
       guard self.running === running else { return false }
       summarize(running)
+      if readAhead.isOn { fetchForEntries(running) }
       hasApplied = usesMachine && applyCommitted(running)
       guard self.running === running else { return false }
       if hasApplied, running.driver.needsFurtherTurn() { scheduleFlush() }

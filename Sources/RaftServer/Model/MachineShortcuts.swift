@@ -26,6 +26,8 @@ package protocol MachineShortcuts<Machine>: AnyObject {
   /// must read from the view. A long query calls `pause` every few dozen records, to let other threads run.
   func detach(_ machine: Machine, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
     -> Machine
+  /// Returns the stored records that a command will probably read.
+  func wantedRecords(of command: Machine.Command) -> [WantedRecord]
   /// Tells a machine whose state was loaded the feature level of that state.
   func resume(_ machine: inout Machine, at level: UInt8)
   /// Returns the notable changes that the summary has gained since the last call.
@@ -33,6 +35,7 @@ package protocol MachineShortcuts<Machine>: AnyObject {
 }
 
 extension MachineShortcuts {
+  package func wantedRecords(of command: Machine.Command) -> [WantedRecord] { [] }
   package func takeNotableChanges() -> [NotableChange] { [] }
   package func isSurelyReadable(_ command: Machine.Command) -> Bool { false }
 }

@@ -1,3 +1,5 @@
+import RaftStore
+
 // For servers that gather the requests of many clients in one turn of the loop, and submit them as one. The code that
 // depends on the machine's type then runs once per turn. Call all of this on the loop.
 
@@ -27,6 +29,16 @@ extension Replica {
     then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
   ) {
     submit(ReadWaiter(query, handler), clients: clients, within: nil)
+  }
+
+  /// The object that says whether ``fetch(_:then:)`` pays. It stays the same for the life of the replica.
+  package var readAhead: ReadAhead { host.readAhead }
+
+  /// Starts to read those records from the disk that aren't in memory. Returns whether there are any; only then does it
+  /// call `resume`, in a later turn.
+  @discardableResult
+  package func fetch(_ records: [WantedRecord], then resume: (() -> Void)? = nil) -> Bool {
+    host.fetch(records, then: resume)
   }
 
   /// Returns whether a condition holds for the state that this node has applied; nil while the machine is busy or absent.

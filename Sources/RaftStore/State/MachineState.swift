@@ -21,6 +21,10 @@ public final class MachineState: @unchecked Sendable {
   private let device: any StateDevice
   /// The device, if it is a database. That takes and lends bytes without arrays.
   private let database: RocksDatabase?
+  /// The device's cache; nil if it has none.
+  package let cache: DeviceCache?
+  /// The number of the device's reads until one is measured.
+  private var readsUntilSample = 1
   /// Recent changes that are not being written to the device yet.
   private var recent = StateChanges()
   /// The changes being written to the device.
@@ -59,6 +63,7 @@ public final class MachineState: @unchecked Sendable {
   public init(_ device: any StateDevice, generation: UInt64) {
     self.device = device
     database = device as? RocksDatabase
+    cache = (device as? any CachingDevice).map { DeviceCache(of: $0) }
     self.generation = generation
   }
 
@@ -84,7 +89,8 @@ public final class MachineState: @unchecked Sendable {
   /// Sets the value of `key`, or removes it if `value` is nil. Returns the bytes in `range` of the previous
   /// value, or nil if there was none.
   public func exchange(_ value: Bytes?, for key: Bytes, returning range: Range<Int>) -> ValuePart? {
-    StateKey.Owner.machine.withKey(key) { key in
+    noteSize(of: value, for: key)
+    return StateKey.Owner.machine.withKey(key) { key in
       let value = value.map { LentBytes($0) }
       if let place = recent.place(of: key) {
         defer { recent.update(value, at: place, for: key) }
@@ -337,6 +343,7 @@ public final class MachineState: @unchecked Sendable {
   }
 
   private func set(_ value: Bytes?, for key: Bytes, _ owner: StateKey.Owner, isNew: Bool = false) {
+    noteSize(of: value, for: key)
     owner.withKey(key) { recent.set(value.map { LentBytes($0) }, for: $0, isNew: isNew) }
   }
 
@@ -357,13 +364,13 @@ public final class MachineState: @unchecked Sendable {
   }
 
   private func storedValue(of key: StateKey) -> Bytes? {
-    attempt { device throws(StoreError) in try device.get(key.stored) } ?? nil
+    lookUp(key) { device throws(StoreError) in try device.get(key.stored) } ?? nil
   }
 
   /// Returns part of the value that a key had before the recent changes.
   private func partBelow(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
     if let part = withOlderChange(to: key, { $0?.part(range) }) { return part }
-    return attempt { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
+    return lookUp(key) { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
   }
 
   /// Lends the value that a key had before the recent changes. Returns false if there was none.
@@ -373,7 +380,7 @@ public final class MachineState: @unchecked Sendable {
     guard let database else { return storedValue(of: key)?.withUnsafeBytes(body) != nil }
     return withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
       if let start = stored.baseAddress { key.copy(to: start) }
-      return attempt { _ throws(StoreError) in
+      return lookUp(key) { _ throws(StoreError) in
         try database.withValue(of: UnsafeRawBufferPointer(stored), body)
       }
         ?? false
@@ -391,6 +398,32 @@ public final class MachineState: @unchecked Sendable {
     // A scan that has failed may have missed keys.
     guard failure == nil else { return }
     for range in runs.ranges { recent.mergeTombstones(from: range.lower, to: range.upper) }
+  }
+
+  /// Returns whether the state can read a key without the device. If so, it lends the value, if there is one.
+  func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    StateKey.Owner.machine.withKey(key) { key in
+      if recent.lendValue(of: key, to: body) != nil { return true }
+      if isSealed, sealed.lendValue(of: key, to: body) != nil { return true }
+      return written.lendValue(of: key, to: body) != nil
+    }
+  }
+
+  @inline(__always)
+  private func noteSize(of value: Bytes?, for key: Bytes) {
+    if let value, value.count >= DeviceCache.longBytes { cache?.noteLong(key) }
+  }
+
+  /// Attempts to read a key from the device, and measures some of these reads.
+  @inline(__always)
+  private func lookUp<Result>(_ key: StateKey, _ read: (any StateDevice) throws(StoreError) -> Result)
+    -> Result?
+  {
+    readsUntilSample &-= 1
+    guard readsUntilSample == 0, let cache else { return attempt(read) }
+    var result: Result?
+    readsUntilSample = cache.measure(key) { result = attempt(read) }
+    return result
   }
 
   /// Runs an operation on the device, unless the device has failed before.

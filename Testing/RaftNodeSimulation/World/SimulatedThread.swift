@@ -71,6 +71,7 @@ final class SimulatedThread: LoopWorld {
   }
 
   func offload(to label: String, _ body: @escaping @Sendable () -> Void) {
+    if label.hasPrefix("raftnode.fetch") { timeline.count(.fetch) }
     if label == "raftnode.replies" { timeline.count(.longReply) }
     let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
     let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : 100...2_000)

@@ -88,7 +88,7 @@ private final class SimulatedStates: StateHome, @unchecked Sendable {
 }
 
 /// An area in the place of a RocksDB database, for a state or for a log of format 1.
-final class SimulatedDatabase: StateDevice, LogDatabase, @unchecked Sendable {
+final class SimulatedDatabase: CachingDevice, LogDatabase, @unchecked Sendable {
   private let device: SimulatedDevice
   private let area: SimulatedDevice.Area
 
@@ -114,4 +114,15 @@ final class SimulatedDatabase: StateDevice, LogDatabase, @unchecked Sendable {
   func flush() throws(StoreError) { try device.sync(area) }
 
   func view() -> any OrderedView { area.live }
+
+  // The disk is slow, and its cache loses all that is fetched. So every key that the state lacks is fetched again.
+
+  func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool { false }
+
+  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) { get(key)?.withUnsafeBytes(body) }
+
+  func waits(during read: () -> Void) -> Bool {
+    read()
+    return true
+  }
 }

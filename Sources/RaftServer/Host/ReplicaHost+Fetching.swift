@@ -1,0 +1,80 @@
+import RaftCore
+import RaftStore
+import RaftTransport
+
+// Reading ahead on a slow disk; see Docs/internals/fetching.md.
+
+/// The state of a replica's reading ahead. Servers look at it for every read, so it isn't behind generic code. Use it on
+/// the replica's loop.
+package final class ReadAhead {
+  /// Whether the disk is slow enough for fetching to pay.
+  package fileprivate(set) var isOn = false
+  let pool: FetchPool
+  /// It is weak, because it would keep the database open after a snapshot has replaced that.
+  fileprivate weak var cache: DeviceCache?
+  /// The last entry whose records were asked for.
+  fileprivate var through = LogIndex(0)
+
+  init(beside loop: EventLoop) { pool = FetchPool(beside: loop) }
+}
+
+extension ReplicaHost {
+  /// The limits of the entries that are fetched but not applied. Counter-example to having none: during catch-up, later
+  /// records push the next ones out of the cache.
+  private static var aheadMax: (entries: UInt64, bytes: Int) { (256, 128 << 10) }
+  /// The maximum time for which a read waits for its fetches. It then goes on, so that its timeout holds if the disk hangs.
+  private static var fetchMillisecondsMax: UInt64 { 500 }
+
+  /// Turns reading ahead on or off. While it's off, this is called only after slow work of the machine.
+  func noticeDiskSpeed(_ running: Running) {
+    guard machine.hasShortcuts, !running.driver.isMachineBusy else { return }
+    let cache = running.driver.ownApplier.state?.cache
+    if readAhead.cache !== cache { readAhead.cache = cache }
+    readAhead.isOn = cache?.isDiskSlow == true
+  }
+
+  /// Starts to fetch the records of the next entries, committed or not. Applying doesn't wait for that.
+  @inline(never)
+  func fetchForEntries(_ running: Running) {
+    noticeDiskSpeed(running)
+    let applied = running.driver.core.lastApplied.index
+    let end = min(
+      running.driver.core.node.lastEntry.index, LogIndex(applied.rawValue + Self.aheadMax.entries))
+    // Another leader may have shortened the log.
+    readAhead.through = min(readAhead.through, end)
+    guard max(applied, readAhead.through) < end,
+      let entries = running.driver.core.node.entries(after: applied, through: end)
+    else { return }
+    var (records, bytes) = ([WantedRecord](), 0)
+    for entry in entries where bytes < Self.aheadMax.bytes {
+      bytes += Int(entry.bytes)
+      guard entry.id.index > readAhead.through else { continue }
+      readAhead.through = entry.id.index
+      guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
+        continue
+      }
+      while records.count < FetchPool.recordsMax, let operation = try? batch.next() {
+        if operation.kind == .command { records += machine.wantedRecords(of: operation.command) }
+      }
+    }
+    _ = fetch(records, then: nil)
+  }
+
+  /// Starts to fetch those records that aren't in memory. Returns whether there are any; only then does it call `resume`.
+  func fetch(_ records: [WantedRecord], then resume: (() -> Void)?) -> Bool {
+    guard let running, let cache = readAhead.cache else { return false }
+    let missing = cache.missing(
+      records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)
+    guard !missing.isEmpty else { return false }
+    guard let resume else { return readAhead.pool.add(missing, to: cache) }
+    let waiter = Parcel(resume)
+    let timer = Parcel(loop.schedule(after: Self.fetchMillisecondsMax) { waiter.open()?() })
+    let isAdded = readAhead.pool.add(missing, to: cache) {
+      guard let resume = waiter.open() else { return }
+      timer.open()?.cancel()
+      resume()
+    }
+    if !isAdded { timer.open()?.cancel() }
+    return isAdded
+  }
+}
