@@ -47,29 +47,48 @@ struct NodeSettings: Settings, Hashable {
     set { (replica.stateBytes, volume.writeBufferBytes) = (newValue, newValue) }
   }
 
-  /// Lowers the defaults of buffers to shares of the memory, in bytes, that the node may use.
+  /// The memory beyond the first GiB, which clients and long commands may need.
+  private static func spare(of memory: Int) -> Int { max(memory - 1 << 30, 0) }
+
+  /// Sets the defaults of buffers to shares of the memory, in bytes, that the node may use.
   fileprivate mutating func fit(into memory: Int) {
     replica.logBytesMax = min(replica.logBytesMax, UInt64(memory / 8))
     // Entries that every member holds are rarely needed again. With 64 MiB of them, a large value is in memory once more.
     replica.retainedBytesMax = min(16 << 20, UInt64(memory / 16))
     replica.snapshotBytes = min(replica.snapshotBytes, memory / 16)
-    volume.cacheBytes = min(volume.cacheBytes, memory / 16)
+    volume.cacheBytes = max(min(volume.cacheBytes, memory / 16), min(Self.spare(of: memory) / 8, 1 << 40))
     writeBufferBytes = min(writeBufferBytes, max(1 << 20, memory / 64))
   }
 
-  /// Lowers the same defaults to shares of the disk that holds the volume. Counter-example: on a disk of 200 MiB, the log
-  /// and four new files take all the space.
-  fileprivate mutating func fitIntoDisk() {
+  /// The volume's folder, or the nearest one above it.
+  fileprivate var existingFolder: String {
     // The folder may not exist yet.
     var path = volume.path[...]
     while access(String(path), F_OK) != 0, let slash = path.lastIndex(of: "/") { path = path[..<slash] }
-    let folder = access(String(path), F_OK) == 0 ? String(path) : volume.path.hasPrefix("/") ? "/" : "."
-    guard let total = SystemDisk.space(at: folder)?.total, total > 0 else { return }
+    return access(String(path), F_OK) == 0 ? String(path) : volume.path.hasPrefix("/") ? "/" : "."
+  }
+
+  /// Lowers the defaults of buffers to shares of the disk that holds the volume. Counter-example: on a disk of 200 MiB, the log
+  /// and four new files take all the space.
+  fileprivate mutating func fit(intoDisk total: UInt64) {
     let disk = max(Int(clamping: total), 64 << 20)
     replica.logBytesMax = min(replica.logBytesMax, UInt64(disk / 8))
     replica.retainedBytesMax = min(replica.retainedBytesMax, UInt64(disk / 32))
     replica.snapshotBytes = min(replica.snapshotBytes, disk / 32)
     writeBufferBytes = min(writeBufferBytes, disk / 64)
+  }
+
+  /// Doubles the write buffer as often as the memory, the disk and the log have room for, because larger files need fewer
+  /// compactions. The log can't be cut between flushes.
+  ///
+  /// The node sets disk space aside for each buffer. Counter-example to going by the size of the disk: other programs fill
+  /// most of it, and the buffers take a third of the room for data.
+  fileprivate mutating func growWriteBuffer(memory: Int, freeDisk: UInt64) {
+    let room = min(Self.spare(of: memory) / 96, Int(min(freeDisk / 256, replica.logBytesMax / 8)), 128 << 20)
+    guard 2 * writeBufferBytes <= room else { return }
+    replica.earlyFlushBytes = writeBufferBytes
+    while 2 * writeBufferBytes <= room { writeBufferBytes *= 2 }
+    replica.snapshotBytes = max(replica.snapshotBytes, writeBufferBytes)
   }
 
   /// Derives the settings that depend on others.
@@ -115,9 +134,14 @@ struct LaunchPlan: Hashable, Sendable {
 
   /// Validates the options from the command line.
   ///
-  /// - Parameter memory: The memory that the node may use, in bytes.
+  /// - Parameters:
+  ///   - memory: The memory that the node may use, in bytes.
+  ///   - space: Returns the bytes on the disk of a folder.
   /// - Throws: ``UsageError`` for the first invalid option.
-  init(_ options: Options, memory: Int = MemoryLimit().bytes) throws(UsageError) {
+  init(
+    _ options: Options, memory: Int = MemoryLimit().bytes,
+    space: (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
+  ) throws(UsageError) {
     guard let ip = options.ip else {
       throw UsageError("--ip is missing; it must be the HOST:PORT at which peers and clients reach this node")
     }
@@ -141,8 +165,12 @@ struct LaunchPlan: Hashable, Sendable {
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
     settings.showsKeysToAll = options.browseKeys
     settings.fit(into: memory)
-    if settings.store == .durable { settings.fitIntoDisk() }
+    let disk = settings.store == .durable ? space(settings.existingFolder) : nil
+    if let disk, disk.total > 0 { settings.fit(intoDisk: disk.total) }
     try options.set(&settings)
+    if let disk, options.writeBufferBytes == nil {
+      settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
+    }
     try settings.complete(memory: memory)
   }
 

@@ -98,11 +98,13 @@ struct Options: ParsableArguments {
 
   @Option(
     \.volume.cacheBytes, .bytes(1 << 20...1 << 40), needs: .database,
+    default: "up to an eighth of the memory",
     "The memory in which the database caches what it reads.")
   var cacheBytes: Setting?
 
   @Option(
     \.writeBufferBytes, .bytes(1 << 20...1 << 30), needs: .database,
+    default: "a share of the memory up to 134217728",
     "The amount of data that the database buffers in memory before it writes a file.")
   var writeBufferBytes: Setting?
 

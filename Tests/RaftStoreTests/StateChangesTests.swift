@@ -46,6 +46,35 @@ final class StateChangesTests {
     return seen
   }
 
+  @Test("the manifest stops growing, and still lists all files")
+  func manifest() throws {
+    // The manifest has the first and the last key of each file.
+    let keys = (0..<4).map { Bytes(repeating: $0, count: 2_000) }
+    for round in 0..<60 {
+      state.put([UInt8(round)], for: keys[round % 4])
+      try flush()
+    }
+    let copy = folder + "/copy"
+    try database.checkpoint(to: copy)
+    #expect(try Data(contentsOf: URL(filePath: "\(copy)/\(LogFiles(in: copy).manifest)")).count < 128 << 10)
+    let opened = try RocksDatabase(at: copy, .init(hasLog: false, cacheBytes: 1, writeBufferBytes: 1 << 20))
+    opened.leave()
+    #expect(keys.map(MachineState(opened, generation: 2).get) == [[56], [57], [58], [59]])
+  }
+
+  @Test("a scan finds all keys of a buffer so large that some were sorted on arrival", .long)
+  func manyKeys() {
+    let keys = (0..<133_000).map { number in withUnsafeBytes(of: UInt32(number).bigEndian) { Bytes($0) } }
+    for key in keys { state.add([1], for: key) }
+    for key in keys[2_000..<132_000] { state.delete(key) }
+    var found: [Bytes] = []
+    state.scan(from: [], to: nil) { key, _ in
+      found.append(key)
+      return true
+    }
+    #expect(found == Array(keys[..<2_000] + keys[132_000...]))
+  }
+
   @Test("a state, its views and its database match a sorted array", arguments: 1...6)
   func agreesWithModel(seed: UInt64) throws {
     var (source, model, sealed) = (PairSource(seed: seed), SortedPairs(), MachineState.Sealed?.none)

@@ -179,6 +179,9 @@ extension DriverCore {
       flushed.distance(to: lastApplied.index) >= options.snapshotEntries
         || disk.bytesSinceSnapshot - disk.partBytes >= options.snapshotBytes
         || disk.recentBytes >= options.stateBytes
+        || FlushPacing.isEnough(
+          changes: disk.recentBytes, log: disk.bytesSinceSnapshot - disk.partBytes, data: machine.dataBytes,
+          least: options.earlyFlushBytes)
         || isFlushOverdue(since: flushed) || hasSpaceToReturn || hasCostlyChanges
     else { return }
     beginFlush()
@@ -202,9 +205,9 @@ extension DriverCore {
     }
   }
 
-  /// Whether a restart would need a second to apply the changes again. Counter-example to counting only entries and
-  /// bytes: after 3,000 scripts of 10 ms, a restart takes half a minute.
-  private var hasCostlyChanges: Bool { disk.applyMilliseconds >= 1_000 }
+  private var hasCostlyChanges: Bool {
+    FlushPacing.isCostly(changes: disk.recentBytes, milliseconds: disk.applyMilliseconds)
+  }
 
   private mutating func beginFlush() {
     guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }

@@ -34,6 +34,9 @@ struct StateChanges: Sendable {
   /// The size of a pair and its positions, and that of a range, both without their bytes.
   private static var pairBytes: Int { 56 }
   private static var rangeBytes: Int { 144 }
+  /// The number of keys that may wait to be sorted. Counter-example to no limit: a large buffer holds a million short keys,
+  /// and the first scan holds up all clients while it sorts them.
+  private static var unorderedMax: Int { 1 << 17 }
 
   /// The approximate memory used by the changes, in bytes.
   var bytes: Int { arena.bytes + count * Self.pairBytes + order.bytes + removedBytes }
@@ -146,6 +149,7 @@ struct StateChanges: Sendable {
 
   /// Records the first change to a key.
   mutating func insert(_ value: LentBytes?, for key: StateKey, isNew: Bool) {
+    if unordered.count >= Self.unorderedMax { arrange(leaving: Self.unorderedMax - 256) }
     let place = unused.popLast().map { Int($0) } ?? pairs.count
     if place == pairs.count { pairs.append(Pair()) }
     if !pairs[place].isUnordered { unordered.append(Int32(place)) }
@@ -213,17 +217,19 @@ struct StateChanges: Sendable {
   // MARK: - In order
 
   /// Sorts the keys, as required before ``scan(from:to:_:)``.
-  mutating func arrange() {
-    guard !unordered.isEmpty else { return }
+  mutating func arrange() { if !unordered.isEmpty { arrange(leaving: 0) } }
+
+  @inline(never)
+  private mutating func arrange(leaving left: Int) {
     let arena = arena
-    for place in unordered.lazy.map({ Int($0) }) {
+    for place in unordered[left...].lazy.map({ Int($0) }) {
       pairs[place].isUnordered = false
       guard pairs[place].isUsed else { continue }
       arena.withMemory(at: pairs[place].key) { key in
         withUnsafeBytes(of: UInt32(place)) { _ = order.put(LentBytes($0), for: key) }
       }
     }
-    unordered.removeAll(keepingCapacity: true)
+    unordered.removeLast(unordered.count - left)
   }
 
   private static func place(in value: LentBytes) -> Int {
@@ -315,6 +321,8 @@ struct StateChanges: Sendable {
         older.arena.withBytes(at: pair.value) { value in
           guard cache.bytes + stored.count + value.count + Self.pairBytes <= bytesMax, !hides(key)
           else { return }
+          // Nothing scans a cache, so it must never start to sort.
+          cache.unordered.removeAll(keepingCapacity: true)
           cache.insert(value, for: key, isNew: false)
         }
       }

@@ -50,7 +50,9 @@ struct SystemVolume: LogVolume {
 
   private var logPath: String { "\(path)/consensus" }
   private var options: RocksDatabase.Options {
-    RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
+    // The library reserves a buffer's size on the disk for each of its logs.
+    RocksDatabase.Options(
+      hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: min(writeBufferBytes, 16 << 20))
   }
 
   func checkDatabase(against synced: any SyncedCount) throws(StoreError) {

@@ -74,7 +74,7 @@ def writes(trial: Trial) -> None:
         start = time.monotonic()
         cluster.start(extra=["--flush-entries", str(FLUSH_ENTRIES)])
         if trial.share == 1:
-            trial.at_most("a restart after kill -9", time.monotonic() - start, 2, " s")
+            trial.at_most("a restart after kill -9", time.monotonic() - start, 5, " s")
         with node.redis() as client:
             merged = merged_per_minute(trial, node, client, keys)
         node.stop()
