@@ -27,6 +27,11 @@ case $name in
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
     Scripts/python.sh -m Benchmarks.costs "$@"
     ;;
+  sizes)
+    Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools cc=gcc
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    Scripts/python.sh -m Benchmarks.sizes "$@"
+    ;;
   core)
     Scripts/prerequisites.sh
     Scripts/build.sh --package-path Benchmarks --configuration release --product bench-core
@@ -57,7 +62,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, sizes, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
     exit 64
     ;;
 esac

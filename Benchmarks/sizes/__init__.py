@@ -1,0 +1,1 @@
+"""What requests cost when the data outgrows the cache."""
