@@ -20,7 +20,7 @@ from functools import partial
 
 from harness.bystanders import Bystanders, MemoryPeaks
 from harness.clients import Command, RedisClient, encoded
-from harness.cluster import Cluster, Node, eventually
+from harness.cluster import FIXED_BUFFERS, Cluster, Node, eventually
 from harness.redis_server import RedisServer
 
 MIB = 1 << 20
@@ -92,7 +92,8 @@ class Bench:
     @contextmanager
     def nodes(self) -> Iterator[list[Node]]:
         """Starts a cluster, and returns a follower, the leader, and the other follower."""
-        with Cluster(self.executable, 3, store=self.store, is_steady=False) as cluster:
+        arguments = FIXED_BUFFERS if self.store == "database" else []
+        with Cluster(self.executable, 3, store=self.store, arguments=arguments, is_steady=False) as cluster:
             leader = cluster.await_leader()
             first, second = (node for node in cluster.nodes if node is not leader)
             yield [first, leader, second]

@@ -8,14 +8,16 @@ import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
-from harness.cluster import Cluster
+from harness.cluster import FIXED_BUFFERS, Cluster
 from harness.place import Place
 from living import accounts
 
 
 def measure(options: argparse.Namespace, lag: str) -> tuple[float, float]:
     """Returns the writes per second of a new cluster, and the peak memory of its largest node in MiB."""
-    with Cluster(options.raftnode, store=options.store, is_steady=False) as cluster, ThreadPoolExecutor() as pool:
+    arguments = FIXED_BUFFERS if options.store == "database" else []
+    cluster = Cluster(options.raftnode, store=options.store, arguments=arguments, is_steady=False)
+    with cluster, ThreadPoolExecutor() as pool:
         place = Place(cluster)
         place.schedule("--log-lag", lag)
         load = ["--duration", options.seconds, "--reads", 0, "--clients", 64, "--keys", 10_000, "--json"]

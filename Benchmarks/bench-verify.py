@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness.cluster import Cluster, Node, eventually
+from harness.cluster import FIXED_BUFFERS, Cluster, Node, eventually
 
 ROOT = Path(__file__).resolve().parent.parent
 MEMORY_MAX = 64
@@ -122,7 +122,7 @@ def main() -> None:
     parser.add_argument("--rate", type=int, default=500, help="requests of clients in a second, half of them writes")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    with Cluster(options.raftnode, arguments=["--election-timeout", "2"]) as cluster:
+    with Cluster(options.raftnode, arguments=["--election-timeout", "2", *FIXED_BUFFERS]) as cluster:
         is_good = run(cluster, options)
     sys.exit(not is_good)
 

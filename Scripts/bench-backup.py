@@ -80,6 +80,7 @@ class Cluster:
             peers = ",".join(other for other in self.addresses if other != address)
             self.nodes[address] = subprocess.Popen(
                 [raftnode, "--ip", address, "--peers", peers, "--store", "database", "--volume", volume,
+                 "--write-buffer-bytes", "16mb", "--cache-bytes", "32mb",
                  "--election-timeout", "2"],
                 env=dict(os.environ, **environment), stderr=open(f"{volume}.log", "w"))
 

@@ -23,6 +23,8 @@ from .clients import JSON, JSONClient, RedisClient
 
 Value = TypeVar("Value")
 RESERVATIONS: deque[socket.socket] = deque(maxlen=200)
+# The defaults of a machine with 1 GiB, for measurements of memory. On a larger one, any work also fills the cache.
+FIXED_BUFFERS = ["--write-buffer-bytes", "16mb", "--cache-bytes", "32mb"]
 
 
 def eventually(what: str, condition: Callable[[], Value | None], seconds: float = 60) -> Value:

@@ -4,7 +4,7 @@ import random
 import statistics
 from collections.abc import Sequence
 
-from harness.cluster import Cluster, Node
+from harness.cluster import FIXED_BUFFERS, Cluster, Node
 
 from . import accounts
 from .accounts import MEBIBYTE, VALUE_BYTES, Trial
@@ -12,8 +12,6 @@ from .space import await_quiet
 
 # With these, a small database already fills all buffers.
 SMALL_BUFFERS = ["--write-buffer-bytes", "2mb", "--cache-bytes", "2mb"]
-# The defaults of a machine with 1 GiB. A larger one fills its cache as the data grows.
-BUFFERS = ["--write-buffer-bytes", "16mb", "--cache-bytes", "32mb"]
 
 
 def mebibytes_in_use(node: Node, keys: Sequence[str], mebibytes: int) -> float:
@@ -40,7 +38,7 @@ def restart(trial: Trial, node: Node) -> None:
 def growth(trial: Trial, what: str, key_bytes: int, has_absent_member: bool) -> None:
     tenth = trial.scaled(103, 20)
     # The log holds all that an absent member misses.
-    arguments = ["--log-bytes-max", "2gb", *(BUFFERS if trial.share == 1 else SMALL_BUFFERS)]
+    arguments = ["--log-bytes-max", "2gb", *(FIXED_BUFFERS if trial.share == 1 else SMALL_BUFFERS)]
     with Cluster(trial.executable, 3 if has_absent_member else 1, arguments=arguments) as cluster:
         node = cluster.await_leader()
         absent = [other for other in cluster.nodes if other is not node][:1]

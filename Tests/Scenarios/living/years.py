@@ -66,7 +66,7 @@ def queues(trial: Trial) -> None:
 
 def rounds(trial: Trial) -> None:
     """Sessions, queues, cleared namespaces and a member that is away, again and again. The leader never restarts."""
-    with Cluster(trial.executable, 3, arguments=["--write-buffer-bytes", "2mb"]) as cluster:
+    with Cluster(trial.executable, 3, arguments=["--write-buffer-bytes", "2mb", "--cache-bytes", "32mb"]) as cluster:
         node = cluster.await_leader()
         absent = next(other for other in cluster.nodes if other is not node)
         samples = []
