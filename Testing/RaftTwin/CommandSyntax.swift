@@ -27,6 +27,8 @@ struct CommandSyntax {
   /// Commands that only reach their code after each other. Each line works on one key.
   private static let sequences: [[[Substring]]] = """
     set key sketch; pfcount key; pfadd key element; pfmerge destination key
+    setrange key 17000 X; append key Y; setbit key 7679 1; pexpire key (1|900); getrange key 950 970; rename key destination
+    bf.reserve key 0.01 13000; bf.add key A; bf.madd key B item+; bf.exists key item; copy key destination
     bf.reserve key 0.01 1 [NONSCALING]; bf.madd key A B item+; bf.exists key item; dump key
     restore key 0 dump REPLACE; bf.add key item; xinfo STREAM key FULL; sort key ALPHA; dump key
     hset key F 1 G (2|wide); hpexpire key (1|900) FIELDS 1 F; hset key field wide; hpersist key FIELDS 1 F; dump key

@@ -44,7 +44,8 @@ package struct RDBExport {
     try records.scan(StoredTable.values.prefix) { rest, record in
       if let failure { throw failure }
       guard let (namespace, key) = KeyLayout.split(StoredTable.values.prefix + rest),
-        let value = StoredValue(encoded: record)
+        let value = try StoredValue(encoded: record)
+          ?? PagedValue(record: record)?.value(in: namespace, scan: { try records.scan($0, $1) })
       else { throw VolumeRefusal.unfit("the copy of the data has a damaged key") }
       guard value.expiry ?? .max > time, only ?? namespace == namespace else { return }
       guard let database = only == nil ? Databases.number(of: namespace) : 0 else {

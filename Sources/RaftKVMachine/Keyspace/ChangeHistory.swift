@@ -363,7 +363,9 @@ extension ChangeHistory {
       if !page.isAll { continue }
       page.next = HistoryPosition(index: index, seen: page.next.index == index ? page.next.seen + 1 : 1)
       guard isMatch else { continue }
-      page.items.append(.init(event: event(at: place)))
+      let event = event(at: place)
+      page.items.append(.init(event: event))
+      if case .put(let record) = event.content { bytes += PagedValue(record: record)?.count ?? 0 }
       bytes += queue[place].bytes
       if bytes >= query.bytesMax { page.isAll = false }
     }

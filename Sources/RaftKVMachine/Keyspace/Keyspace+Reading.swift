@@ -42,7 +42,7 @@ extension Keyspace {
     try find(namespace, key, upTo: 0) { _, _ in }
   }
 
-  /// Returns the stored form of a value, which avoids copying a long payload.
+  /// Returns the stored form of a value, which avoids copying a long payload. Of a paged value, it has only the head.
   mutating func record(
     namespace: Bytes, key: some ByteString
   ) throws(CommandError) -> (header: StoredValue.Header, bytes: Bytes)? {
@@ -59,6 +59,7 @@ extension Keyspace {
   mutating func payload(
     _ range: Range<Int>, behind header: StoredValue.Header, namespace: Bytes, key: some ByteString
   ) throws(CommandError) -> Bytes {
+    if header.isPaged { return try readPages(range, of: key.array, in: namespace).bytes }
     try meter.charge(WorkMeter.lookupUnits + key.count + range.count)
     let place = range.lowerBound + header.length..<range.upperBound + header.length
     return backend.part(place, of: KeyLayout.storedKey(namespace: namespace, key: key.array))?.bytes ?? []
@@ -80,11 +81,15 @@ extension Keyspace {
       size = total
       guard let header = StoredValue.Header(borrowed: record), !header.isExpired(at: time) else { return }
       live = header
-      read(header, record.part(from: header.length, upTo: length))
+      if !header.isPaged { read(header, record.part(from: header.length, upTo: length)) }
     }
     guard let size else { return nil }
     try noteReading(min(size, end), of: size, namespace, key, isLive: live != nil)
-    return live.map { ($0, size - $0.length) }
+    guard let live else { return nil }
+    guard live.isPaged else { return (live, size - live.length) }
+    let (bytes, count) = try readPages(0..<length, of: key.array, in: namespace)
+    bytes.lend { read(live, $0) }
+    return (live, count)
   }
 
   /// Lends the first `length` bytes of a key's record and its whole size, even if the key has expired.

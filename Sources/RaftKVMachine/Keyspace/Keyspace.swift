@@ -25,6 +25,7 @@ package struct Keyspace: Sendable {
   var expiries = ExpiryIndex()
   /// The latest changes.
   package var history = ChangeHistory()
+  var formerPages = FormerPages()
   /// The latest published messages. Counter-example to having them only in ``history``: the next entry changes
   /// 20 MiB, and the history forgets a message before it's delivered.
   var messages = ChangeHistory.forMessages
@@ -134,6 +135,14 @@ extension Keyspace {
     try charge(setting: payload.count, expiry: expiry, isUpdate: isUpdate, namespace, key)
     let header = StoredValue.Header(kind, expiry: expiry, version: revision)
     pending.set(key, in: namespace, to: header, payload, by: command)
+  }
+
+  /// Sets a key to the head of a value whose pages are already stored.
+  mutating func set(_ paged: PagedValue, isUpdate: Bool, namespace: Bytes, key: some ByteString)
+    throws(CommandError)
+  {
+    try charge(setting: PagedValue.headBytes, expiry: paged.header.expiry, isUpdate: isUpdate, namespace, key)
+    pending.set(key, in: namespace, to: paged.header, paged.head, by: command)
   }
 
   /// Sets the keys and strings that alternate in a request, after its name. They stay in the request until they are
@@ -267,7 +276,10 @@ extension Keyspace {
     counts.change(
       namespace, keys: old == nil ? 1 : 0, bytes: record.count - oldBytes,
       expiring: (new.header?.expiry == nil ? 0 : 1) - (old?.header?.expiry == nil ? 0 : 1))
-    if let id = old?.collection, id != new.collection { garbage.add(id, of: namespace, in: &backend) }
+    if let id = old?.collection, id != new.collection {
+      keepPages(of: old, in: namespace)
+      garbage.add(id, of: namespace, in: &backend)
+    }
     let (wasExpired, oldDue) = (old?.header?.isExpired(at: time), old?.due)
     if wasExpired == true { note(.expired, of: stored, nameBytes: nameBytes) }
     if new.header?.expiry != nil { latestVolatileRevision = revision }
@@ -279,6 +291,10 @@ extension Keyspace {
     }
     if old == nil { NamespaceCounts.add(1, to: namespace, in: &backend, &counts) }
     let isNew = wasExpired ?? true
+    if new.header?.isPaged == true {
+      let record = eventRecord(ofPaged: record.array)
+      return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
+    }
     guard new.isPacked else {
       return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
     }
@@ -314,6 +330,7 @@ extension Keyspace {
     }
     if rules.notesRemovals { RemovedKeys.note(stored, version: old.header?.version ?? 0, in: &backend) }
     if !keepsMembers, let id = old.collection {
+      keepPages(of: old, in: namespace)
       garbage.add(id, of: namespace, in: &backend)
     }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)

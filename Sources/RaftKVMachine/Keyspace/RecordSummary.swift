@@ -4,7 +4,7 @@ import RaftCore
 struct RecordSummary {
   /// The header; nil if the record is invalid.
   let header: StoredValue.Header?
-  /// The number of the collection; nil for a packed one, and for other values.
+  /// The number of the collection or ``PagedValue``; nil for a packed collection, and for other values.
   private(set) var collection: UInt64?
   private(set) var isPacked = false
   /// The time under which the ``ExpiryIndex`` lists the key; nil if it isn't listed.
@@ -16,8 +16,8 @@ struct RecordSummary {
     header = StoredValue.Header(borrowed: record)
     guard let header else { return }
     due = header.expiry
-    guard header.kind.isCollection, record.count >= header.length + 8 else { return }
-    if let head = PackedMembers.head(of: record.part(from: header.length), header.kind) {
+    guard header.kind.isCollection || header.isPaged, record.count >= header.length + 8 else { return }
+    if !header.isPaged, let head = PackedMembers.head(of: record.part(from: header.length), header.kind) {
       isPacked = true
       if let time = PackedMembers.fieldExpiry(inHead: head, header.kind) {
         due = min(time, header.expiry ?? .max)

@@ -4,8 +4,8 @@ import struct RaftSystem.ByteFiller
 
 /// The value of a stored key. It has a kind, the revision of its last change, and an optional expiry.
 ///
-/// Layout: the format (1 byte), the kind, flags (bit 0: it has an expiry), the version and the expiry (8
-/// bytes each, little-endian), and the payload up to the end.
+/// Layout: the format (1 byte), the kind, flags (bit 0: it has an expiry; bit 1: it is paged), the version and the expiry
+/// (8 bytes each, little-endian), and the payload up to the end.
 public struct StoredValue: Hashable, Sendable {
   /// The kind of the payload.
   public enum Kind: UInt8, Hashable, Sendable, CaseIterable {
@@ -49,7 +49,7 @@ public struct StoredValue: Hashable, Sendable {
 
   /// Reads the output of ``encoded``, or returns nil if `bytes` are invalid.
   public init?(encoded bytes: Bytes) {
-    guard let header = Header(bytes) else { return nil }
+    guard let header = Header(bytes), !header.isPaged else { return nil }
     self.init(
       kind: header.kind, payload: Bytes(bytes[header.length...]), expiry: header.expiry,
       version: header.version)
@@ -58,6 +58,8 @@ public struct StoredValue: Hashable, Sendable {
   /// The fields before the payload. They can be read without copying the payload, which may be long.
   package struct Header {
     package var kind: Kind
+    /// Whether the payload in the record is the head of a ``PagedValue``.
+    var isPaged = false
     var version: UInt64
     var expiry: UInt64?
     var length: Int
@@ -71,7 +73,7 @@ public struct StoredValue: Hashable, Sendable {
     func write(with payload: some ByteString, to record: inout ByteFiller) {
       record.append(StoredValue.format)
       record.append(kind.rawValue)
-      record.append(expiry == nil ? 0 : StoredValue.expiryFlag)
+      record.append((expiry == nil ? 0 : StoredValue.expiryFlag) | (isPaged ? StoredValue.pagedFlag : 0))
       record.append(littleEndian: version)
       if let expiry { record.append(littleEndian: expiry) }
       record.append(string: payload)
@@ -90,9 +92,10 @@ public struct StoredValue: Hashable, Sendable {
     @inline(__always)
     init?(borrowed bytes: BorrowedBytes) {
       guard bytes.count >= 11, bytes[0] == StoredValue.format, let kind = Kind(rawValue: bytes[1]),
-        bytes[2] & ~StoredValue.expiryFlag == 0
+        bytes[2] & ~(StoredValue.expiryFlag | StoredValue.pagedFlag) == 0
       else { return nil }
       self.kind = kind
+      isPaged = bytes[2] & StoredValue.pagedFlag != 0
       version = bytes.littleEndian(at: 3)
       length = 11
       guard bytes[2] & StoredValue.expiryFlag != 0 else { return }
@@ -109,4 +112,5 @@ public struct StoredValue: Hashable, Sendable {
 
   private static let format: UInt8 = 1
   private static let expiryFlag: UInt8 = 1
+  private static let pagedFlag: UInt8 = 2
 }

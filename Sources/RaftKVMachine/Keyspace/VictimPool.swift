@@ -79,7 +79,7 @@ struct VictimPool {
       victims.append(WatchedKey(namespace: ranking.namespace, key: key, version: header.version))
       // Only a packed record tells the size of a collection's members.
       let hasMore =
-        header.kind == .stream
+        header.kind == .stream || header.isPaged
         || header.kind.isCollection && total - header.length == StoredCollection.fixedBytes
       freed += max(stored.count + total + Eviction.overheadBytes, hasMore ? average : 0)
       nameBytes += stored.count

@@ -59,7 +59,9 @@ private struct ReadAllowance {
   private mutating func covers(valueAt stored: Bytes, in namespace: Bytes, _ backend: NodeBackend) -> Bool {
     var (size, isCollection) = (0, false)
     backend.lend(stored, upTo: StoredValue.headRange.count) { head, total in
-      (size, isCollection) = (total, StoredValue.Header(borrowed: head)?.kind.isCollection == true)
+      let header = StoredValue.Header(borrowed: head)
+      (size, isCollection) = (total, header?.kind.isCollection == true)
+      if header?.isPaged == true { size += PagedValue(record: head.array)?.count ?? 0 }
     }
     guard take(size), isCollection else { return bytes >= 0 }
     var value: StoredValue?

@@ -59,9 +59,7 @@ extension KeyValueMachine {
     case .page(let query): return .page(.read(query, from: keyspace))
     case .namespacePage(let lower, let limit):
       return .namespacePage(.read(from: lower, limit: limit, in: keyspace.backend))
-    case .changes(let query):
-      return keyspace.history.page(query, applied: revision).map { .changes($0) }
-        ?? .forgotten(before: keyspace.history.forgottenThrough + 1)
+    case .changes(let query): return changes(for: query)
     case .changed(let first):
       return .changed(keyspace.history.events(from: first), through: revision)
     case .messages(let first):
@@ -73,6 +71,18 @@ extension KeyValueMachine {
     case .backups: return .backups(backups)
     case .run, .by: return ask(query, isBrief: false)
     }
+  }
+
+  private func changes(for query: ChangeQuery) -> KeyValueAnswer {
+    guard var page = keyspace.history.page(query, applied: keyspace.revision) else {
+      return .forgotten(before: keyspace.history.forgottenThrough + 1)
+    }
+    for place in page.items.indices {
+      guard keyspace.complete(&page.items[place].event) else {
+        return .forgotten(before: keyspace.formerPages.forgottenThrough.revision + 1)
+      }
+    }
+    return .changes(page)
   }
 
   // MARK: - Calls

@@ -95,7 +95,9 @@ extension KeyPage {
       var value = StoredValue(
         kind: header.kind, payload: query.hasValues ? Bytes(record.bytes[header.length...]) : [],
         expiry: header.expiry, version: header.version)
-      if query.hasValues, header.kind.isCollection {
+      if query.hasValues, let paged = PagedValue(record: record.bytes) {
+        value = paged.value(in: query.namespace, store.backend)
+      } else if query.hasValues, header.kind.isCollection {
         value = JSONView.shown(value, namespace: query.namespace, key: key, units: &units, store)
       }
       bytes += key.count + max(value.payload.count, record.total / Self.unwantedShare)

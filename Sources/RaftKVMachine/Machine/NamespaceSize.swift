@@ -70,7 +70,7 @@ package struct NamespaceSize: Hashable, Sendable {
         guard summary.collection != nil, let start = summary.header?.length, record.count >= start + 16
         else { return }
         let count: UInt64 = record.littleEndian(at: start + 8)
-        memberCount += Double(count)
+        memberCount += Double(count) / Double(summary.header?.isPaged == true ? PagedValue.pageBytes : 1)
       }
     }
     let scale = Double(keys) / max(values.sampled, 1)

@@ -148,6 +148,8 @@ struct Rules: Hashable, Sendable {
   var evictionsCountExpiries: Bool { level >= 8 }
   /// Whether OBJECT HELP describes what a node does. Before, it described Redis.
   var hasOwnHelp: Bool { level >= 8 }
+  /// Whether changing a part of a long string or Bloom filter makes it a ``PagedValue``. Before, all of it was rewritten.
+  var pagesLongValues: Bool { level >= 8 }
   /// Whether memory that is only held during a call counts toward the limit, such as the lists of Lua's library.
   var countsPassingMemory: Bool { level >= 8 }
   /// Whether a step can have several transactions, can end at a command that has to wait, and gives each script its own

@@ -1,5 +1,8 @@
 import RaftCore
 
+/// A Bloom filter in an array.
+package typealias BloomFilter = BloomChain<Bytes>
+
 /// A set that may report an element that it doesn't contain, but never misses one that it does. It is a chain
 /// of parts. When a part is full, a larger one with a lower error rate follows, so that the total error rate
 /// stays below the requested one.
@@ -9,23 +12,21 @@ import RaftCore
 /// number of elements, the number of bits, the number of bits per element, the error rate as the bits of a
 /// floating-point number (8 bytes each), and the bits, padded to whole bytes. Sizes are computed once and
 /// stored.
-package struct BloomFilter: Hashable, Sendable {
-  /// The filter that is created when an element is added to a missing key.
-  static let usual = BloomFilter(errorRate: 0.01, capacity: 100, expansion: defaultExpansion)
-  static let defaultExpansion: UInt64 = 2
+package struct BloomChain<Storage: EditableBytes> {
+  static var defaultExpansion: UInt64 { 2 }
 
-  /// The maximum size of a filter in bytes. All of its commands read and write it as a whole.
-  static let longest = 32 << 20
+  /// The maximum size of a filter in bytes.
+  static var longest: Int { 32 << 20 }
   /// The maximum number of parts. Each lookup checks all of them.
-  static let partsMax = 1_100
+  static var partsMax: Int { 1_100 }
   /// The minimum error rate. Every filter confuses two elements whose 64-bit hashes are equal.
-  package static let smallestErrorRate = 1e-19
+  package static var smallestErrorRate: Double { 1e-19 }
   /// The maximum number of bits per element in a stored part. ``smallestErrorRate`` leads to 64, but older
   /// filters may have parts whose error rates were halved until they underflowed.
-  private static let storedHashesMax: UInt64 = 1_100
+  private static var storedHashesMax: UInt64 { 1_100 }
 
   /// The filter's bytes, starting at ``start``.
-  private(set) var bytes: Bytes
+  private(set) var bytes: Storage
   private let start: Int
   private var parts: [Part]
 
@@ -38,14 +39,14 @@ package struct BloomFilter: Hashable, Sendable {
     /// The position of the part.
     var offset: Int
 
-    static let headerLength = 40
+    static var headerLength: Int { 40 }
 
     var bits: Int { offset + Part.headerLength }
     /// The position of the next part.
     var end: Int { bits + Int((bitCount + 7) / 8) }
   }
 
-  private static let headerLength = 16
+  private static var headerLength: Int { 16 }
 
   /// Creates an empty filter for `capacity` elements. Returns nil if it would be too large.
   ///
@@ -56,7 +57,7 @@ package struct BloomFilter: Hashable, Sendable {
   ///   - smallestRate: The minimum error rate of a part.
   package init?(
     errorRate: Double, capacity: UInt64, expansion: UInt64?, smallestRate: Double = smallestErrorRate
-  ) {
+  ) where Storage == Bytes {
     guard errorRate >= smallestRate, errorRate < 1 else { return nil }
     start = 0
     parts = []
@@ -73,20 +74,20 @@ package struct BloomFilter: Hashable, Sendable {
   ///
   /// With `mayBeOverfull`, a part without capacity may have one element. BF.ADD stores such a part after RESTORE of a forged
   /// filter. Counter-example to refusing it in a snapshot: no node can join, and no backup can be restored.
-  init?(_ bytes: Bytes, from start: Int = 0, mayBeOverfull: Bool = false) {
+  init?(_ bytes: Storage, from start: Int = 0, mayBeOverfull: Bool = false) {
     guard bytes.count >= start + Self.headerLength, bytes[start] == 1 else { return nil }
     self.bytes = bytes
     self.start = start
     parts = []
     var offset = start + Self.headerLength
-    let partCount = bytes.littleEndian(at: start + 8)
+    let partCount = bytes.number(at: start + 8)
     guard partCount <= Self.partsMax else { return nil }
     for _ in 0..<partCount {
       guard bytes.count - offset >= Part.headerLength else { return nil }
       let part = Part(
-        capacity: bytes.littleEndian(at: offset), count: bytes.littleEndian(at: offset + 8),
-        bitCount: bytes.littleEndian(at: offset + 16), hashCount: bytes.littleEndian(at: offset + 24),
-        errorRate: Double(bitPattern: bytes.littleEndian(at: offset + 32)), offset: offset)
+        capacity: bytes.number(at: offset), count: bytes.number(at: offset + 8),
+        bitCount: bytes.number(at: offset + 16), hashCount: bytes.number(at: offset + 24),
+        errorRate: Double(bitPattern: bytes.number(at: offset + 32)), offset: offset)
       guard part.bitCount > 0, part.bitCount <= UInt64(Self.longest) * 8, part.end <= bytes.count,
         part.hashCount > 0, part.hashCount <= Self.storedHashesMax,
         part.count <= max(part.capacity, mayBeOverfull ? 1 : 0),
@@ -99,7 +100,7 @@ package struct BloomFilter: Hashable, Sendable {
   }
 
   /// The growth factor from one part to the next; nil if the filter doesn't grow.
-  var expansion: UInt64? { bytes[start + 1] & 1 == 1 ? nil : bytes.littleEndian(at: start) >> 32 }
+  var expansion: UInt64? { bytes[start + 1] & 1 == 1 ? nil : bytes.number(at: start) >> 32 }
   /// The total capacity of the existing parts.
   var capacity: UInt64 { parts.reduce(0) { $0 &+ $1.capacity } }
   /// The number of elements.
@@ -189,10 +190,10 @@ package struct BloomFilter: Hashable, Sendable {
     let part = Part(
       capacity: capacity, count: 0, bitCount: bitCount, hashCount: hashCount, errorRate: errorRate,
       offset: bytes.count)
-    for number in [capacity, 0, bitCount, hashCount, errorRate.bitPattern] {
-      bytes.append(littleEndian: number)
+    bytes.extend(to: part.end)
+    for (place, number) in [capacity, 0, bitCount, hashCount, errorRate.bitPattern].enumerated() {
+      write(number, at: part.offset + 8 * place)
     }
-    bytes += repeatElement(0, count: part.end - part.bits)
     parts.append(part)
     write(UInt64(parts.count), at: start + 8)
     return true
@@ -202,6 +203,8 @@ package struct BloomFilter: Hashable, Sendable {
     for index in 0..<8 { bytes[offset + index] = UInt8(truncatingIfNeeded: number >> UInt64(8 * index)) }
   }
 }
+
+extension BloomChain: Equatable where Storage: Equatable {}
 
 /// Computes the size of a part. Logarithms use only the four basic operations, which every processor rounds
 /// in the same way.

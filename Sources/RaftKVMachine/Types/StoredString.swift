@@ -1,7 +1,7 @@
 import RaftCore
 
-/// Access to strings, which are stored whole in the record of their key. String commands also see a JSON text as a
-/// string.
+/// Access to strings, which are in the record of their key, or in the pages of a ``PagedValue``. String commands also
+/// see a JSON text as a string.
 enum StoredString {
   /// The end of the valid bit positions, which is that of the longest string in Redis.
   static let bitOffsetEnd: Int64 = 1 << 32
@@ -29,6 +29,15 @@ enum StoredString {
     guard let found = try store.measure(namespace: namespace, key: key) else { return nil }
     guard found.header.kind.isString else { throw .wrongType }
     return found
+  }
+
+  /// Returns a draft for changing parts of a string. It is empty if there is none.
+  static func draft(_ key: some ByteString, in namespace: Bytes, _ store: inout Keyspace) throws(CommandError)
+    -> ValueDraft
+  {
+    let draft = try ValueDraft(key, in: namespace, &store)
+    guard draft.header?.kind.isString ?? true else { throw .wrongType }
+    return draft
   }
 
   /// Stores a string under `key`.

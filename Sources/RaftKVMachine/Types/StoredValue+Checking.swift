@@ -5,6 +5,9 @@ extension StoredValue {
   /// Whether every command can read these stored bytes as a value.
   static func isReadable(_ bytes: Bytes) -> Bool {
     guard let header = Header(bytes) else { return false }
+    if header.isPaged {
+      return bytes.count == header.length + PagedValue.headBytes && PagedValue(record: bytes) != nil
+    }
     switch header.kind {
     case .string: return true
     case .json: return JSONParser.accepts(Bytes(bytes[header.length...]))

@@ -44,15 +44,19 @@ enum ExpiryCommands {
   }
 
   private static func persist(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    guard try store.header(namespace: call.namespace, key: call.key)?.expiry != nil else {
+    guard let header = try store.header(namespace: call.namespace, key: call.key), header.expiry != nil else {
       return .integer(0)
     }
-    return try setExpiry(nil, call, &store)
+    return try setExpiry(nil, isPaged: header.isPaged, call, &store)
   }
 
   private static func setExpiry(
-    _ expiry: UInt64?, _ call: CommandCall, _ store: inout Keyspace
+    _ expiry: UInt64?, isPaged: Bool, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
+    if isPaged {
+      try store.moveHead(of: call.key, to: call.key, expiry: expiry, in: call.namespace)
+      return .integer(1)
+    }
     guard let value = try store.value(namespace: call.namespace, key: call.key) else { return .integer(0) }
     // Counter-example to charging for a new value: a script renews a packed hash with each change, and soon exceeds
     // the limit on memory, although undoing keeps only the former time.
@@ -79,7 +83,7 @@ enum ExpiryCommands {
       condition.allows(sum, insteadOf: header.expiry)
     else { return .integer(0) }
     // A time before 1970 is in the past like any other.
-    return try setExpiry(UInt64(max(sum, 0)), call, &store)
+    return try setExpiry(UInt64(max(sum, 0)), isPaged: header.isPaged, call, &store)
   }
 }
 

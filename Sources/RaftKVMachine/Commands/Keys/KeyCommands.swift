@@ -69,12 +69,15 @@ enum KeyCommands {
   private static func rename(
     _ call: CommandCall, onlyIfAbsent: Bool, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    guard try store.contains(namespace: call.namespace, key: call.key) else { throw .noSuchKey }
+    guard let header = try store.header(namespace: call.namespace, key: call.key) else { throw .noSuchKey }
     let isMoved = call[1] != call[2]
     if onlyIfAbsent {
       guard isMoved, try !store.contains(namespace: call.namespace, key: call[2]) else { return .integer(0) }
     }
-    if isMoved, let value = try store.value(namespace: call.namespace, key: call.key) {
+    if isMoved, header.isPaged {
+      try store.moveHead(of: call.key, to: call[2], expiry: header.expiry, in: call.namespace)
+      try store.removeRecord(namespace: call.namespace, key: call.key)
+    } else if isMoved, let value = try store.value(namespace: call.namespace, key: call.key) {
       try store.set(value, namespace: call.namespace, key: call[2])
       // The members now belong to the new key.
       try store.removeRecord(namespace: call.namespace, key: call.key)

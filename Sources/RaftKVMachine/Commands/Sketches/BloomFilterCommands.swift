@@ -19,12 +19,25 @@ enum BloomFilterCommands {
     CommandInfo("bf.info", -2, "readonly fast", keys: .one, run: info),
   ]
 
-  private static func filter(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError)
-    -> BloomFilter?
+  /// The bytes of the filter that is created when an element is added to a missing key.
+  private static let usual =
+    BloomFilter(errorRate: 0.01, capacity: 100, expansion: BloomFilter.defaultExpansion)?.bytes ?? []
+
+  /// Returns the filter of the command's key. If it `creates`, an absent key gets the usual one.
+  private static func filter(_ call: CommandCall, creates: Bool = false, _ store: inout Keyspace)
+    throws(CommandError)
+    -> BloomChain<ValueDraft>?
   {
-    guard let (header, bytes) = try store.record(namespace: call.namespace, key: call.key) else { return nil }
-    guard header.kind == .bloomFilter else { throw .wrongType }
-    guard let filter = BloomFilter(bytes, from: header.length) else { throw damagedFilter }
+    let draft = try ValueDraft(call.key, in: call.namespace, &store)
+    if let header = draft.header {
+      guard header.kind == .bloomFilter else { throw .wrongType }
+    } else {
+      guard creates else { return nil }
+      draft.write(usual[...], at: 0)
+    }
+    let filter = BloomChain(draft)
+    try draft.chargeForPages(&store)
+    guard let filter else { throw damagedFilter }
     return filter
   }
 
@@ -39,6 +52,7 @@ enum BloomFilterCommands {
     for element in elements {
       try store.meter.charge(filter.work(for: element))
       replies.append(.integer(filter.contains(element) ? 1 : 0))
+      try filter.bytes.chargeForPages(&store)
     }
     return replies
   }
@@ -53,7 +67,7 @@ enum BloomFilterCommands {
       let filter = BloomFilter(
         errorRate: errorRate, capacity: capacity, expansion: expansion, smallestRate: smallestRate(call))
     else { throw CommandError("ERR could not create filter") }
-    try set(filter, expiry: nil, call, &store)
+    try store.set(.bloomFilter, filter.bytes, expiry: nil, namespace: call.namespace, key: call.key)
     return .ok
   }
 
@@ -100,14 +114,14 @@ enum BloomFilterCommands {
 
   /// Adds elements until one of them fails.
   private static func add(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> [Reply] {
-    let old = try store.value(namespace: call.namespace, key: call.key)
-    guard old == nil || old?.kind == .bloomFilter else { throw .wrongType }
-    guard var filter = old.map({ BloomFilter($0.payload) }) ?? BloomFilter.usual else { throw damagedFilter }
+    guard var filter = try filter(call, creates: true, &store) else { throw damagedFilter }
     var replies: [Reply] = []
     var isChanged = false
     elements: for element in call.arguments.dropFirst(2) {
       try store.meter.charge(filter.work(for: element))
-      switch filter.insert(element, smallestRate: smallestRate(call)) {
+      let insertion = filter.insert(element, smallestRate: smallestRate(call))
+      try filter.bytes.chargeForPages(&store)
+      switch insertion {
       case .inserted:
         isChanged = true
         replies.append(.integer(1))
@@ -120,15 +134,8 @@ enum BloomFilterCommands {
         break elements
       }
     }
-    if isChanged { try set(filter, expiry: old?.expiry, call, &store) }
+    if isChanged { try filter.bytes.save(as: .bloomFilter, call.key, in: call.namespace, &store) }
     return replies
-  }
-
-  private static func set(
-    _ filter: BloomFilter, expiry: UInt64?, _ call: CommandCall, _ store: inout Keyspace
-  ) throws(CommandError) {
-    let value = StoredValue(kind: .bloomFilter, payload: filter.bytes, expiry: expiry)
-    try store.set(value, namespace: call.namespace, key: call.key)
   }
 
   // MARK: - Describing

@@ -30,17 +30,17 @@ enum BitCommands {
     guard let bit = NumberText.integer(call[3]), bit == 0 || bit == 1 else {
       throw CommandError("ERR bit is not an integer or out of range")
     }
-    let old = try StoredString.find(call.key, in: call.namespace, &store)
-    var payload = old?.payload ?? []
-    let isLonger = payload.count <= offset / 8
-    try store.meter.charge(max(offset / 8, payload.count))
-    if isLonger { payload += repeatElement(0, count: offset / 8 + 1 - payload.count) }
-    let was = payload.bit(offset)
+    let draft = try StoredString.draft(call.key, in: call.namespace, &store)
+    let isLonger = draft.count <= offset / 8
+    try store.meter.charge(draft.copyUnits(upTo: offset / 8))
+    draft.extend(to: offset / 8 + 1)
+    let mask: UInt8 = 0x80 >> UInt8(offset % 8)
+    let was = draft[offset / 8] & mask != 0
+    try draft.chargeForPages(&store)
     // If nothing changes, clients that watch the key must not see a change.
     guard isLonger || was != (bit == 1) else { return .integer(bit) }
-    let mask: UInt8 = 0x80 >> UInt8(offset % 8)
-    payload[offset / 8] = bit == 1 ? payload[offset / 8] | mask : payload[offset / 8] & ~mask
-    try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    if was != (bit == 1) { draft[offset / 8] ^= mask }
+    try draft.save(as: .string, call.key, in: call.namespace, &store)
     return .integer(was ? 1 : 0)
   }
 

@@ -74,7 +74,7 @@ enum BitOperationCommands {
       return (isSigned ? -high - 1 : 0)...high
     }
 
-    func read(_ bytes: Bytes) -> Int64 {
+    func read(_ bytes: ValueDraft) -> Int64 {
       var value: UInt64 = 0
       for bit in offset..<offset + width {
         let byte = bit / 8 < bytes.count ? bytes[bit / 8] : 0
@@ -84,7 +84,7 @@ enum BitOperationCommands {
       return Int64(bitPattern: value | UInt64.max << UInt64(width))
     }
 
-    func write(_ value: Int64, to bytes: inout Bytes) {
+    func write(_ value: Int64, to bytes: ValueDraft) {
       for place in 0..<width {
         let (bit, mask) = (offset + place, 0x80 as UInt8 >> UInt8((offset + place) % 8))
         let isSet = value >> Int64(width - 1 - place) & 1 == 1
@@ -171,27 +171,27 @@ enum BitOperationCommands {
       length = max(length, (field.offset + field.width + 7) / 8)
     }
     try StoredString.checkLength(length, store)
-    let old = try StoredString.find(call.key, in: call.namespace, &store)
-    var payload = old?.payload ?? []
-    try store.meter.charge(max(length, payload.count) + 256 * actions.count)
-    if payload.count < length { payload += repeatElement(0, count: length - payload.count) }
+    let draft = try StoredString.draft(call.key, in: call.namespace, &store)
+    try store.meter.charge(draft.copyUnits(upTo: length) + 256 * actions.count)
+    draft.extend(to: length)
     var replies: [Reply] = []
     for (field, action) in actions {
-      let value = field.read(payload)
+      let value = field.read(draft)
+      try draft.chargeForPages(&store)
       switch action {
       case .get: replies.append(.integer(value))
       case .set(let new, let overflow):
         let fitted = overflow.fitted(new, 0, in: field)
-        if let fitted { field.write(fitted, to: &payload) }
+        if let fitted { field.write(fitted, to: draft) }
         replies.append(fitted == nil ? .null : .integer(value))
       case .add(let addend, let overflow):
         let fitted = overflow.fitted(value, addend, in: field)
-        if let fitted { field.write(fitted, to: &payload) }
+        if let fitted { field.write(fitted, to: draft) }
         replies.append(fitted.map { .integer($0) } ?? .null)
       }
     }
-    if length > 0, payload != old?.payload {
-      try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
+    if length > 0, draft.isChanged {
+      try draft.save(as: .string, call.key, in: call.namespace, &store)
     }
     return .array(replies)
   }

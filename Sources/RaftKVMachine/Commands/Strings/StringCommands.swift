@@ -208,12 +208,12 @@ enum StringCommands {
   // MARK: - Changing a part
 
   private static func append(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    let old = try StoredString.find(call.key, in: call.namespace, &store)
-    try StoredString.checkLength((old?.payload.count ?? 0) + call.arguments.length(of: 2), store)
-    try store.meter.charge(old?.payload.count ?? 0)
-    let payload = (old?.payload ?? []) + call.arguments.slice(2)
-    try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
-    return .integer(Int64(payload.count))
+    let draft = try StoredString.draft(call.key, in: call.namespace, &store)
+    try StoredString.checkLength(draft.count + call.arguments.length(of: 2), store)
+    try store.meter.charge(draft.copyUnits(upTo: 0))
+    draft.write(call.arguments.slice(2), at: draft.count)
+    try draft.save(as: .string, call.key, in: call.namespace, &store)
+    return .integer(Int64(draft.count))
   }
 
   private static func rangeFault(_ request: Words, limit: Int) -> CommandError? {
@@ -226,18 +226,16 @@ enum StringCommands {
   private static func setRange(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let offset = try call.integer(2)
     guard offset >= 0 else { throw CommandError("ERR offset is out of range") }
-    let old = try StoredString.find(call.key, in: call.namespace, &store)
-    var payload = old?.payload ?? []
+    let draft = try StoredString.draft(call.key, in: call.namespace, &store)
     let patch = call.arguments.slice(3)
-    guard !patch.isEmpty else { return .integer(Int64(payload.count)) }
+    guard !patch.isEmpty else { return .integer(Int64(draft.count)) }
     try StoredString.checkLength(Int(offset), store)
     let end = Int(offset) + patch.count
     try StoredString.checkLength(end, store)
-    try store.meter.charge(max(end, payload.count))
-    if payload.count < end { payload += repeatElement(0, count: end - payload.count) }
-    payload.replaceSubrange(Int(offset)..<end, with: patch)
-    try StoredString.set(payload, expiry: old?.expiry, call.key, in: call.namespace, &store)
-    return .integer(Int64(payload.count))
+    try store.meter.charge(draft.copyUnits(upTo: end))
+    draft.write(patch, at: Int(offset))
+    try draft.save(as: .string, call.key, in: call.namespace, &store)
+    return .integer(Int64(draft.count))
   }
 
   // MARK: - Counting

@@ -1,0 +1,116 @@
+import RaftCore
+
+import struct RaftSystem.ByteFiller
+
+/// The head of a long string or Bloom filter whose bytes are in pages, so that changing a part doesn't rewrite the rest.
+///
+/// The head is the payload in the key's record: a number from the series of the collections, and the length of the
+/// value (8 bytes each, little-endian). The pages are stored and removed like the members of a collection. Zeros fill
+/// the last one.
+package struct PagedValue: Sendable {
+  /// The size of a page. With its key, it is short enough for the stores to overwrite it in place.
+  static var pageBytes: Int { 960 }
+  /// The length up to which a value stays in the record of its key.
+  static var wholeBytesMax: Int { 16 << 10 }
+  static var headBytes: Int { 16 }
+
+  let header: StoredValue.Header
+  let id: UInt64
+  /// The length of the value.
+  let count: Int
+
+  init(_ kind: StoredValue.Kind, expiry: UInt64?, version: UInt64, id: UInt64, count: Int) {
+    var header = StoredValue.Header(kind, expiry: expiry, version: version)
+    header.isPaged = true
+    (self.header, self.id, self.count) = (header, id, count)
+  }
+
+  /// Reads the start of a key's record. Returns nil unless it has a valid head.
+  package init?(record: Bytes) {
+    guard let header = StoredValue.Header(record), header.isPaged,
+      header.kind == .string || header.kind == .bloomFilter, record.count >= header.length + Self.headBytes
+    else { return nil }
+    let id: UInt64 = record.littleEndian(at: header.length)
+    let count: UInt64 = record.littleEndian(at: header.length + 8)
+    guard id < 1 << 62, count <= 1 << 30 else { return nil }
+    (self.header, self.id, self.count) = (header, id, Int(count))
+  }
+
+  var head: Bytes {
+    Bytes(upTo: Self.headBytes) {
+      $0.append(littleEndian: id)
+      $0.append(littleEndian: UInt64(count))
+    }
+  }
+
+  /// Returns the numbers of the pages that hold a range of bytes.
+  static func pages(of range: Range<Int>) -> Range<Int> {
+    range.isEmpty ? 0..<0 : range.lowerBound / pageBytes..<(range.upperBound - 1) / pageBytes + 1
+  }
+
+  /// Returns the start of the pages' stored keys.
+  static func prefix(of id: UInt64, in namespace: Bytes) -> Bytes {
+    StoredCollection.prefix(of: id, in: namespace) + [StoredCollection.Section.members.rawValue]
+  }
+
+  /// Returns the stored key of a page, which ends with its number (4 bytes, big-endian).
+  static func stored(page: Int, after prefix: Bytes) -> InlineBytes {
+    InlineBytes(upTo: prefix.count + 8) {
+      $0.append(string: prefix)
+      $0.append(bigEndian: UInt64(page), length: 4)
+    }
+  }
+
+  /// Returns the number at the end of a page's stored key.
+  static func page(at stored: ArraySlice<UInt8>) -> Int { stored.suffix(4).reduce(0) { $0 << 8 | Int($1) } }
+
+  /// Copies the part of a page that overlaps `bytes`, which are those of a value from `start` on.
+  static func copy(_ content: some ByteString, ofPage page: Int, to bytes: inout Bytes, from start: Int = 0) {
+    let offset = page * pageBytes - start
+    let shared = (offset..<offset + min(content.count, pageBytes)).clamped(to: bytes.indices)
+    guard !shared.isEmpty else { return }
+    content.lend { content in
+      let part = content.part(from: shared.lowerBound - offset, upTo: shared.count)
+      _ = bytes.overwrite(from: shared.lowerBound) { $0.append(string: part) }
+    }
+  }
+
+  /// Returns a range of the bytes in the pages after a prefix. If a damaged snapshot lacks a page, it has zeros.
+  static func bytes(_ range: Range<Int>, after prefix: Bytes, in backend: borrowing NodeBackend) -> Bytes {
+    var bytes = Bytes(repeating: 0, count: range.count)
+    let pages = pages(of: range)
+    // In a database, starting a scan takes as long as several lookups.
+    guard pages.count > 4 else {
+      for page in pages {
+        backend.lend(stored(page: page, after: prefix)) { content, _ in
+          Self.copy(content, ofPage: page, to: &bytes, from: range.lowerBound)
+        }
+      }
+      return bytes
+    }
+    let lower = stored(page: pages.lowerBound, after: prefix).array
+    backend.scan(from: lower, to: stored(page: pages.upperBound, after: prefix).array) { key, content in
+      Self.copy(content, ofPage: page(at: key[...]), to: &bytes, from: range.lowerBound)
+      return true
+    }
+    return bytes
+  }
+
+  /// Returns the whole value, without a charge.
+  func value(in namespace: Bytes, _ backend: borrowing NodeBackend) -> StoredValue {
+    value(with: Self.bytes(0..<count, after: Self.prefix(of: id, in: namespace), in: backend))
+  }
+
+  /// Returns the whole value from the records of a snapshot. `scan` visits those whose keys start with a prefix.
+  package func value(in namespace: Bytes, scan: (Bytes, (ArraySlice<UInt8>, Bytes) -> Void) throws -> Void)
+    rethrows -> StoredValue
+  {
+    var bytes = Bytes(repeating: 0, count: count)
+    try scan(Self.prefix(of: id, in: namespace)) { Self.copy($1, ofPage: Self.page(at: $0), to: &bytes) }
+    return value(with: bytes)
+  }
+
+  func value(with payload: Bytes) -> StoredValue {
+    StoredValue(kind: header.kind, payload: payload, expiry: header.expiry, version: header.version)
+  }
+}
