@@ -19,7 +19,7 @@ extension Message: ByteCodable {
 }
 
 extension Message.Body: ByteCodable {
-  private enum Tag: UInt8 {
+  package enum Tag: UInt8 {
     case requestVote = 1
     case requestVoteReply = 2
     case appendEntries = 3

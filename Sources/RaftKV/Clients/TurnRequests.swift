@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftSystem
 
 /// Joins the short commands that clients send in one turn of the loop into one write and one read.
 ///
@@ -128,7 +129,7 @@ final class TurnRequests: @unchecked Sendable {
     let isShared = step.members.count > 1
     for (client, start) in step.members { client.stepEnded(result, sharedFrom: isShared ? start : nil) }
     guard spare.count < Self.spareCountMax else { return }
-    while !step.members.isEmpty { step.members.removeLast() }
+    step.members.recycle(upTo: .max)
     step.bytes = 0
     spare.append(step)
   }

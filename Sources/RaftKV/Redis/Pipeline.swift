@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftSystem
 
 /// The requests that a connection has accepted and not answered yet, and their division into steps.
 ///
@@ -245,26 +246,16 @@ final class Pipeline {
   }
 
   func removeAll() {
-    usualCount = calls.count > keptCount ? min(calls.count, countMax) : 0
-    slots.removeAllKeepingLittle()
-    calls.removeAllKeepingLittle()
+    usualCount = calls.count > idleSlotsMax ? min(calls.count, countMax) : 0
+    slots.recycle(upTo: idleSlotsMax)
+    calls.recycle(upTo: idleSlotsMax)
     if watchingCount > 0 { (openWatches, watchingCount) = ([], 0) }
     (firstSlot, firstCall, bytes, portion, mayWait, isSealed) = (0, 0, 0, nil, false, false)
   }
 }
 
 /// The maximum number of slots and calls whose memory an idle client keeps.
-private var keptCount: Int { 6 }
-
-extension Array {
-  /// Removes all elements, and keeps their memory if an idle client may.
-  @inline(__always)
-  mutating func removeAllKeepingLittle() {
-    if capacity > keptCount { self = [] }
-    // For so few, this takes half the time of removing them at once.
-    while !isEmpty { removeLast() }
-  }
-}
+var idleSlotsMax: Int { 6 }
 
 extension Pipeline.Slot {
   var work: Pipeline.Work {

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftSystem
 
 /// A client's commands since MULTI.
 final class Transaction {
@@ -127,7 +128,7 @@ final class Transaction {
 
   /// Forgets everything since MULTI.
   func close() {
-    calls.removeAllKeepingLittle()
+    calls.recycle(upTo: idleSlotsMax)
     if usesBundles { (packer, bundleCounts, usesBundles) = (CallBundle.Packer(), [], false) }
     (count, detachedCount, queuedBytes, encodedBytes, work) = (nil, 0, 0, 0, Pipeline.Work())
     (isPlain, isLight, mayGrowData, isAborted) = (true, true, false, false)

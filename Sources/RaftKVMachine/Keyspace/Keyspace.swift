@@ -102,7 +102,7 @@ package struct Keyspace: Sendable {
     history.record(change, key: stored, content: record)
   }
 
-  /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: the scripts of two clients
+  /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: two scripts of a pipeline
   /// share it, and draw the same token.
   mutating func nextScriptSeed() -> UInt64 {
     revision ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)

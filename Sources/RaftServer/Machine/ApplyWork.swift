@@ -1,5 +1,6 @@
 import RaftCore
 import RaftStore
+import RaftSystem
 
 /// Committed entries to apply, and what has become of them.
 package struct ApplyWork: Sendable {
@@ -28,9 +29,8 @@ package struct ApplyWork: Sendable {
   var unflushed: (changes: Int, parts: Int)?
 
   mutating func reset() {
-    // For the usual single element, this is much cheaper than `removeAll(keepingCapacity:)`.
-    while !entries.isEmpty { entries.removeLast() }
-    while !effects.isEmpty { effects.removeLast() }
+    entries.recycle(upTo: .max)
+    effects.recycle(upTo: .max)
     (begunCount, endedCount, fault, known) = (0, 0, nil, nil)
   }
 }

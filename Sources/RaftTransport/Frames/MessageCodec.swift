@@ -78,6 +78,13 @@ public enum MessageCodec {
     }
   }
 
+  /// Returns the kind of a frame's message without decoding it; nil if the frame has none.
+  static func tag(of frame: Frame) -> Message.Body.Tag? {
+    let termBytes = MemoryLayout<UInt64>.size
+    guard frame.header.kind == .message, frame.bodyRange.count > termBytes else { return nil }
+    return Message.Body.Tag(rawValue: frame.buffer[frame.bodyRange.lowerBound + termBytes])
+  }
+
   /// Decodes the message in a frame of kind ``FrameKind/message``.
   ///
   /// - Throws: `MalformedBytes` if the body does not have the format that

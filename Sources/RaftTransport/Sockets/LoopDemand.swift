@@ -1,12 +1,10 @@
+import RaftCore
+
 /// The callers that a loop has served since its last job for a ``SerialWorker``. If there was only one, that caller
 /// waits for the next job anyway, so the loop may wait too.
 ///
 /// Counter-example to always waiting: one client writes all the time, and every read of the others waits for a sync.
 struct LoopDemand {
-  /// The tags of `Message.Body`, and their offset in a frame's body.
-  private static var tags: (appendEntries: UInt8, heartbeat: UInt8, readIndex: UInt8) { (3, 5, 9) }
-  private static var tagOffset: Int { 8 }
-
   /// The number of times that a client's bytes have arrived.
   var requests = 0
   /// The number of posts from other threads, including the result of the last job.
@@ -19,10 +17,9 @@ struct LoopDemand {
   var isSingle: Bool { !hasPeerReads && requests + max(posts - 1, 0) + (hasEntries ? 1 : 0) <= 1 }
 
   mutating func note(_ frame: Frame) {
-    guard frame.header.kind == .message, frame.bodyRange.count > Self.tagOffset else { return }
-    switch frame.buffer[frame.bodyRange.lowerBound + Self.tagOffset] {
-    case Self.tags.appendEntries: hasEntries = true
-    case Self.tags.heartbeat, Self.tags.readIndex: hasPeerReads = true
+    switch MessageCodec.tag(of: frame) {
+    case .appendEntries: hasEntries = true
+    case .heartbeat, .readIndex: hasPeerReads = true
     default: break
     }
   }

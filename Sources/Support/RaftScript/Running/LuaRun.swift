@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The costs of running a script, in budget units. One unit is about half a nanosecond.
 enum Work {

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// A table of a script. It holds values at 1, 2, 3 and so on, and others at any keys.
 ///
