@@ -142,7 +142,7 @@ struct ClusterReportTests {
 
   @Test("a node with a known reason for stopping: a full disk, another failure, or a shutdown")
   func lastWords() throws {
-    func trouble(_ isFailure: Bool, _ reason: String) throws -> ClusterReport.Trouble {
+    func trouble(_ isFailure: Bool, _ reason: String) throws -> Problem {
       let words = #","stopped":{"failed":\#(isFailure),"reason":"\#(reason)","ago_ms":5000}"#
       let views = [try Self.leader(), try Self.view(2, ofMember: [3: words])]
       return try #require(try Self.report(views, failing: [3: .refused]).troubles.first)

@@ -26,14 +26,15 @@ extension ReplicaHost {
       status.members[position].lastWords = cluster.around.lastWords(
         of: status.members[position].id, now: loop.milliseconds)
     }
+    status.problems = ownProblems(status)
     return status
   }
 
   /// Summarizes the last second's traffic and sends this node's vitals to the other members.
   func shareVitals() {
     measurements.sumUpTraffic(at: loop.nanoseconds)
-    guard let running else { return }
-    let status = running.driver.status
+    guard running != nil else { return }
+    let status = status
     measurements.vitals.keep { id in status.members.contains { $0.id == id } }
     let lags = status.members.compactMap { member in
       status.lag(of: member).map { Vitals.Lag(member: member.id, entries: $0) }
@@ -48,6 +49,7 @@ extension ReplicaHost {
         caughtUp: status.role == .leader ? caughtUp : nil)
       tell(member.id, .vitals) { vitals.encode(into: &$0) }
     }
+    share(status.problems + status.problemsOfStorage)
     recordActivity(status)
   }
 
@@ -75,6 +77,7 @@ extension ReplicaHost {
       }
       status.members[position].roundTripMicroseconds =
         member.isReachable ? measurements.vitals.peer(member.id)?.roundTrip.map { $0 / 1_000 } : nil
+      status.members[position].problems = measurements.board.problems(of: member.id, at: now / 1_000_000)
       guard let vitals = measurements.vitals.latest(of: member.id, now: now) else { continue }
       status.members[position].traffic = vitals.traffic
       status.members[position].space = vitals.space

@@ -403,6 +403,7 @@ extension ReplicaHost: TransportDelegate {
     guard cluster.isFellow(peer) else { return withCluster { $0.reportStranger(frame) } }
     switch frame.header.kind {
     case .vitals: receiveVitals(frame, from: peer)
+    case .problems: receiveProblems(frame, from: peer)
     case .load, .author: receiveActivity(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }

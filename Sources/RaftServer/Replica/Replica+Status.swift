@@ -8,6 +8,13 @@ extension Replica {
     loop.preconditionOnLoop()
     if host.measurements.clientDurations == nil { host.measurements.clientDurations = source }
   }
+
+  /// Reports a problem for some time, or until it is cleared. It replaces one of the same kind and node.
+  package func raise(_ problem: Problem, for milliseconds: UInt64? = nil) {
+    onLoop { host.raise(problem, for: milliseconds) }
+  }
+
+  package func clear(_ kind: ProblemKind) { onLoop { host.clear(kind) } }
 }
 
 extension Replica {

@@ -4,19 +4,6 @@ import RaftJSON
 /// The judgment of a cluster that `raftnode status`, the status page and `/health` share: its problems, and the
 /// nodes that it can do without right now.
 package struct ClusterVerdict: Hashable, Sendable {
-  /// A reason for an operator to act, or to wait.
-  package struct Problem: Hashable, Sendable {
-    package let code: String
-    /// The address of the affected node, if there is only one.
-    package let node: String?
-    /// The problem, in one sentence.
-    package let what: String
-
-    package init(_ code: String, at node: String?, _ what: String) {
-      (self.code, self.node, self.what) = (code, node, what)
-    }
-  }
-
   /// The difference above which a clock is a problem, in milliseconds.
   package static let clockMillisecondsMax: UInt64 = 1_000
   /// The number of intervals after which a backup is late.
@@ -28,7 +15,10 @@ package struct ClusterVerdict: Hashable, Sendable {
   /// Judges a cluster by the status of one of its nodes.
   package init(_ status: NodeStatus) {
     self.status = status
-    problems = problemsOfLeader + status.members.compactMap(problem) + problemsOfData + problemsOfMachines
+    problems = problemsOfQuorum + problemsOfLeader + status.members.compactMap(problem)
+    problems += problemsOfData + problemsOfMachines
+    problems.merge(status.problems)
+    for member in status.members { problems.merge(member.problems ?? []) }
   }
 
   // MARK: - Stopping a node
@@ -83,23 +73,44 @@ package struct ClusterVerdict: Hashable, Sendable {
 
   // MARK: - Problems
 
+  private var problemsOfQuorum: [Problem] {
+    let missing = voters.filter { !$0.isReachable }
+    let (heard, quorum) = (voters.count - missing.count, voters.count / 2 + 1)
+    // A follower needs only its leader, which may hear from more voters.
+    let follows = status.members.contains {
+      $0.address == status.leaderAddress && $0.id != status.id && $0.isReachable
+    }
+    guard !voters.isEmpty, heard < quorum, !follows else { return [] }
+    let names = Prose.list(missing.map(\.address))
+    let needed = quorum - heard < missing.count ? "at least \(quorum - heard) of \(names)" : names
+    return [
+      Problem(
+        .noQuorum, at: nil,
+        "There is no majority: \(status.address) reaches \(heard) of \(Prose.count(voters.count, "voter")), so it cannot serve reads or writes.",
+        advice: missing.allSatisfy { $0.store == .durable }
+          ? "Start \(needed) again, or repair the network. If that is not possible, run:"
+          : "Reconnect \(needed). A memory node that has ended cannot return, so keep this one running, and run:",
+        commands: [Prose.command("raftnode", "status", "--ip", status.address)])
+    ]
+  }
+
   private var problemsOfLeader: [Problem] {
     guard status.leaderAddress == nil else { return [] }
     return [
       status.members.isEmpty
-        ? Problem("not_founded", at: status.address, "\(status.address) is in no cluster yet.")
-        : Problem("no_leader", at: nil, "\(status.address) knows no leader.")
+        ? Problem(.notFounded, at: status.address, "\(status.address) is in no cluster yet.")
+        : Problem(.noLeader, at: nil, "\(status.address) knows no leader.")
     ]
   }
 
   private func problem(of member: NodeStatus.MemberStatus) -> Problem? {
     let address = member.address
     guard member.isReachable else {
-      return Problem("no_answer", at: address, "\(status.address) does not hear from \(address).")
+      return Problem(.noAnswer, at: address, "\(status.address) does not hear from \(address).")
     }
     if member.isWithdrawn == true {
       return Problem(
-        "not_serving", at: address,
+        .notServing, at: address,
         "\(address) serves no clients: its data differs from the majority's, or is being repaired.")
     }
     guard member.isVoter, member.snapshot != nil || member.isCaughtUp == false && member.lag ?? 0 > 0 else {
@@ -107,7 +118,7 @@ package struct ClusterVerdict: Hashable, Sendable {
     }
     let state = member.snapshot == nil ? "catching up" : "receiving a snapshot"
     return Problem(
-      "catching_up", at: address, "\(address) is \(state), and cannot stand in for another voter.")
+      .catchingUp, at: address, "\(address) is \(state), and cannot stand in for another voter.")
   }
 
   private var problemsOfData: [Problem] {
@@ -118,33 +129,39 @@ package struct ClusterVerdict: Hashable, Sendable {
         outvoted.isEmpty
         ? "The nodes have different data at entry \(check.index), and no majority agrees."
         : "The data of \(outvoted.joined(separator: " and ")) differs from the majority's at entry \(check.index)."
-      problems.append(Problem("data_differs", at: outvoted.count == 1 ? outvoted[0] : nil, what))
+      problems.append(Problem(.dataDiffers, at: outvoted.count == 1 ? outvoted[0] : nil, what))
     }
-    if status.isDataFull {
+    let memory = voters.filter { $0.store == .memory }.map(\.address)
+    if !memory.isEmpty, memory.count < voters.count {
+      let isOne = memory.count == 1
       problems.append(
-        Problem("data_full", at: status.address, "The data of \(status.address) has reached its limit."))
-    }
-    if Set(voters.map(\.store)).count > 1 {
-      problems.append(
-        Problem("mixed_stores", at: nil, "Some voters keep their data in memory, and others in a database."))
+        Problem(
+          .mixedStores, at: isOne ? memory[0] : nil,
+          "\(Prose.list(memory)) \(isOne ? "keeps its" : "keep their") data in memory, but "
+            + "the other voters keep theirs in a database: a power failure can lose acknowledged writes.",
+          advice:
+            "Restart \(isOne ? "it" : "them, one at a time,") with --store database and an empty --volume."))
     }
     return problems
   }
 
   private var problemsOfMachines: [Problem] {
     let members = status.members.filter(\.isReachable)
-    let full = members.filter { ($0.id == status.id ? status.space : $0.space)?.isLow == true }
+    let full = members.compactMap { $0.space?.problem(at: $0.address) }
     let clocks = members.compactMap { member in
       (member.id == status.id ? 0 : member.clockMilliseconds).map {
         (address: member.address, difference: $0)
       }
     }
-    return full.map {
-      Problem("disk_almost_full", at: $0.address, "The disk of \($0.address) is almost full.")
+    let wrong = Self.wrongClocks(among: clocks).map { address, error in
+      Problem(
+        .clock, at: address,
+        "The clock of \(address) is \(Prose.time(error.magnitude)) \(error > 0 ? "ahead of" : "behind") the others.",
+        advice:
+          "Set it from the same time server as the others. Until then, keys may expire too early or too late."
+      )
     }
-      + Self.wrongClocks(among: clocks).map { address, _ in
-        Problem("clock", at: address, "The clock of \(address) differs from the others.")
-      }
+    return status.problemsOfStorage + full + wrong
   }
 
   /// Returns the clocks that are too far from the others, each with the milliseconds by which it is ahead.
@@ -161,10 +178,9 @@ package struct ClusterVerdict: Hashable, Sendable {
   // MARK: - JSON
 
   package var json: JSONValue {
-    let listed = problems.map { JSONValue(["code": $0.code, "node": $0.node, "what": $0.what]) }
-    return JSONValue(inOrder: [
+    JSONValue(inOrder: [
       "healthy": problems.isEmpty, "can_lose_any": obstacle == nil, "can_stop": stoppable, "summary": summary,
-      "problems": listed,
+      "problems": problems,
     ])
   }
 }

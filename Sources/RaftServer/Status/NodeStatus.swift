@@ -71,6 +71,8 @@ public struct NodeStatus: Hashable, Sendable {
   public var awaited: [String] = []
   /// The addresses that the node was started with, including its own, while it isn't in a cluster.
   public var founders: [String] = []
+  /// The problems that the node has found, and that no other field shows.
+  package var problems: [Problem] = []
   /// All members sorted by ID, including this node; empty until the cluster is bootstrapped.
   public var members: [MemberStatus] = []
 
@@ -113,6 +115,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("join_obstacle", &joinObstacle)
     fields.pass("awaited", &awaited)
     fields.pass("founders", &founders)
+    fields.pass("problems", ifAny: &problems)
     fields.pass("members", &members)
   }
 }
@@ -160,6 +163,8 @@ extension NodeStatus {
     public var isWithdrawn: Bool?
     /// The member's last message before it stopped, unless it has been heard from since.
     public var lastWords: LastWords?
+    /// The problems that the member has just reported; nil if there are none, and for the node itself.
+    package var problems: [Problem]?
 
     /// Creates a member about which nothing is known yet.
     public init() {}
@@ -209,6 +214,7 @@ extension NodeStatus.MemberStatus: JSONRecord {
     fields.pass("clock_ms", ifAny: &clockMilliseconds)
     fields.pass("withdrawn", ifAny: &isWithdrawn)
     fields.pass("stopped", ifAny: &lastWords)
+    fields.pass("problems", ifAny: &problems)
     isVoter = role == "voter"
   }
 }

@@ -57,6 +57,7 @@ public struct PeerMetrics: Hashable, Sendable {
 /// It is an object so that closures waiting for a response can hold it without holding the replica.
 final class Measurements {
   var metrics = ReplicaMetrics()
+  var board = ProblemBoard()
   var vitals = VitalsTable()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?

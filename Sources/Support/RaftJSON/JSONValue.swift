@@ -179,6 +179,11 @@ package struct JSONFields {
     if let known = source[name].flatMap(Value.init(json:)) { value = known }
   }
 
+  /// Reads or writes a list, which is omitted if it is empty.
+  package mutating func pass<Value: JSONConvertible>(_ name: String, ifAny values: inout [Value]) {
+    if source != nil || !values.isEmpty { pass(name, &values) }
+  }
+
   /// Reads or writes an optional field, which is omitted if it is nil.
   package mutating func pass<Value: JSONConvertible>(_ name: String, ifAny value: inout Value?) {
     if source != nil || value != nil { pass(name, &value) }

@@ -21,7 +21,7 @@ extension BackupSource {
   }
 
   /// The verdict on the cluster and its backups.
-  var verdict: ClusterVerdict {
+  package var verdict: ClusterVerdict {
     var verdict = ClusterVerdict(currentStatus)
     if let problem = latestBackups?.problem(at: proposalTime) { verdict.problems.append(problem) }
     verdict.problems += latestBackups?.problemsOfHistory(at: proposalTime) ?? []
@@ -35,14 +35,14 @@ extension BackupSource {
 }
 
 extension BackupState {
-  func problemsOfHistory(at now: UInt64) -> [ClusterVerdict.Problem] {
+  func problemsOfHistory(at now: UInt64) -> [Problem] {
     guard let history, schedule != nil else { return [] }
     var problems = history.kept(at: now).map {
-      ClusterVerdict.Problem(
-        "data_shrunk", at: nil, "The data has shrunk by more than half, so \($0.backup.name) is kept.")
+      Problem(
+        .dataShrunk, at: nil, "The data has shrunk by more than half, so \($0.backup.name) is kept.")
     }
     if storedSpan != nil, !history.failure.isEmpty, !isFailing {
-      problems.append(.init("log_not_stored", at: nil, "The log is not being stored: \(history.failure)."))
+      problems.append(.init(.logNotStored, at: nil, "The log is not being stored: \(history.failure)."))
     }
     return problems
   }
@@ -68,17 +68,17 @@ extension BackupState {
   }
 
   /// Returns the problem with the scheduled backups at a time of the log; nil if there is none.
-  func problem(at now: UInt64) -> ClusterVerdict.Problem? {
+  func problem(at now: UInt64) -> Problem? {
     guard let schedule, !isPaused else { return nil }
     if isFailing, let failure {
       return .init(
-        "backup_failed", at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")
+        .backupFailed, at: failure.node, "The last backup failed at \(failure.node): \(failure.reason).")
     }
     guard let success, now > success.time + ClusterVerdict.backupIntervalsMax * schedule.seconds * 1_000
     else {
       return nil
     }
-    return .init("backup_late", at: nil, "The last backup is older than two intervals of its schedule.")
+    return .init(.backupLate, at: nil, "The last backup is older than two intervals of its schedule.")
   }
 }
 

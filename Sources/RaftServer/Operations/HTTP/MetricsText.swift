@@ -154,6 +154,18 @@ package struct MetricsText: Sendable {
         .compactMap { use, seconds in seconds.map { (use, $0) } })
   }
 
+  mutating func write(problems: [Problem]) {
+    begin(
+      "raftnode_problem", "gauge", "Whether the node knows of a problem. raftnode status says what to do.")
+    for kind in ProblemKind.allCases {
+      let isPresent = problems.contains { $0.code == kind.rawValue }
+      guard isPresent || kind.signal == kind else { continue }
+      add(
+        "raftnode_problem", .gauge, [("code", kind.rawValue), ("severity", kind.severity.rawValue)],
+        isPresent ? 1 : 0)
+    }
+  }
+
   /// Writes the results of the checks that compare the members' data.
   mutating func write(_ checks: StateCheckStatus) {
     write(

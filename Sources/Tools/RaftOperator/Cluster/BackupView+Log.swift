@@ -39,11 +39,11 @@ extension BackupView {
 }
 
 extension ClusterReport {
-  var troublesOfStoredLog: [Trouble] {
+  var troublesOfStoredLog: [Problem] {
     guard let backup, let place = backup.place else { return [] }
     var troubles = zip(backup.keptBackups, backup.kept).map {
-      Trouble(
-        code: "data_shrunk", node: nil, what: "The cluster keeps the backup \($0).",
+      Problem(
+        .dataShrunk, at: nil, "The cluster keeps the backup \($0).",
         advice: "To see what happened, or to dismiss this if it was intended:",
         commands: [
           Words.command("raftnode", "history", $1["to"]?.string ?? place),
@@ -52,8 +52,8 @@ extension ClusterReport {
     }
     if let reason = backup.log["failure"]?.string, !backup.isFailing {
       troubles.append(
-        Trouble(
-          code: "log_not_stored", node: nil, what: "The log is not being stored at \(place): \(reason).",
+        Problem(
+          .logNotStored, at: nil, "The log is not being stored at \(place): \(reason).",
           advice: "All members keep trying. To see which nodes can write there:",
           commands: [Words.command("raftnode", "backup", "test", "--ip", askedAt)]))
     }

@@ -118,14 +118,14 @@ extension ClusterReport {
     return ["The last good backup is \(Words.time(age)) old."]
   }
 
-  var troublesOfBackups: [Trouble] {
+  var troublesOfBackups: [Problem] {
     guard let backup, let place = backup.place, !backup.isPaused else { return [] }
     let test = [Words.command("raftnode", "backup", "test", "--ip", askedAt)]
     if backup.isFailing, let failure = backup.failure {
       return [
-        Trouble(
-          code: "backup_failed", node: failure.node,
-          what: "The last backup to \(place) failed at \(failure.node): \(failure.reason). "
+        Problem(
+          .backupFailed, at: failure.node,
+          "The last backup to \(place) failed at \(failure.node): \(failure.reason). "
             + (backup.age.map { "The last good one is \(Words.time($0)) old." } ?? "There is no good one."),
           advice: "Another member will try again within five minutes. To see which nodes can write there:",
           commands: test)
@@ -133,10 +133,9 @@ extension ClusterReport {
     }
     guard let age = backup.age, age > ClusterVerdict.backupIntervalsMax * backup.interval else { return [] }
     return [
-      Trouble(
-        code: "backup_late", node: nil,
-        what:
-          "The last backup is \(Words.time(age)) old, but there should be one every \(Words.time(backup.interval)).",
+      Problem(
+        .backupLate, at: nil,
+        "The last backup is \(Words.time(age)) old, but there should be one every \(Words.time(backup.interval)).",
         advice: "Check the logs of the nodes for messages about backups. To see which nodes can write them:",
         commands: test)
     ]

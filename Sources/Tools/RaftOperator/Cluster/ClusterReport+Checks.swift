@@ -4,9 +4,8 @@ import RaftServer
 
 extension ClusterReport {
   /// The problems that these checks found.
-  var troublesOfChecks: [Trouble] {
-    views.compactMap(troubleOfDisk) + views.compactMap(troubleOfData) + views.compactMap(troubleOfLag)
-      + troublesOfClocks + troublesOfStores + troublesOfVersions + troublesOfBackups + troublesOfStoredLog
+  var troublesOfChecks: [Problem] {
+    views.compactMap(troubleOfLag) + troublesOfVersions + troublesOfBackups + troublesOfStoredLog
   }
 
   /// The checks that couldn't run, with the reason.
@@ -29,33 +28,6 @@ extension ClusterReport {
     return unchecked
   }
 
-  // MARK: - Disks
-
-  private func troubleOfDisk(_ view: NodeStatus) -> Trouble? {
-    guard let disk = view.space, disk.isLow else { return nil }
-    return Trouble(
-      code: "disk_almost_full", node: view.address,
-      what:
-        "The disk of \(view.address) is almost full: \(Words.bytes(disk.freeBytes)) of \(Words.bytes(disk.bytes)) are free. "
-        + "The node stops at the first write that does not fit.",
-      advice:
-        "Free space on the disk of its --volume, outside of that directory, or move the directory to a larger disk."
-    )
-  }
-
-  private func troubleOfData(_ view: NodeStatus) -> Trouble? {
-    guard let limit = view.dataBytesMax, view.isDataFull else { return nil }
-    return Trouble(
-      code: "data_full", node: view.address,
-      what:
-        "The data of \(view.address) has reached its limit of \(Words.bytes(UInt64(limit))): writes that add data are rejected.",
-      advice: view.space == nil
-        ? "Delete some data, raise maxmemory if it is set, or restart the node with a larger --data-bytes-max."
-        : "Delete some data, enlarge the disks, or let a cache evict with maxmemory-policy. Unless maxmemory or "
-          + "--data-bytes-max sets the limit, it is the share of the disks that leaves room for the log and for compactions."
-    )
-  }
-
   // MARK: - Logs
 
   /// The followers that had not applied everything at the first query. Most of them have a moment later.
@@ -63,9 +35,8 @@ extension ClusterReport {
     guard let leader else { return [] }
     return views.filter { view in
       let silence = leader.member(at: view.address)?.silenceMilliseconds
-      let hangs = view.writeMilliseconds.map { $0 > Self.writeMillisecondsMax } ?? false
       return !view.isLeader && view.appliedIndex < leader.commitIndex && view.receivedSnapshotBytes == nil
-        && !hangs
+        && !view.isDiskHanging
         && silence.map { $0 < Self.silenceMillisecondsMax } ?? false
     }
   }
@@ -78,7 +49,7 @@ extension ClusterReport {
     return (view.appliedIndex.distance(to: leader.commitIndex), next.appliedIndex.distance(to: commit))
   }
 
-  private func troubleOfLag(_ view: NodeStatus) -> Trouble? {
+  private func troubleOfLag(_ view: NodeStatus) -> Problem? {
     guard let leader, lagging.contains(view), let next = later.first(where: { $0.id == view.id }),
       let lag = lag(of: view)
     else { return nil }
@@ -89,18 +60,16 @@ extension ClusterReport {
       return nil
     }
     if stands, let match = leader.member(at: view.address)?.matchIndex, next.lastIndex < match {
-      return Trouble(
-        code: "lost_entries", node: view.address,
-        what:
-          "\(view.address) has lost the end of its log: it had confirmed entry \(match), but its last one is \(next.lastIndex).",
+      return Problem(
+        .lostEntries, at: view.address,
+        "\(view.address) has lost the end of its log: it had confirmed entry \(match), but its last one is \(next.lastIndex).",
         advice:
           "Its directory is an old copy, or its machine failed before all data reached the disk. Stop it, start it with "
           + "an empty --volume, and replace it:",
         commands: [replaceCommand(view.address)])
     }
-    return Trouble(
-      code: "behind", node: view.address,
-      what: "\(view.address) is \(lag.after) entries behind, and is not catching up.",
+    return Problem(
+      .behind, at: view.address, "\(view.address) is \(lag.after) entries behind, and is not catching up.",
       advice:
         "Its machine or its disk is too slow, or hangs: check the end of its log, and what else runs there."
     )
@@ -128,33 +97,6 @@ extension ClusterReport {
     }
   }
 
-  private var troublesOfClocks: [Trouble] {
-    ClusterVerdict.wrongClocks(among: clocks).map { address, error in
-      Trouble(
-        code: "clock", node: address,
-        what:
-          "The clock of \(address) is \(Words.time(error.magnitude)) \(error > 0 ? "ahead of" : "behind") the others.",
-        advice:
-          "Set it from the same time server as the others. Until then, keys may expire too early or too late."
-      )
-    }
-  }
-
-  private var troublesOfStores: [Trouble] {
-    let memory = voters.filter { $0.store == .memory }
-    guard !memory.isEmpty, voters.contains(where: { $0.store == .durable }) else { return [] }
-    return [
-      Trouble(
-        code: "mixed_stores", node: memory.count == 1 ? memory[0].address : nil,
-        what:
-          "\(Words.list(memory.map(\.address))) \(memory.count == 1 ? "keeps its" : "keep their") data in memory, but "
-          + "the other voters keep theirs in a database: a power failure can lose acknowledged writes.",
-        advice:
-          "Restart \(memory.count == 1 ? "it" : "them, one at a time,") with --store database and an "
-          + "empty --volume.")
-    ]
-  }
-
   /// Whether a version is older than another. The parts of versions compare as numbers, so 0.9 is older than
   /// 0.10.
   private static func isOlder(_ version: String, _ other: String) -> Bool {
@@ -164,14 +106,14 @@ extension ClusterReport {
     return parts(version).lexicographicallyPrecedes(parts(other), by: <)
   }
 
-  private var troublesOfVersions: [Trouble] {
+  private var troublesOfVersions: [Problem] {
     let versions = Set(views.map(\.version)).subtracting([""]).sorted(by: Self.isOlder)
     guard versions.count > 1, let newest = versions.last else { return [] }
     let older = views.filter { $0.version != newest && !$0.version.isEmpty }
     return [
-      Trouble(
-        code: "mixed_versions", node: older.count == 1 ? older[0].address : nil,
-        what: "The nodes run different versions: "
+      Problem(
+        .mixedVersions, at: older.count == 1 ? older[0].address : nil,
+        "The nodes run different versions: "
           + versions.map { version in
             "\(version) (\(Words.list(views.filter { $0.version == version }.map(\.address))))"
           }.joined(separator: ", ") + ".",

@@ -4,15 +4,19 @@ import RaftServer
 // the fix.
 
 extension ClusterReport {
-  var troubles: [Trouble] {
+  package var troubles: [Problem] {
+    var reported: [Problem] = []
+    for view in findings.compactMap(\.view) { reported.merge(view.problems) }
     guard asked.clusterID != nil else {
       // The other advice would be to start a node that doesn't exist.
-      return troublesOfPeers.isEmpty ? troublesWithoutCluster : troublesOfPeers
+      reported.merge(troublesOfPeers.isEmpty ? troublesWithoutCluster : troublesOfPeers)
+      return reported
     }
-    let found =
-      troubleOfQuorum + troubleOfLeadership + findings.compactMap(trouble) + troublesOfLinks
-      + views.flatMap(troubles(with:)) + troublesOfChecks
-    return found + troublesOfVerdict(besides: found)
+    var found = troubleOfQuorum + troubleOfLeadership + findings.compactMap(trouble) + troublesOfLinks
+    found += views.flatMap(troubles(with:)) + troublesOfChecks
+    found.merge(reported)
+    found.merge(troublesOfVerdict(besides: found))
+    return found
   }
 
   // MARK: - Commands
@@ -40,7 +44,7 @@ extension ClusterReport {
 
   /// Nodes that were started with the address of a node that doesn't exist. No node answers there, and no
   /// other list contains it.
-  private var troublesOfPeers: [Trouble] {
+  private var troublesOfPeers: [Problem] {
     let waiting = findings.compactMap(\.view).filter { $0.clusterID == nil && !$0.founders.isEmpty }
     return waiting.compactMap { view in
       let others = waiting.filter { $0.id != view.id }
@@ -53,10 +57,9 @@ extension ClusterReport {
       else {
         return nil
       }
-      return Trouble(
-        code: "wrong_peers", node: view.address,
-        what:
-          "\(view.address) was started with \(Words.list(strays)) in --peers, but no node answers there, and no other node "
+      return Problem(
+        .wrongPeers, at: view.address,
+        "\(view.address) was started with \(Words.list(strays)) in --peers, but no node answers there, and no other node "
           + "lists it.",
         advice:
           "Stop \(view.address), and start it again with --peers \(right.filter { $0 != view.address }.joined(separator: ","))."
@@ -64,13 +67,12 @@ extension ClusterReport {
     }
   }
 
-  private var troublesWithoutCluster: [Trouble] {
+  private var troublesWithoutCluster: [Problem] {
     guard !asked.awaited.isEmpty || asked.joinObstacle == nil else {
       return [
-        Trouble(
-          code: "not_admitted", node: asked.address,
-          what:
-            "\(asked.address) is in no cluster yet. It is trying to join, but was not admitted: \(asked.joinObstacle ?? "")",
+        Problem(
+          .notAdmitted, at: asked.address,
+          "\(asked.address) is in no cluster yet. It is trying to join, but was not admitted: \(asked.joinObstacle ?? "")",
           advice: "It keeps trying. If the reason does not go away by itself, resolve it there.")
       ]
     }
@@ -82,9 +84,9 @@ extension ClusterReport {
         ? "If all of them are running, check the log of \(asked.address) for nodes that were started with different --peers."
         : "Start \(Words.list(others.map(\.address))), with the same set of addresses in --ip and --peers.")
     return [
-      Trouble(
-        code: "not_founded", node: asked.address,
-        what: asked.awaited.isEmpty
+      Problem(
+        .notFounded, at: asked.address,
+        asked.awaited.isEmpty
           ? "\(asked.address) is in no cluster yet: it is waiting for the cluster to form, or to be admitted."
           : "\(asked.address) is in no cluster yet: it waits for \(Words.list(asked.awaited))"
             + (running.isEmpty || others.isEmpty ? "." : " (already running: \(Words.list(running)))."),
@@ -94,7 +96,7 @@ extension ClusterReport {
 
   // MARK: - The cluster as a whole
 
-  private var troubleOfQuorum: [Trouble] {
+  private var troubleOfQuorum: [Problem] {
     guard aliveVoters.count < quorum else { return [] }
     let missing = voters.filter { !answers($0) }
     let names = Words.list(missing.map(\.address))
@@ -102,9 +104,9 @@ extension ClusterReport {
     let gone = missing.filter { $0.store == .memory && isEnded($0.address) }
     let isLost = voters.count - gone.count < quorum
     return [
-      Trouble(
-        code: "no_quorum", node: nil,
-        what: "\(aliveVoters.count) of \(voters.count) voters answer, and \(quorum) are needed: "
+      Problem(
+        .noQuorum, at: nil,
+        "\(aliveVoters.count) of \(voters.count) voters answer, and \(quorum) are needed: "
           + "nothing can be written or read.",
         advice: isLost
           ? "The data in the memory of \(Words.list(gone.map(\.address))) is lost: this cluster cannot come back. "
@@ -129,23 +131,22 @@ extension ClusterReport {
     }
   }
 
-  private var troubleOfLeadership: [Trouble] {
-    var troubles: [Trouble] = []
+  private var troubleOfLeadership: [Problem] {
+    var troubles: [Problem] = []
     for view in views where view.isLeader && view.term < newest.term {
       troubles.append(
-        Trouble(
-          code: "former_leader", node: view.address,
-          what:
-            "\(view.address) still believes that it leads, in term \(view.term), but the others are in term \(newest.term).",
+        Problem(
+          .formerLeader, at: view.address,
+          "\(view.address) still believes that it leads, in term \(view.term), but the others are in term \(newest.term).",
           advice:
             "It steps down by itself within a second. If it does not, check the network between it and the other nodes."
         ))
     }
     if let leader, let silence = leader.silenceMilliseconds, silence > Self.silenceMillisecondsMax {
       troubles.append(
-        Trouble(
-          code: "leader_alone", node: leader.address,
-          what: "\(leader.address) leads, but has not heard from a majority for \(Words.time(silence)).",
+        Problem(
+          .leaderAlone, at: leader.address,
+          "\(leader.address) leads, but has not heard from a majority for \(Words.time(silence)).",
           advice: "Check the network between it and the other nodes."))
     }
     guard leader == nil, aliveVoters.count >= quorum else { return troubles }
@@ -162,8 +163,8 @@ extension ClusterReport {
       what = "There is no leader at the moment: nothing can be written or read until one is elected."
     }
     troubles.append(
-      Trouble(
-        code: "no_leader", node: elsewhere, what: what,
+      Problem(
+        .noLeader, at: elsewhere, what,
         advice: cuts.isEmpty
           ? "An election takes about a second. If this lasts longer, check the network between the nodes, and their disks."
           : "\(Words.list(cuts.map(\.address))) cannot reach enough of the others: check the network between them."
@@ -177,23 +178,23 @@ extension ClusterReport {
 
   // MARK: - Nodes that don't answer as they should
 
-  private func trouble(with finding: Finding) -> Trouble? {
+  private func trouble(with finding: Finding) -> Problem? {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
     switch finding.result {
     case .failure(let error): return answers(member) ? nil : silence(of: member, error)
     case .success(let view) where views.contains(view):
       if let known = newest.members.first(where: { $0.id == view.id }) { return move(of: known, to: address) }
-      return Trouble(
-        code: "new_incarnation", node: address,
-        what: "\(address) was restarted without its previous data, and is not a member yet.",
+      return Problem(
+        .newIncarnation, at: address,
+        "\(address) was restarted without its previous data, and is not a member yet.",
         advice:
           "It joins by itself, and gets its vote back. If that takes long, check its log.")
     case .success(let view):
       guard view.clusterID == nil else {
-        return Trouble(
-          code: "other_cluster", node: address,
-          what: "The node at \(address) belongs to another cluster, \(view.clusterID.map { "\($0)" } ?? "").",
+        return Problem(
+          .otherCluster, at: address,
+          "The node at \(address) belongs to another cluster, \(view.clusterID.map { "\($0)" } ?? "").",
           advice:
             "If you have recovered or restored that node, keep its directory, and move those of the old members aside. "
             + "Otherwise, it has the directory of another node. Start it with the right --volume. If its data is "
@@ -203,9 +204,9 @@ extension ClusterReport {
       let isDurable = member.store == .durable
       // Without a majority, no member can be replaced.
       let canBeReplaced = isDurable && aliveVoters.count >= quorum
-      return Trouble(
-        code: "empty_member", node: address,
-        what: "The node at \(address) has no data, and is trying to join"
+      return Problem(
+        .emptyMember, at: address,
+        "The node at \(address) has no data, and is trying to join"
           + (view.joinObstacle.map { ", but was not admitted: \($0)." } ?? "."),
         advice: isDurable
           ? "If it was started with the wrong --volume, or without --store database, start it with the right options. "
@@ -215,24 +216,25 @@ extension ClusterReport {
     }
   }
 
-  private func move(of member: NodeStatus.MemberStatus, to address: String) -> Trouble? {
+  private func move(of member: NodeStatus.MemberStatus, to address: String) -> Problem? {
     guard member.address != address else { return nil }
-    return Trouble(
-      code: "moved", node: address,
-      what: "The member \(member.address) runs at \(address) now, which is the address of another member.",
+    return Problem(
+      .moved, at: address,
+      "The member \(member.address) runs at \(address) now, which is the address of another member.",
       advice:
         "The leader records the move once it finds that other member at a new address. Start it there, or remove it."
     )
   }
 
-  private func silence(of member: NodeStatus.MemberStatus, _ error: NodeError) -> Trouble {
+  private func silence(of member: NodeStatus.MemberStatus, _ error: NodeError) -> Problem {
     let address = member.address
     let isHeard =
       (leader?.member(at: address)?.silenceMilliseconds).map { $0 < Self.silenceMillisecondsMax } ?? false
-    var trouble = Trouble(code: "no_answer", node: address, what: "", advice: "")
+    var trouble = Problem(
+      .noAnswer, at: address, "", advice: "")
     guard case .unreachable(_, let obstacle) = error else {
-      trouble.code = "no_node"
-      trouble.what = "\(address) answers, but not as a node of this cluster: \(error)."
+      trouble = Problem(
+        .noNode, at: address, "\(address) answers, but not as a node of this cluster: \(error).")
       trouble.advice =
         "Check which program listens at that address. Start the node there, or elsewhere with a new --ip."
       if case .refused(let failure) = error, failure.code == "too_many_connections" {
@@ -271,7 +273,7 @@ extension ClusterReport {
     return trouble
   }
 
-  private func addWayBack(of member: NodeStatus.MemberStatus, to trouble: inout Trouble) {
+  private func addWayBack(of member: NodeStatus.MemberStatus, to trouble: inout Problem) {
     trouble.advice += "Start it again with the same command."
     // Without a majority, no member can be removed.
     guard aliveVoters.count >= quorum else { return }
@@ -285,20 +287,20 @@ extension ClusterReport {
     }
   }
 
-  private func stopped(_ member: NodeStatus.MemberStatus, _ words: NodeStatus.LastWords) -> Trouble {
+  private func stopped(_ member: NodeStatus.MemberStatus, _ words: NodeStatus.LastWords) -> Problem {
     let address = member.address
     let time = Words.ago(words.ageMilliseconds)
     guard words.isFailure else {
-      var trouble = Trouble(
-        code: "stopped", node: address,
-        what: "\(address) does not answer: it was shut down \(time), by SIGTERM or SIGINT.", advice: "")
+      var trouble = Problem(
+        .stopped, at: address, "\(address) does not answer: it was shut down \(time), by SIGTERM or SIGINT.",
+        advice: "")
       addWayBack(of: member, to: &trouble)
       return trouble
     }
     let isFull = ["No space left", "Disk quota", "File too large"].contains { words.reason.contains($0) }
-    return Trouble(
-      code: isFull ? "disk_full" : "store_failed", node: address,
-      what: "\(address) does not answer: it stopped \(time), because "
+    return Problem(
+      isFull ? .diskFull : .storeFailed, at: address,
+      "\(address) does not answer: it stopped \(time), because "
         + (isFull ? "its disk is full (\(words.reason))." : "its store failed: \(words.reason)."),
       advice: isFull
         ? "Free space on the disk of its --volume, outside of that directory, then start it again with the same command."
@@ -310,36 +312,27 @@ extension ClusterReport {
   // MARK: - Nodes that answer, but have a problem
 
   /// The missing connections between nodes that both answer here.
-  private var troublesOfLinks: [Trouble] {
+  private var troublesOfLinks: [Problem] {
     views.compactMap { view in
       let cut = view.members.filter { !$0.isReachable && $0.address != view.address && answers($0) }
       guard !cut.isEmpty else { return nil }
       let isAlone =
         voters.contains { $0.id == view.id } && 1 + reached(by: view).filter(\.isVoter).count < quorum
-      return Trouble(
-        code: isAlone ? "cut_off" : "cut", node: view.address,
-        what: "\(view.address) does not reach \(Words.list(cut.map(\.address))), although this command does"
+      return Problem(
+        isAlone ? .cutOff : .cut, at: view.address,
+        "\(view.address) does not reach \(Words.list(cut.map(\.address))), although this command does"
           + (isAlone ? ". The node is cut off from the majority, and cannot serve its clients." : "."),
         advice: "Check the network and the firewalls between them, in this direction.")
     }
   }
 
-  private func troubles(with view: NodeStatus) -> [Trouble] {
-    var troubles: [Trouble] = []
-    if let write = view.writeMilliseconds, write > Self.writeMillisecondsMax {
-      troubles.append(
-        Trouble(
-          code: "slow_disk", node: view.address,
-          what: "The disk of \(view.address) hangs: a write has been pending for \(Words.time(write)).",
-          advice:
-            "Check that disk, and what else uses it. Until it recovers, the node neither votes nor leads."
-        ))
-    }
+  private func troubles(with view: NodeStatus) -> [Problem] {
+    var troubles = view.problemsOfStorage
     if leader != nil, view.leaderAddress == nil {
       troubles.append(
-        Trouble(
-          code: "knows_no_leader", node: view.address,
-          what: "\(view.address) knows no leader, although there is one, and cannot serve its clients.",
+        Problem(
+          .knowsNoLeader, at: view.address,
+          "\(view.address) knows no leader, although there is one, and cannot serve its clients.",
           advice:
             "This passes within a second. If it does not, check the network between it and \(newest.address)."
         ))

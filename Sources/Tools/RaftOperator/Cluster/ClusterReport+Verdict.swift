@@ -4,7 +4,7 @@ import RaftServer
 
 extension ClusterReport {
   /// The verdict on the leader's status, corrected by what the members say about themselves.
-  var verdict: ClusterVerdict {
+  package var verdict: ClusterVerdict {
     var status = newest
     status.leaderAddress = leader?.address
     status.checks = checks
@@ -18,8 +18,9 @@ extension ClusterReport {
       member.isReachable = false
       return member
     }
+    (member.problems, member.space) = (nil, nil)
     if view.receivedSnapshotBytes != nil, member.snapshot == nil { member.snapshot = .init() }
-    if view.isRegaining || view.writeMilliseconds ?? 0 > Self.writeMillisecondsMax {
+    if view.isRegaining || view.isDiskHanging {
       member.isCaughtUp = false
     }
     // Under load, a sound follower lacks entries at any moment, and has them half a second later.
@@ -33,19 +34,22 @@ extension ClusterReport {
 
   /// Returns the problems that only the verdict finds. A node that has a problem among `others` is late for
   /// that reason.
-  func troublesOfVerdict(besides others: [Trouble]) -> [Trouble] {
+  func troublesOfVerdict(besides others: [Problem]) -> [Problem] {
     verdict.problems.compactMap { problem in
-      var trouble = Trouble(code: problem.code, node: problem.node, what: problem.what, advice: "")
+      var trouble = problem
       let verify = Words.command("raftnode", "verify", "--ip", askedAt)
-      switch problem.code {
-      case "catching_up" where !others.contains { $0.node == problem.node }:
+      switch problem.kind {
+      // The answers of all nodes say more about these.
+      case .noQuorum, .noLeader, .noAnswer, .notFounded: return nil
+      case .catchingUp:
+        guard !others.contains(where: { $0.node == problem.node }) else { return nil }
         trouble.advice =
           "This passes by itself. Until then, check with --can-stop before you stop another node."
-      case "data_differs":
+      case .dataDiffers:
         trouble.advice =
           "Until all nodes agree, the feature level stays, and no old backup is deleted. To see the keys, and how to repair them:"
         trouble.commands = [verify]
-      case "not_serving":
+      case .notServing:
         let repair = views.first { $0.address == problem.node }?.checks?.repair
         if let repair, repair.isRunning {
           trouble.what =
@@ -55,7 +59,7 @@ extension ClusterReport {
           trouble.advice =
             "It still stores the log, and votes. It serves again once a check finds that it agrees."
         }
-      default: return nil
+      default: break
       }
       return trouble
     }

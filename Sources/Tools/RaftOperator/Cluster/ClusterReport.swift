@@ -2,29 +2,15 @@ import RaftJSON
 import RaftServer
 
 /// The state of a cluster, combined from the answers of its nodes.
-struct ClusterReport {
-  /// A problem in the cluster.
-  struct Trouble: Hashable {
-    /// The code of the problem, for programs.
-    var code: String
-    /// The affected node, if there is only one.
-    var node: String?
-    /// The problem, in one sentence.
-    var what: String
-    /// The way to fix it.
-    var advice: String
-    /// The commands at the end of the advice, ready to paste.
-    var commands: [String] = []
-
-    var text: String {
-      (["! \(what)", "  \(advice)"] + commands.map { "    \($0)" }).joined(separator: "\n")
-    }
-  }
-
+package struct ClusterReport {
   /// The result of querying one address.
-  struct Finding {
+  package struct Finding {
     var address: String
     var result: Result<NodeStatus, NodeError>
+
+    package init(address: String, result: Result<NodeStatus, NodeError>) {
+      (self.address, self.result) = (address, result)
+    }
 
     var view: NodeStatus? { try? result.get() }
   }
@@ -45,12 +31,10 @@ struct ClusterReport {
 
   /// The silence after which the report considers a member lost to the leader.
   static let silenceMillisecondsMax: UInt64 = 2_000
-  /// The duration above which the report mentions a write to the disk.
-  static let writeMillisecondsMax: UInt64 = 1_000
   /// The number of missing entries above which the report mentions a node.
   static let behindMax = 10_000
 
-  init(asked: NodeStatus, at askedAt: String? = nil, findings: [Finding], later: [NodeStatus] = []) {
+  package init(asked: NodeStatus, at askedAt: String? = nil, findings: [Finding], later: [NodeStatus] = []) {
     self.asked = asked
     self.askedAt = askedAt ?? asked.address
     self.later = later
@@ -58,6 +42,14 @@ struct ClusterReport {
     views = self.findings.compactMap(\.view).filter { view in
       asked.clusterID == nil ? view.id == asked.id : view.clusterID == asked.clusterID
     }
+  }
+
+  /// Returns the addresses that the answers name, and that haven't been queried. The first answer selects the cluster.
+  package static func unasked(after findings: [Finding]) -> [String] {
+    guard let first = findings.first?.view else { return [] }
+    let known = findings.compactMap(\.view).filter { $0.clusterID == first.clusterID }
+    let named = known.flatMap { $0.members.map(\.address) + $0.awaited + $0.founders }
+    return Set(named).subtracting(findings.map(\.address)).subtracting([first.address]).sorted()
   }
 
   /// The most reliable source on members and leadership: the leader of the newest term, or else the most
@@ -92,7 +84,7 @@ struct ClusterReport {
     "ADDRESS", "ROLE", "TERM", "COMMITTED", "APPLIED", "BEHIND", "HEARD FROM", "STORE", "VERSION",
   ]
 
-  var text: String {
+  package var text: String {
     let rows = findings.map { finding in
       switch finding.result {
       case .success(let view) where views.contains(view): row(of: view)
@@ -140,13 +132,7 @@ struct ClusterReport {
     var object: [String: any JSONConvertible] = [
       "nodes": nodes, "unreachable": findings.filter { $0.view == nil }.map(\.address), "notes": notes,
       "unchecked": unchecked,
-      "troubles": troubles.map { trouble in
-        var object: [String: any JSONConvertible] = [
-          "code": trouble.code, "what": trouble.what, "do": trouble.advice, "commands": trouble.commands,
-        ]
-        object["node"] = trouble.node
-        return JSONValue(object)
-      },
+      "troubles": troubles.map { JSONValue.object(($0.json.members ?? []).filter { $0.value != .null }) },
     ]
     // The troubles include the verdict's problems, in more detail.
     let judgment = (verdict.json.members ?? []).filter { !["healthy", "problems"].contains($0.name) }
@@ -155,4 +141,8 @@ struct ClusterReport {
     object["leader"] = leader?.address
     return JSONLine.text(object)
   }
+}
+
+extension Problem {
+  var text: String { (["! \(what)", "  \(advice)"] + commands.map { "    \($0)" }).joined(separator: "\n") }
 }

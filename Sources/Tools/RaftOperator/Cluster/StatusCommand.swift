@@ -85,12 +85,10 @@ enum ClusterProbe {
     // The first node may be cut off, and know less than the members that it names. The second round queries
     // the nodes that those members name.
     for _ in 0..<2 {
-      let known = findings.compactMap(\.view).filter { $0.clusterID == first.clusterID }
-      let named = known.flatMap { $0.members.map(\.address) + $0.awaited + $0.founders }
-      let missing = Set(named).subtracting(findings.map(\.address)).subtracting([first.address])
+      let missing = ClusterReport.unasked(after: findings)
       guard !missing.isEmpty else { break }
       // The limit keeps a malicious server from making this machine query any number of hosts.
-      findings += views(of: Array(missing.sorted().prefix(membersMax)), seconds: min(seconds, secondsMax))
+      findings += views(of: Array(missing.prefix(membersMax)), seconds: min(seconds, secondsMax))
     }
     findings = Self.withOwnAddress(findings)
     let report = ClusterReport(asked: first, at: address, findings: findings)

@@ -1,4 +1,5 @@
 import RaftProcess
+import RaftServer
 import RaftStore
 
 /// The commands that start a cluster from a directory that was recovered or restored.

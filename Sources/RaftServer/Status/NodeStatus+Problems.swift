@@ -1,0 +1,43 @@
+// The problems that follow from the fields of one status, whichever version has sent it.
+
+extension NodeStatus {
+  package var isDiskHanging: Bool { writeMilliseconds ?? 0 > 1_000 }
+
+  /// The problems of the node's own disk and data.
+  package var problemsOfStorage: [Problem] {
+    [problemOfWrite, space?.problem(at: address), problemOfDataLimit].compactMap { $0 }
+  }
+
+  private var problemOfWrite: Problem? {
+    guard isDiskHanging, let writeMilliseconds else { return nil }
+    return Problem(
+      .slowDisk, at: address,
+      "The disk of \(address) hangs: a write has been pending for \(Prose.time(writeMilliseconds)).",
+      advice: "Check that disk, and what else uses it. Until it recovers, the node neither votes nor leads.")
+  }
+
+  private var problemOfDataLimit: Problem? {
+    guard let limit = dataBytesMax, isDataFull else { return nil }
+    return Problem(
+      .dataFull, at: address,
+      "The data of \(address) has reached its limit of \(Prose.bytes(UInt64(clamping: limit))): writes that add data are rejected.",
+      advice: space == nil
+        ? "Delete some data, raise maxmemory if it is set, or restart the node with a larger --data-bytes-max."
+        : "Delete some data, enlarge the disks, or let a cache evict with maxmemory-policy. Unless maxmemory or "
+          + "--data-bytes-max sets the limit, it is the share of the disks that leaves room for the log and for compactions."
+    )
+  }
+}
+
+extension VolumeSpace {
+  func problem(at address: String) -> Problem? {
+    guard isLow else { return nil }
+    return Problem(
+      .diskAlmostFull, at: address,
+      "The disk of \(address) is almost full: \(Prose.bytes(freeBytes)) of \(Prose.bytes(bytes)) are free. "
+        + "The node stops at the first write that does not fit.",
+      advice:
+        "Free space on the disk of its --volume, outside of that directory, or move the directory to a larger disk."
+    )
+  }
+}

@@ -1,0 +1,46 @@
+import RaftJSON
+
+/// A reason for an operator to act, or to wait.
+package struct Problem: Hashable, Sendable {
+  /// The code of the kind. A node of a newer version may send one that this version lacks.
+  package private(set) var code = ""
+  /// The address of the affected node, if there is only one.
+  package var node: String?
+  /// The problem, in one sentence.
+  package var what = ""
+  /// The way to fix it; empty if only `raftnode status` can tell.
+  package var advice = ""
+  /// The commands at the end of the advice, ready to paste.
+  package var commands: [String] = []
+
+  package init() {}
+
+  package init(
+    _ kind: ProblemKind, at node: String?, _ what: String, advice: String = "", commands: [String] = []
+  ) {
+    (code, self.node, self.what) = (kind.rawValue, node, what)
+    (self.advice, self.commands) = (advice, commands)
+  }
+
+  package var kind: ProblemKind? { ProblemKind(rawValue: code) }
+
+  /// Returns whether both have the same kind and node, whatever their words are.
+  package func isSame(as other: Problem) -> Bool { code == other.code && node == other.node }
+}
+
+extension Problem: JSONRecord {
+  package mutating func pass(_ fields: inout JSONFields) {
+    fields.pass("code", &code)
+    fields.pass("commands", &commands)
+    fields.pass("do", &advice)
+    fields.pass("node", &node)
+    fields.pass("what", &what)
+  }
+}
+
+extension [Problem] {
+  /// Adds the problems from another source, except for those that are known already.
+  package mutating func merge(_ others: [Problem]) {
+    self += others.filter { !contains(where: $0.isSame) }
+  }
+}

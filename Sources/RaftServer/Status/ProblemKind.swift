@@ -1,0 +1,96 @@
+/// The list of problems. `raftnode status`, the status page, `/health` and the metric `raftnode_problem` all draw from it, and
+/// the alert rules cover each severity. Scripts rely on the codes.
+package enum ProblemKind: String, CaseIterable, Sendable {
+  // Leadership
+  case noQuorum = "no_quorum"
+  case noLeader = "no_leader"
+  case formerLeader = "former_leader"
+  case leaderAlone = "leader_alone"
+  case knowsNoLeader = "knows_no_leader"
+  case frequentElections = "frequent_elections"
+
+  // Members that are missing or late
+  case noAnswer = "no_answer"
+  case noNode = "no_node"
+  case stopped
+  case diskFull = "disk_full"
+  case storeFailed = "store_failed"
+  case machineFailed = "machine_failed"
+  case behind
+  case catchingUp = "catching_up"
+
+  // Disks and links
+  case cut
+  case cutOff = "cut_off"
+  case slowDisk = "slow_disk"
+  case slowSyncs = "slow_syncs"
+  case slowLink = "slow_link"
+  case farLeader = "far_leader"
+  case shortTimeout = "short_timeout"
+
+  // Identities and histories
+  case notFounded = "not_founded"
+  case notAdmitted = "not_admitted"
+  case wrongPeers = "wrong_peers"
+  case emptyMember = "empty_member"
+  case newIncarnation = "new_incarnation"
+  case moved
+  case otherCluster = "other_cluster"
+  case lostEntries = "lost_entries"
+  case secondCluster = "second_cluster"
+  case conflictingHistory = "conflicting_history"
+  case duplicateIdentity = "duplicate_identity"
+
+  // Clocks and certificates
+  case clock
+  case clusterTime = "cluster_time"
+  case certificateRejected = "certificate_rejected"
+  case certificateInvalid = "certificate_invalid"
+  case certificateExpiring = "certificate_expiring"
+
+  // Data and limits
+  case dataDiffers = "data_differs"
+  case notServing = "not_serving"
+  case dataFull = "data_full"
+  case diskAlmostFull = "disk_almost_full"
+  case clientsRejected = "clients_rejected"
+  case mixedStores = "mixed_stores"
+  case mixedVersions = "mixed_versions"
+
+  // Backups
+  case backupFailed = "backup_failed"
+  case backupLate = "backup_late"
+  case logNotStored = "log_not_stored"
+  case dataShrunk = "data_shrunk"
+
+  package enum Severity: String, CaseIterable, Sendable {
+    /// Clients get errors or wrong answers.
+    case critical
+    case warning
+  }
+
+  package var severity: Severity {
+    switch self {
+    case .noQuorum, .noLeader, .secondCluster, .conflictingHistory, .duplicateIdentity, .clusterTime,
+      .certificateInvalid, .dataDiffers, .dataFull, .clientsRejected:
+      .critical
+    default: .warning
+    }
+  }
+
+  /// The kind under which the nodes show this problem. `raftnode status` asks every address, so it tells causes apart that look
+  /// the same to a node. It is nil for versions, which an alert rule compares.
+  package var signal: ProblemKind? {
+    switch self {
+    case .formerLeader, .leaderAlone, .noNode, .stopped, .diskFull, .storeFailed, .machineFailed, .cut,
+      .cutOff,
+      .emptyMember, .newIncarnation, .moved, .otherCluster:
+      .noAnswer
+    case .knowsNoLeader: .noLeader
+    case .notAdmitted, .wrongPeers: .notFounded
+    case .lostEntries: .catchingUp
+    case .mixedVersions: nil
+    default: self
+    }
+  }
+}
