@@ -192,7 +192,8 @@ let package = Package(
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     library(
       "Testing/RaftNodeSimulation",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftSimulation"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftOperator RaftSimulation"
+    ),
     program(
       "Testing/raftsim",
       "RaftCore RaftServer RaftSystem RaftSimulation RaftNodeSimulation RaftExplorer ArgumentParser"),
@@ -240,7 +241,9 @@ let package = Package(
     tests(
       "RaftSimulationTests",
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
-    tests("RaftNodeSimulationTests", "RaftSimulation RaftNodeSimulation"),
+    tests(
+      "RaftNodeSimulationTests",
+      "RaftCore RaftServer RaftKVMachine RaftJSON RaftSimulation RaftNodeSimulation"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.
     tests("SmokeTests", ""),

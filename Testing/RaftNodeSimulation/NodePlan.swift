@@ -11,8 +11,8 @@ package struct NodePlan: Sendable {
   /// The maximum numbers of long reads, and of JSON requests of megabytes. They are rare for the same reason.
   package var longReads: Int
   package var largeRequests = 0
-  let hasDisks: Bool
-  let usesLeases: Bool
+  private(set) var hasDisks: Bool
+  private(set) var usesLeases: Bool
   /// The policy that an operator switches on and off; nil if the data has no limit.
   let policy: EvictionPolicy?
   /// The size of the buffers of clients' sockets.
@@ -23,8 +23,10 @@ package struct NodePlan: Sendable {
   private(set) var distance: UInt64 = 0
   /// Whether the nodes have their real limits, and no packet or disk is ever held up.
   private(set) var isCalm = false
-
-  static let hosts = 3
+  /// The number of machines for nodes.
+  private(set) var hosts = 3
+  /// Whether no volume is ever copied or rolled back, and all nodes have the right peers.
+  private(set) var hasOneHistory = true
 
   package init(seed: UInt64) {
     var random = RandomSource(seed: seed)
@@ -47,6 +49,12 @@ package struct NodePlan: Sendable {
     (hasDisks, usesLeases, policy) = (seed & 1 != 0, seed & 2 != 0, nil)
     (socketBytes, standInRarity, hasPassword, longReads) = (64 << 10, .max, false, 0)
     (self.distance, isCalm) = (distance, true)
+  }
+
+  /// Creates a calm plan for machines whose conditions the caller sets.
+  init(seed: UInt64, hosts: Int, hasDisks: Bool) {
+    self.init(seed: seed, distance: 0)
+    (self.hosts, self.hasDisks, usesLeases, hasOneHistory) = (hosts, hasDisks, false, false)
   }
 
   /// Whether the sockets suit requests of megabytes. Through small ones, each would take thousands of turns.

@@ -71,7 +71,7 @@ package struct NodeSimulation {
       pass(1_000)
     else { return }
     for cache in caches { guard perform("comparing a cache", cache.compareAll) else { return } }
-    for host in 0..<NodePlan.hosts {
+    for host in 0..<plan.hosts {
       guard perform("the last reads", { admin.readBack(at: host, then: $0) }) else { return }
     }
     if perform("emptying the queue", admin.emptyQueue) { stage.history.judge() }

@@ -77,7 +77,7 @@ final class ClientLink {
     (name, timeline) = ("client \(client) at node \(host)", hosts.network.timeline)
     (self.isJSON, self.plan, self.hosts, process) = (isJSON, plan, hosts, hosts.processes[host])
     socket = SimulatedSocket(
-      on: NodePlan.hosts + client, in: hosts.network, capacity: plan.socketBytes, random: random)
+      on: plan.hosts + client, in: hosts.network, capacity: plan.socketBytes, random: random)
     socket.onReady = { [weak self] in self?.lookLater() }
     socket.connect(to: host)
   }
@@ -224,7 +224,7 @@ final class ClientLink {
     timeline.fail("a reply doesn't fit its request: \(name) sent \(request.summary), and got \(shown())")
   }
 
-  private static func show(_ reply: Reply) -> String {
+  static func show(_ reply: Reply) -> String {
     switch reply {
     case .bulk(let bytes): String(decoding: bytes.prefix(20), as: UTF8.self)
     case .array(let items): "[\(items.prefix(4).map(show).joined(separator: ", "))]"

@@ -57,7 +57,7 @@ final class SimulatedClient {
     if let link, !link.isOver { return next(link) }
     guard !stage.isOver else { return }
     let link = ClientLink(
-      of: number, to: wanted ?? random.draw(0...NodePlan.hosts - 1), isJSON: isJSON, plan: stage.plan,
+      of: number, to: wanted ?? random.draw(0...stage.plan.hosts - 1), isJSON: isJSON, plan: stage.plan,
       hosts: stage.hosts, random: random.split())
     self.link = link
     link.readingDelay = random.oneIn(5) ? random.duration(milliseconds: 1...5) : 0

@@ -8,25 +8,27 @@ final class SimulatedHosts {
   private(set) var processes: [SimulatedProcess] = []
   private let timeline: Timeline
   private let plan: NodePlan
-  private let audit: NodeAudit
-  private var disks: [SimulatedDisk?] = []
+  private let audit: NodeAudit?
   private var random: RandomSource
   private var hasFaults = false
   private var isOver = false
 
   init(_ plan: NodePlan, on timeline: Timeline, random: RandomSource) {
     (self.plan, self.timeline, self.random) = (plan, timeline, random)
-    (network, audit) = (SocketNetwork(plan, on: timeline), NodeAudit(on: timeline))
-    for host in 0..<NodePlan.hosts {
-      disks.append(plan.hasDisks ? SimulatedDisk(seed: self.random.next()) : nil)
+    (network, audit) = (SocketNetwork(plan, on: timeline), plan.hasOneHistory ? NodeAudit(on: timeline) : nil)
+    for host in 0..<plan.hosts {
+      network.machines[host].disk = makeDisk()
       processes.append(start(host))
     }
     watch()
   }
 
+  /// Returns an empty disk; nil if nodes keep their data in memory.
+  func makeDisk() -> SimulatedDisk? { plan.hasDisks ? SimulatedDisk(seed: random.next()) : nil }
+
   private func start(_ host: Int) -> SimulatedProcess {
     let system = SimulatedSystem(host: host, in: network, random: random.split())
-    return SimulatedProcess(system, disk: disks[host], plan: plan, audit: audit)
+    return SimulatedProcess(system, plan: plan, audit: audit)
   }
 
   private func watch() {
@@ -67,7 +69,7 @@ final class SimulatedHosts {
     timeline.after(random.duration(milliseconds: 50...700)) { [self] in
       guard hasFaults else { return }
       let leader = processes.firstIndex { $0.status?.role == .leader }
-      let host = (random.oneIn(2) ? leader : nil) ?? random.draw(0...NodePlan.hosts - 1)
+      let host = (random.oneIn(2) ? leader : nil) ?? random.draw(0...plan.hosts - 1)
       switch random.draw(1...4) {
       case 1: partition(host)
       case 2: restart(host)
@@ -89,7 +91,7 @@ final class SimulatedHosts {
   /// Cuts a node off from one or both others, in one or both directions. Its clients still reach it.
   private func partition(_ host: Int) {
     guard network.cuts.isEmpty else { return }
-    let others = (0..<NodePlan.hosts).filter { $0 != host }.prefix(random.oneIn(4) ? 1 : 2)
+    let others = (0..<plan.hosts).filter { $0 != host }.prefix(random.oneIn(4) ? 1 : 2)
     let (outward, inward) = (others.map { (from: host, to: $0) }, others.map { (from: $0, to: host) })
     network.cuts = random.pick([outward, inward, outward + inward, outward + inward])
     timeline.count(.partition)
@@ -115,9 +117,14 @@ final class SimulatedHosts {
     timeline.after(random.duration(milliseconds: 100...700)) { [self] in
       guard !isOver else { return }
       guard processes[host].hasStopped else { return startAgain(host) }
-      disks[host]?.recover(&random)
-      timeline.note("node \(host) starts")
-      processes[host] = start(host)
+      boot(host)
     }
+  }
+
+  /// Starts a node whose last process has stopped.
+  func boot(_ host: Int) {
+    network.machines[host].disk?.recover(&random)
+    timeline.note("node \(host) starts")
+    processes[host] = start(host)
   }
 }

@@ -17,16 +17,16 @@ final class SimulatedProcess: @unchecked Sendable {
   /// The answer to the last ``askForStatus()``.
   private(set) var status: NodeStatus?
   private let timeline: Timeline
-  private let disk: SimulatedDisk?
-  private let audit: NodeAudit
+  private var disk: SimulatedDisk?
+  private let audit: NodeAudit?
   private var loop: EventLoop?
   private var node: (replica: KeyValueReplica, clock: ExpiryClock)?
 
   /// The size from which a command travels in parts.
   static let commandBytesMax = 8 << 10
 
-  init(_ system: SimulatedSystem, disk: SimulatedDisk?, plan: NodePlan, audit: NodeAudit) {
-    (self.system, timeline, self.disk, self.audit) = (system, system.network.timeline, disk, audit)
+  init(_ system: SimulatedSystem, plan: NodePlan, audit: NodeAudit?) {
+    (self.system, timeline, self.audit) = (system, system.network.timeline, audit)
     let loop = SimulatedThread.makeLoop(in: system)
     self.loop = loop
     loop.async { [self] in
@@ -49,23 +49,29 @@ final class SimulatedProcess: @unchecked Sendable {
     var (json, resp) = (JSONProtocolOptions(), RESPOptions())
     (json.outputBytesMax, resp.outputBytesMax) = (4 * plan.socketBytes, 4 * plan.socketBytes)
     let port = try ClientPort(json, resp)
+    var options = Self.options(plan)
+    system.machine.configure(&options)
+    disk = system.machine.disk
     let store: any LogStore & SnapshotStore = try disk?.open(segmentsLevel: 6) ?? MemoryLogStore()
     let replica = try KeyValueReplica.start(
       KeyValueMachine(), at: Endpoint(SocketNetwork.address(of: system.host)),
-      peers: (0..<NodePlan.hosts).map(SocketNetwork.address), store: store,
+      peers: system.machine.peers.map(SocketNetwork.address), store: store,
       kind: disk == nil ? .memory : .durable,
-      options: Self.options(plan), seed: system.random.next(), on: loop, clients: port.accept)
+      options: options, seed: system.random.next(), on: loop, clients: port.accept)
     node = (replica, ExpiryClock(of: replica))
     replica.observeEvents { [weak self] in self?.note($0) }
-    replica.observeChanges { [audit] in audit.check($0) }
+    if let audit { replica.observeChanges { audit.check($0) } }
   }
 
   private func note(_ event: ReplicaEvent) {
     guard system.hasPower else { return }
     timeline.note("node \(system.host): \(event)")
+    system.machine.events.append(event)
     switch event {
     case .roleChanged(.leader, _): timeline.count(.election)
     case .snapshotInstalled: timeline.count(.snapshot)
+    case .violation where !system.network.plan.hasOneHistory: break
+    case .removed where !system.network.plan.hasOneHistory: stop()
     case .violation, .storeFailed, .tooOld: timeline.fail("a node reports a fault: \(event)")
     default: break
     }

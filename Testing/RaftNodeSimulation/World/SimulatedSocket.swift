@@ -8,11 +8,22 @@ final class SocketNetwork {
   let timeline: Timeline
   let plan: NodePlan
   /// The listening socket of each node.
-  var listeners = [SimulatedSocket?](repeating: nil, count: NodePlan.hosts)
+  var listeners: [SimulatedSocket?]
+  let machines: [HostMachine]
+  /// The way from each node to each other one.
+  var routes: [[SimulatedRoute]]
   /// The directions in which nothing arrives.
   var cuts: [(from: Int, to: Int)] = []
 
-  init(_ plan: NodePlan, on timeline: Timeline) { (self.plan, self.timeline) = (plan, timeline) }
+  init(_ plan: NodePlan, on timeline: Timeline) {
+    (self.plan, self.timeline) = (plan, timeline)
+    let hosts = Array(0..<plan.hosts)
+    listeners = hosts.map { _ in nil }
+    machines = hosts.map { _ in HostMachine(peers: hosts) }
+    routes = hosts.map { _ in hosts.map { _ in SimulatedRoute(latency: plan.distance) } }
+  }
+
+  func host(at address: String) -> Int? { machines.indices.first { Self.address(of: $0) == address } }
 
   static func address(of host: Int) -> String { "10.0.0.\(host + 1):5000" }
 }
@@ -49,7 +60,7 @@ final class SimulatedSocket {
   private let capacity: Int
   private var unread = 0
   private var unacknowledgedMax = UInt64.max
-  private var travelling: [(segment: Segment, sentAt: UInt64)] = []
+  private var travelling: [(segment: Segment, sentAt: UInt64, arrival: UInt64)] = []
   private var input: Bytes = []
   private var hasInputEnded = false
   private var isClosed = false
@@ -75,7 +86,8 @@ final class SimulatedSocket {
     unread += count
     var start = 0
     while start < count {
-      let end = random.oneIn(5) ? random.draw(start + 1...count) : count
+      var end = random.oneIn(5) ? random.draw(start + 1...count) : count
+      if isBetweenNodes { end = start + min(end - start, network.routes[host][remoteHost].burstBytes) }
       transmit(.bytes(Bytes(bytes[start..<end])))
       start = end
     }
@@ -132,8 +144,13 @@ final class SimulatedSocket {
 
   // MARK: - On the way
 
+  private var isBetweenNodes: Bool { max(host, remoteHost) < network.plan.hosts }
+
   private func transmit(_ segment: Segment) {
-    travelling.append((segment, network.timeline.now))
+    let now = network.timeline.now
+    let count = if case .bytes(let bytes) = segment { bytes.count } else { 0 }
+    let arrival = isBetweenNodes ? network.routes[host][remoteHost].carry(count, at: now) : now
+    travelling.append((segment, now, arrival))
     if travelling.count == 1 { travel(!network.plan.isCalm && random.oneIn(100) ? 1_000...15_000 : 50...400) }
   }
 
@@ -142,8 +159,7 @@ final class SimulatedSocket {
   }
 
   private func arrive() {
-    guard let (segment, sentAt) = travelling.first else { return }
-    let arrival = sentAt + (max(host, remoteHost) < NodePlan.hosts ? network.plan.distance : 0)
+    guard let (segment, sentAt, arrival) = travelling.first else { return }
     guard arrival <= network.timeline.now else { return network.timeline.at(arrival) { self.arrive() } }
     guard !network.cuts.contains(where: { $0 == (host, remoteHost) }) else {
       if error == 0, network.timeline.now - sentAt > unacknowledgedMax { fail(ETIMEDOUT) }

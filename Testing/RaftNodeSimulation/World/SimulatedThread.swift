@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSimulation
 import RaftSystem
 import RaftTransport
 
@@ -31,8 +32,8 @@ final class SimulatedThread: LoopWorld {
     return loop
   }
 
-  var nanoseconds: UInt64 { timeline.now + system.clockOffset }
-  var wallMilliseconds: UInt64 { 1_800_000_000_000 + timeline.now / 1_000_000 }
+  var nanoseconds: UInt64 { timeline.now + timeline.skipped + system.clockOffset - system.syncTimeLeft }
+  var wallMilliseconds: UInt64 { UInt64(timeline.calendar + system.machine.calendarErrorMilliseconds) }
 
   // MARK: - Turns
 
@@ -75,9 +76,11 @@ final class SimulatedThread: LoopWorld {
     if label == "raftnode.replies" { timeline.count(.longReply) }
     let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
     let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : 100...2_000)
-    let time = max(timeline.now, system.queueEnds[label] ?? 0) + delay
+    let isOfDisk = system.hasPower && (label == "raftnode.disk" || label == "raftnode.state")
+    let sync = isOfDisk ? UInt64.milliseconds(system.machine.syncMilliseconds) : 0
+    let time = max(timeline.now, system.queueEnds[label] ?? 0) + delay + sync
     system.queueEnds[label] = time
-    timeline.at(time, body)
+    timeline.at(time) { [system] in system.run(body, afterSyncOf: sync) }
   }
 
   /// Lets the world go on inside this call. The work itself takes no time, and runs at the beginning or at the end.
@@ -159,7 +162,7 @@ final class SimulatedThread: LoopWorld {
 
   func connect(to endpoint: Endpoint, unacknowledgedMilliseconds: UInt64) -> Int32 {
     let socket = system.makeSocket()
-    let host = (0..<NodePlan.hosts).first { SocketNetwork.address(of: $0) == endpoint.description }
+    let host = system.network.host(at: endpoint.description)
     if let host, system.hasPower {
       socket.connect(to: host, unacknowledgedMax: unacknowledgedMilliseconds * 1_000_000)
     } else {
@@ -199,6 +202,8 @@ final class SimulatedSystem {
   private(set) var hasPower = true
   /// Whether the threads have ended.
   var isGone = false
+  /// The duration of the running job's sync, and the disk's count of syncs before that job.
+  private var sync: (nanoseconds: UInt64, count: Int?)?
 
   init(host: Int, in network: SocketNetwork, random: RandomSource) {
     var random = random
@@ -206,10 +211,21 @@ final class SimulatedSystem {
     (self.host, self.network, self.random) = (host, network, random)
   }
 
+  var machine: HostMachine { network.machines[host] }
+
+  /// Runs a job whose time has already passed. Until it syncs, the clock shows its beginning, so the node can time it.
+  func run(_ job: () -> Void, afterSyncOf nanoseconds: UInt64) {
+    sync = (nanoseconds, machine.disk?.syncCount)
+    job()
+    sync = nil
+  }
+
+  var syncTimeLeft: UInt64 { sync.map { $0.count == machine.disk?.syncCount ? $0.nanoseconds : 0 } ?? 0 }
+
   subscript(descriptor: Int32) -> SimulatedSocket { sockets[-2 - Int(descriptor)] }
 
   func makeSocket() -> SimulatedSocket {
-    SimulatedSocket(on: host, in: network, capacity: 64 << 10, random: random.split())
+    SimulatedSocket(on: host, in: network, capacity: machine.socketBytes, random: random.split())
   }
 
   func descriptor(for socket: SimulatedSocket) -> Int32 {
@@ -220,6 +236,6 @@ final class SimulatedSystem {
   /// Breaks all sockets, also future ones. Clients always notice, because they have no timeouts.
   func cutPower(isSilent: Bool) {
     hasPower = false
-    for socket in sockets { socket.reset(isSilent: isSilent && socket.remoteHost < NodePlan.hosts) }
+    for socket in sockets { socket.reset(isSilent: isSilent && socket.remoteHost < network.plan.hosts) }
   }
 }

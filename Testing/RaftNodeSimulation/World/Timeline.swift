@@ -14,6 +14,10 @@ final class Timeline {
 
   /// The time in nanoseconds.
   private(set) var now = UInt64.milliseconds(1_000)
+  /// The time that has passed on all clocks without being simulated, in nanoseconds.
+  var skipped: UInt64 = 0
+  /// The true time of day, in milliseconds since 1970.
+  var calendar: Int { 1_800_000_000_000 + Int((now + skipped) / 1_000_000) }
   var report = NodeReport()
   /// Receives a line for each request, reply, fault and event of a node.
   var log: ((String) -> Void)?

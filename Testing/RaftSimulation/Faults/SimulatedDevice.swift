@@ -15,6 +15,13 @@ final class SimulatedDevice: @unchecked Sendable {
     /// The unsynced batches, in order. A crash preserves some of the first ones.
     fileprivate var unsynced: [WriteBatch] = []
 
+    /// Returns an area with the durable data of this one.
+    func copy() -> Area {
+      let copy = Area()
+      (copy.live, copy.synced) = (synced, synced)
+      return copy
+    }
+
     /// Flips a bit in a durable record. Returns the record in its corrupted form, or nil if there is none.
     func rot(_ random: inout RandomSource) -> (key: Bytes, record: Bytes)? {
       guard let (key, found) = records.randomElement(using: &random), !found.isEmpty else { return nil }
@@ -61,6 +68,8 @@ final class SimulatedDevice: @unchecked Sendable {
   var failsNextSync = false
   /// Whether the device has failed. Every operation fails until ``crash(_:)``.
   private(set) var isDead = false
+  /// The number of syncs that have begun.
+  private(set) var syncCount = 0
   /// The events on this device.
   var coverage = Coverage()
   /// The chunks of snapshots with a flipped bit, in their corrupted form.
@@ -88,6 +97,7 @@ final class SimulatedDevice: @unchecked Sendable {
   /// Begins a sync, or fails it.
   func beginSync() throws(StoreError) {
     try begin(false)
+    syncCount += 1
     guard failsNextSync else { return }
     failsNextSync = false
     isDead = true
@@ -141,6 +151,13 @@ final class SimulatedDevice: @unchecked Sendable {
 
   /// The key of a chunk with a flipped bit that is still on the device.
   var rottenKey: Bytes? { rotten.first { data.live.get($0.key) == $0.record }?.key }
+
+  /// Takes over what a power failure could leave of another device's log, snapshots and states.
+  func fill(from other: SimulatedDevice) {
+    volume.fill(from: other.volume, &volumeRandom)
+    data = other.data.copy()
+    states = other.states.map { ($0.generation, $0.area.copy()) }
+  }
 
   /// Removes everything, as if the disk had been replaced.
   func erase() {

@@ -4,8 +4,19 @@ import RaftStore
 /// A ``SimulatedDevice`` that keeps a state, for the simulation of whole nodes.
 package final class SimulatedDisk {
   private let device: SimulatedDevice
+  private let seed: UInt64
 
-  package init(seed: UInt64) { device = SimulatedDevice(keepsState: true, seed: seed) }
+  package init(seed: UInt64) { (device, self.seed) = (SimulatedDevice(keepsState: true, seed: seed), seed) }
+
+  /// The number of syncs that have begun.
+  package var syncCount: Int { device.syncCount }
+
+  /// Returns a disk with the data of this moment, like the snapshot of a virtual machine's volume.
+  package func copy() -> SimulatedDisk {
+    let copy = SimulatedDisk(seed: seed)
+    copy.device.fill(from: device)
+    return copy
+  }
 
   /// Opens the shipped store, with a log that is synced.
   package func open(segmentsLevel: UInt8) throws(StoreError) -> any LogStore & SnapshotStore {

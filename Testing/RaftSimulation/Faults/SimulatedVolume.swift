@@ -97,6 +97,12 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
     }
   }
 
+  /// Takes over what a power failure could leave of another volume.
+  func fill(from other: SimulatedVolume, _ random: inout RandomSource) {
+    (format, durableFormat, value) = (other.durableFormat, other.durableFormat, other.value)
+    (database, folder, ledger) = (other.database.copy(), other.folder.remains(&random), other.ledger)
+  }
+
   /// Flips a durable bit of the log, or loses the last entry of a database. Returns whether it did.
   func rot(_ random: inout RandomSource) -> Bool {
     let isHit =
