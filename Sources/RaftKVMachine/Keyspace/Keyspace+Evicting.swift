@@ -31,11 +31,18 @@ extension Keyspace {
     return true
   }
 
+  /// Returns the summary and size of a record. Victims are cold, so reading one from a database would take as long as a
+  /// whole write. If this node's own search has passed the record, and it hasn't changed since, the state has its head.
+  private func summary(ofVictim stored: Bytes) -> (RecordSummary, Int)? {
+    guard let head = backend.store.state?.notedHead(of: stored) else { return backend.summary(of: stored) }
+    return (head.bytes.lend { RecordSummary($0) }, head.total)
+  }
+
   /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its
   /// eviction is on its way, and the new value goes.
   private mutating func remove(_ victim: WatchedKey) -> Int {
     let stored = KeyLayout.storedKey(namespace: victim.namespace, key: victim.key)
-    guard let (found, total) = backend.summary(of: stored), let header = found.header else { return 0 }
+    guard let (found, total) = summary(ofVictim: stored), let header = found.header else { return 0 }
     guard header.version == victim.version else { return 0 }
     if !header.isExpired(at: time) { counts.evicted &+= 1 }
     stored.lend {

@@ -10,7 +10,7 @@ struct NodeStore: Sendable {
   var isBlank = false
   /// The memory use of ``RemovedKeys``. It is bounded, and isn't data that a client could free.
   private var removalBytes = 0
-  private var state: MachineState?
+  private(set) var state: MachineState?
   private var view: MachineStateView?
   private var heads: LongValueHeads?
   /// The paths to the pairs in memory that were sought last. The busiest tables each have their own.

@@ -3,6 +3,7 @@ import RaftStore
 
 /// Goes round all keys in short steps, and collects those with the lowest ranks. Each lap learns where the lowest sixth
 /// of the remaining keys ends, and the next lap collects the keys up to that rank. A victim thus costs six visits.
+/// Visits in a database are dear, so there a lap collects up to half of the keys.
 ///
 /// The stores can visit keys only in order. Counter-example to taking the oldest among neighbours: all keys `active:*`
 /// are in use, and some of them go while the unused `old:*` stay.
@@ -24,11 +25,16 @@ struct VictimSweep {
       remainingLoad.add(stored, valueBytes: valueBytes)
     }
 
-    /// Returns the highest rank for the next lap. Visits in a database are dear, so there it collects up to half of the
-    /// keys, if one pool can sort them all. Counter-example to overfilling it: the first pool has only keys `active:*`.
+    /// Returns the highest rank for the next lap. In a database, it goes beyond the sixth while one pool can sort all the
+    /// keys, or while they have two thirds of the age at which the sixth ends. Counter-example to always taking half: most
+    /// keys are in use, and the first pool has only keys `active:*`.
     func cutoff(inDatabase: Bool) -> UInt64? {
-      let parts = inDatabase ? max(remainingLoad.percent / 80 + 1, 2) : .max
-      return remaining.endOfLowest(of: min(parts, VictimSweep.visitsPerVictim))
+      guard let sixth = remaining.endOfLowest(of: VictimSweep.visitsPerVictim) else { return nil }
+      guard inDatabase, let half = remaining.endOfLowest(of: 2),
+        let sortable = remaining.endOfLowest(of: max(remainingLoad.percent / 80 + 1, 2))
+      else { return sixth }
+      let age = revision - min(sixth, revision)
+      return max(sortable, min(sixth + age / 3, half))
     }
   }
 
@@ -49,7 +55,7 @@ struct VictimSweep {
 
   init(_ policy: EvictionPolicy) {
     self.policy = policy
-    if !policy.followsUse { cutoff = policy.isRandom ? .max / UInt64(Self.visitsPerVictim) : .max }
+    if !policy.followsUse { cutoff = .max }
   }
 
   /// Visits keys until the budget is used or the lap ends. Returns the candidates once they are complete.
@@ -63,6 +69,9 @@ struct VictimSweep {
     var lap = self.lap.take() ?? newLap(in: store)
     let (backend, takesAll) = (store.backend, isHurried && found.count == 0)
     let loadsValues = backend.memoryBytes == nil
+    if policy.isRandom { cutoff = .max / UInt64(loadsValues ? 2 : Self.visitsPerVictim) }
+    let state = backend.store.state
+    if found.count == 0 { state?.forgetHeads() }
     var isOver = true
     visits -= Self.lookupVisits
     backend.scan(from: lap.hand, to: lap.table.end, upTo: StoredValue.headRange.count) { key, value in
@@ -77,18 +86,21 @@ struct VictimSweep {
       }
       let isIndex = lap.table == .expiries
       let stored = isIndex ? StoredTable.values.prefix + key.dropFirst(StoredTable.prefixBytes + 8) : key
-      let head =
-        isIndex ? backend.head(of: stored) : StoredValue.Header(value.bytes).map { ($0, value.total) }
-      let loaded = key.count + (loadsValues ? head?.1 ?? 0 : 0)
+      let head = isIndex ? backend.part(StoredValue.headRange, of: stored) : value
+      let loaded = key.count + (loadsValues ? head?.total ?? 0 : 0)
       visits -= (isIndex ? Self.lookupVisits : 1) + loaded / Self.visitBytes
-      guard let (header, total) = head, let rank = ranking.rank(of: stored, header, seed: lapCount) else {
+      guard let head, let header = StoredValue.Header(head.bytes),
+        let rank = ranking.rank(of: stored, header, seed: lapCount)
+      else {
         lap.spared += 1
         return true
       }
       lap.hasEvictable = true
       let isLow = cutoff.map { rank <= $0 } ?? false
-      if !isLow { lap.leave(stored, rank: rank, valueBytes: total) }
-      if isLow || takesAll { found.add(stored, rank: rank, header: header, valueBytes: total) }
+      if !isLow { lap.leave(stored, rank: rank, valueBytes: head.total) }
+      guard isLow || takesAll else { return true }
+      found.add(stored, rank: rank, header: header, valueBytes: head.total)
+      state?.note(head: head, of: stored)
       return true
     }
     barrenSince = isOver && !lap.hasEvictable ? lap.revision : nil

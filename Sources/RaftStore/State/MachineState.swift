@@ -30,6 +30,7 @@ public final class MachineState: @unchecked Sendable {
   /// The changes being written to the device.
   private var sealed = StateChanges()
   private var isSealed = false
+  private var heads = NotedHeads()
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
   private var written = StateChanges()
@@ -172,6 +173,22 @@ public final class MachineState: @unchecked Sendable {
     ) { visit(StateKey.content(of: $0), $1) }
   }
 
+  /// Keeps the first bytes of a key's current value for ``notedHead(of:)``, if there is room. A scan may call it.
+  package func note(head: ValuePart, of key: Bytes) {
+    StateKey.Owner.machine.withKey(key) { key in
+      // The removal of a key that is only in the recent changes would leave no trace there.
+      guard !recent.covers(key) else { return }
+      heads.note(head, of: key, bytesMax: database?.writeBufferBytes ?? 1 << 20)
+    }
+  }
+
+  /// Returns the noted first bytes of a value; nil if there are none, or if the key has changed since.
+  package func notedHead(of key: Bytes) -> ValuePart? {
+    StateKey.Owner.machine.withKey(key) { recent.covers($0) ? nil : heads.head(of: $0) }
+  }
+
+  package func forgetHeads() { heads = NotedHeads() }
+
   /// The ``counts`` stored last, or nil if there are none, as in a state written by an older version.
   public var storedCounts: [Int]? {
     guard let record = value(of: [], .counts), record.count % 8 == 0 else { return nil }
@@ -234,6 +251,7 @@ public final class MachineState: @unchecked Sendable {
   /// - Parameter liveBytes: The size of the data if it has shrunk, so that the flush returns the space.
   package func seal(keeping liveBytes: Int? = nil) -> Sealed {
     precondition(!isSealed, "changes are written to the device one after the other")
+    heads.forget(recent)
     storeCounts()
     (sealed, isSealed) = (recent, true)
     recent = StateChanges()
@@ -280,6 +298,7 @@ public final class MachineState: @unchecked Sendable {
   /// where the device need not hold the state after some entry.
   package func spill() {
     guard failure == nil, !recent.isEmpty else { return }
+    heads.forget(recent)
     storeCounts()
     let changes = recent
     (recent, written) = (StateChanges(), StateChanges())

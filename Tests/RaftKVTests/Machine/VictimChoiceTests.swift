@@ -40,6 +40,45 @@ struct VictimChoiceTests {
     #expect(evicted == [["old"], ["old"]])
   }
 
+  @Test("keys in use stay in a database whose older half exceeds a pool")
+  func largeDatabase() {
+    var log = MachineLog(cache: .allKeysLRU, inDatabase: true)
+    let value = Bytes(repeating: 0, count: 1 << 20)
+    // All keys share the memory of their record.
+    for (prefix, count, version) in [("active", 300, 90), ("old", 100, 10)] {
+      let record = StoredValue(kind: .string, payload: value, version: UInt64(version)).encoded
+      for number in 0..<count {
+        let stored = KeyLayout.storedKey(
+          namespace: MachineLog.namespace, key: Bytes("\(prefix):\(number)".utf8))
+        log.machine.keyspace.backend.put(record, for: stored)
+        log.machine.keyspace.counts.count(restored: stored, record)
+      }
+    }
+    log.machine.victims = VictimChooser()
+    log.revision = 100
+    log.apply(.tick)
+    let evicted = log.evictedPrefixes(percent: 20)
+    #expect(evicted == ["old"])
+  }
+
+  @Test("the node that has chosen the victims evicts the same as others", arguments: [false, true])
+  func notedHeads(flushesAgain: Bool) throws {
+    var nodes = (0..<2).map { _ in MachineLog(cache: .allKeysLRU, inDatabase: true) }
+    let state = try #require(nodes[0].machine.keyspace.backend.store.state)
+    let first = [
+      "SET a v EX 9", "SET b v", "SET c v", "XADD d 1 f v", "HSET e f v", "HEXPIRE e 9 FIELDS 1 f",
+    ]
+    for node in nodes.indices { nodes[node].run(first) }
+    try state.flush()
+    let eviction = try #require(nodes[0].eviction(below: 1))
+    #expect(state.notedHead(of: KeyLayout.storedKey(namespace: MachineLog.namespace, key: [0x61])) != nil)
+    for node in nodes.indices { nodes[node].run(["SET b new", "DEL c"]) }
+    if flushesAgain { try state.flush() }
+    for node in nodes.indices { nodes[node].apply(eviction) }
+    #expect(nodes[0].snapshot == nodes[1].snapshot)
+    #expect(nodes[0].run(["GET b", "EXISTS a"]) == [.bulk("new"), .integer(0)])
+  }
+
   @Test("fresh locks outlast old pages, also among many keys without expiry", arguments: [0, 2_000])
   func locks(lasting: Int) {
     var log = MachineLog(cache: .volatileLRU)
