@@ -11,42 +11,71 @@ struct FormerPages: Sendable {
 
   private struct Page {
     let moment: Moment
-    let prefix: Bytes
+    let id: UInt64
     let number: Int
     let content: Bytes
   }
 
-  /// The number of pages that take about 16 MiB.
-  static var countMax: Int { 16_384 }
+  /// A string with an event that needs its stored pages.
+  private struct Source {
+    let id: UInt64
+    let namespace: Bytes
+    /// The moment of its latest event.
+    let moment: Moment
+  }
 
+  /// The number of pages that take about 16 MiB, and the number of the shortest paged strings that do.
+  static var countMax: Int { 16_384 }
+  static var sourcesMax: Int { 1_024 }
+
+  /// Both are in the order of their moments.
   private var pages: [Page] = []
+  private var sources: [Source] = []
   /// The moment up to which values can't be rebuilt.
   private(set) var forgottenThrough: Moment = (0, 0)
   /// The number of pages of removed strings that the latest command has read. Nobody is charged for them.
   private var removed: (revision: UInt64, count: Int) = (0, 0)
 
+  /// Notes that the history has got the head of a string.
+  mutating func noteEvent(of id: UInt64, in namespace: Bytes, at moment: Moment) {
+    if let place = sources.lastIndex(where: { $0.id == id && $0.namespace == namespace }) {
+      sources.remove(at: place)
+    }
+    if sources.count == Self.sourcesMax { forget(through: sources.removeFirst().moment) }
+    sources.append(Source(id: id, namespace: namespace, moment: moment))
+  }
+
   /// Notes the content of a page before a change.
-  mutating func add(_ content: Bytes, ofPage number: Int, after prefix: Bytes, at moment: Moment) {
+  mutating func add(_ content: Bytes, ofPage number: Int, of id: UInt64, at moment: Moment) {
     if pages.count == Self.countMax {
-      forgottenThrough = pages[Self.countMax / 16 - 1].moment
+      forget(through: pages[Self.countMax / 16 - 1].moment)
       pages.removeFirst(Self.countMax / 16)
     }
-    pages.append(Page(moment: moment, prefix: prefix, number: number, content: content))
+    pages.append(Page(moment: moment, id: id, number: number, content: content))
   }
 
-  /// Notes all pages of a string that is being removed, and was last changed at `version`.
-  mutating func addAll(after prefix: Bytes, version: UInt64, at moment: Moment, in backend: NodeBackend) {
-    guard version >= forgottenThrough.revision else { return }
+  /// Notes all pages of the strings that are being removed, if they have an event after a revision.
+  mutating func addAll(
+    after revision: UInt64, at moment: Moment, in backend: borrowing NodeBackend,
+    where isRemoved: (_ id: UInt64, _ namespace: Bytes) -> Bool
+  ) {
     if removed.revision != moment.revision { removed = (moment.revision, 0) }
-    backend.scan(from: prefix, to: prefix.afterAllWithPrefix) { stored, content in
-      add(content, ofPage: PagedValue.page(at: stored[...]), after: prefix, at: moment)
-      removed.count += 1
-      return removed.count <= Self.countMax
+    let leaving = sources.filter { isRemoved($0.id, $0.namespace) }
+    sources.removeAll { isRemoved($0.id, $0.namespace) }
+    for source in leaving where source.moment > forgottenThrough && source.moment.revision > revision {
+      let prefix = PagedValue.prefix(of: source.id, in: source.namespace)
+      backend.scan(from: prefix, to: prefix.afterAllWithPrefix) { stored, content in
+        add(content, ofPage: PagedValue.page(at: stored[...]), of: source.id, at: moment)
+        removed.count += 1
+        return removed.count <= Self.countMax
+      }
+      if removed.count > Self.countMax { (pages, forgottenThrough) = ([], moment) }
     }
-    if removed.count > Self.countMax { forget(through: moment) }
   }
 
-  mutating func forget(through moment: Moment) { (pages, forgottenThrough) = ([], moment) }
+  private mutating func forget(through moment: Moment) {
+    if moment > forgottenThrough { forgottenThrough = moment }
+  }
 
   /// Returns the value that a string had at a moment; nil if that is forgotten.
   func value(of paged: PagedValue, in namespace: Bytes, at moment: Moment, _ backend: NodeBackend)
@@ -54,10 +83,10 @@ struct FormerPages: Sendable {
   {
     guard moment > forgottenThrough else { return nil }
     var value = paged.value(in: namespace, backend)
-    let prefix = PagedValue.prefix(of: paged.id, in: namespace)
+    // The earliest content of a page comes last. It also hides a later value that has the same number after FLUSHALL.
     for page in pages.reversed() {
       guard page.moment >= moment else { break }
-      if page.prefix == prefix { PagedValue.copy(page.content, ofPage: page.number, to: &value.payload) }
+      if page.id == paged.id { PagedValue.copy(page.content, ofPage: page.number, to: &value.payload) }
     }
     return value
   }

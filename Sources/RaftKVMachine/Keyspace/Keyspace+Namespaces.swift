@@ -58,7 +58,7 @@ extension Keyspace {
   @inline(never)
   mutating func flush(_ namespace: Bytes?) {
     let before = counts.keys
-    formerPages.forget(through: moment)
+    keepPages(in: namespace)
     if let namespace { empty(namespace) } else { emptyAll() }
     let keys = before - counts.keys
     deeds.add(

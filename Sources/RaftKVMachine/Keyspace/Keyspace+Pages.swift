@@ -45,10 +45,10 @@ extension Keyspace {
   /// Returns the record that the history keeps for a paged value. For a string, the changes of the ``moment`` follow the
   /// head (8 bytes, little-endian). No event shows the bits of a filter.
   @inline(never)
-  mutating func eventRecord(ofPaged record: Bytes) -> Bytes {
-    if let paged = PagedValue(record: record), paged.header.kind != .string {
-      return paged.value(with: []).encoded
-    }
+  mutating func eventRecord(ofPaged record: Bytes, in namespace: Bytes) -> Bytes {
+    guard let paged = PagedValue(record: record) else { return record }
+    guard paged.header.kind == .string else { return paged.value(with: []).encoded }
+    formerPages.noteEvent(of: paged.id, in: namespace, at: moment)
     var record = record
     record.append(littleEndian: UInt64(moment.changes))
     return record
@@ -56,12 +56,14 @@ extension Keyspace {
 
   /// Keeps the pages of a value that is being removed, if a watch may still ask for them.
   @inline(never)
-  mutating func keepPages(of old: RecordSummary?, in namespace: Bytes) {
-    guard let header = old?.header, let id = old?.collection, header.kind == .string,
-      header.version > history.forgottenThrough
-    else { return }
-    formerPages.addAll(
-      after: PagedValue.prefix(of: id, in: namespace), version: header.version, at: moment, in: backend)
+  mutating func keepPages(of old: RecordSummary?) {
+    guard let id = old?.collection, old?.header?.kind == .string else { return }
+    formerPages.addAll(after: history.forgottenThrough, at: moment, in: backend) { other, _ in other == id }
+  }
+
+  /// Does the same for the values of a namespace, or of all if it's nil.
+  mutating func keepPages(in namespace: Bytes?) {
+    formerPages.addAll(after: history.forgottenThrough, at: moment, in: backend) { namespace ?? $1 == $1 }
   }
 
   /// Replaces the head of a paged string in an event by its value. Returns false if that is forgotten.

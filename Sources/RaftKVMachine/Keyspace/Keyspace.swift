@@ -277,7 +277,7 @@ extension Keyspace {
       namespace, keys: old == nil ? 1 : 0, bytes: record.count - oldBytes,
       expiring: (new.header?.expiry == nil ? 0 : 1) - (old?.header?.expiry == nil ? 0 : 1))
     if let id = old?.collection, id != new.collection {
-      keepPages(of: old, in: namespace)
+      keepPages(of: old)
       garbage.add(id, of: namespace, in: &backend)
     }
     let (wasExpired, oldDue) = (old?.header?.isExpired(at: time), old?.due)
@@ -292,7 +292,7 @@ extension Keyspace {
     if old == nil { NamespaceCounts.add(1, to: namespace, in: &backend, &counts) }
     let isNew = wasExpired ?? true
     if new.header?.isPaged == true {
-      let record = eventRecord(ofPaged: record.array)
+      let record = eventRecord(ofPaged: record.array, in: namespace)
       return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
     }
     guard new.isPacked else {
@@ -330,7 +330,7 @@ extension Keyspace {
     }
     if rules.notesRemovals { RemovedKeys.note(stored, version: old.header?.version ?? 0, in: &backend) }
     if !keepsMembers, let id = old.collection {
-      keepPages(of: old, in: namespace)
+      keepPages(of: old)
       garbage.add(id, of: namespace, in: &backend)
     }
     counts.remove(stored, total, expires: old.header?.expiry != nil, in: namespace)

@@ -6,10 +6,20 @@ import RaftJSON
 enum JSONView {
   /// Returns the value of a key for JSON clients, or nil if there is none.
   static func value(of key: Bytes, in namespace: Bytes, _ store: inout Keyspace) -> StoredValue? {
-    guard let value = try? store.value(namespace: namespace, key: key) else { return nil }
+    guard let value = try? store.value(namespace: namespace, key: key) else {
+      return store.meter.hasRefused ? unmetered(key, in: namespace, store) : nil
+    }
     var units = 0
     return value.kind.isCollection
       ? shown(value, namespace: namespace, key: key, units: &units, store) : value
+  }
+
+  /// Reads a value that exceeds the limit on work or memory. Otherwise, the client would hear that its key is absent.
+  @inline(never)
+  private static func unmetered(_ key: Bytes, in namespace: Bytes, _ store: Keyspace) -> StoredValue? {
+    var view = store
+    view.meter = .unlimited
+    return try? view.value(namespace: namespace, key: key)
   }
 
   /// Returns a collection as JSON with all of its members. If there are too many, or if one of them isn't

@@ -26,6 +26,11 @@ final class LoadedPages {
     (self.value, self.backend) = (value, backend)
     prefix = PagedValue.prefix(of: value.id, in: namespace)
     storedCount = PagedValue.pages(of: 0..<value.count).count
+    // A usual filter has its counts in one page, and the bits of an element in eight more.
+    if value.header.kind == .bloomFilter {
+      pages.reserveCapacity(12)
+      places.reserveCapacity(12)
+    }
   }
 
   /// Returns the place of a page, and loads it if necessary.
@@ -35,7 +40,8 @@ final class LoadedPages {
     var content = Self.zeros
     if number < storedCount {
       backend?.lend(PagedValue.stored(page: number, after: prefix)) { found, _ in
-        PagedValue.copy(found, ofPage: 0, to: &content)
+        content = found.part(upTo: PagedValue.pageBytes).array
+        content.extend(to: PagedValue.pageBytes)
       }
     }
     places[number] = pages.count
@@ -80,7 +86,7 @@ final class LoadedPages {
     try charge(&store)
     for page in pages where page.number < storedCount && page.isChanged {
       if value.header.kind == .string {
-        store.formerPages.add(page.former, ofPage: page.number, after: prefix, at: store.moment)
+        store.formerPages.add(page.former, ofPage: page.number, of: value.id, at: store.moment)
       }
       try store.setMember(PagedValue.stored(page: page.number, after: prefix), to: page.content)
     }

@@ -1,10 +1,10 @@
 import RaftCore
-import RaftServer
 import RaftStore
 import Testing
 
 @testable import RaftKV
 @testable import RaftKVMachine
+@testable import RaftServer
 
 /// The model is a replica at level 7, which keeps each value in one record.
 @Suite("Long values in pages")
@@ -22,7 +22,7 @@ struct PagedValueTests {
     "GETEX # EX %", "DUMP #", "OBJECT ENCODING #", "MEMORY USAGE #", "SUNIONSTORE # none",
     "ZRANGESTORE # none 0 1",
     "SORT none STORE #", "BF.MEXISTS f % % ^", "BF.INFO f", "DUMP f", "EXPIRE f %", "APPEND f x",
-
+    "FLUSHDB", "@1 FLUSHDB", "FLUSHALL", "GETDEL #", "GETEX # PXAT 1", "BITOP NOT # #", "MSET # ~ # ~",
     "EVAL redis.call('APPEND','#','~')_return_redis.call('GETRANGE','#',-9,-1) 0",
     // This exceeds a limit, which undoes its transaction.
     "SETRANGE # 2000000 x", "SETRANGE # 2000000 x",
@@ -82,7 +82,8 @@ struct PagedValueTests {
     model.set(.valueLimit, 1 << 20)
     let start = ["BF.RESERVE f 0.01 1 EXPANSION 12000"]
     let steps = (0..<100).map { step in (0...step % 4).map { _ in Self.line(&random) } }
-    for lines in [start] + steps + [["SETBIT k0 200000 1", "APPEND k0 x"]] {
+    let end = ["DEL f"] + start + ["BF.MADD f a b", "BF.ADD f c", "SETBIT k0 200000 1", "APPEND k0 x"]
+    for lines in [start] + steps + [end] {
       let marks: RunMarks = lines.count > 2 ? .transaction : []
       // The comparisons aren't in the macros, which would print the values.
       let isSame = log.run(lines, marks: marks) == model.run(lines, marks: marks)
@@ -97,6 +98,10 @@ struct PagedValueTests {
       log.machine.read(scan) == model.machine.read(scan),
     ]
     #expect(agreements == [true, true, true])
+    var (restored, reader) = (MachineLog(), SnapshotReader(log.snapshot))
+    try restored.machine.restore(from: &reader)
+    let isRestored = restored.snapshot == log.snapshot && restored.run("GET k0") == model.run("GET k0")
+    #expect(isRestored)
     log.run(["DEL k0 k1 f"])
     log.apply(.tick)
     #expect(Self.pageCount(log) == 0)
@@ -132,15 +137,51 @@ struct PagedValueTests {
     #expect(isSame && Self.pageCount(log) > 700)
   }
 
-  @Test("count with their whole length in a page of events, and end a watch that a flush has overtaken")
+  @Test("count with their whole length in a page of events, which a flush leaves as it is")
   func watches() {
     var log = MachineLog()
     for line in ["SETRANGE k 20000 x", "APPEND k y", "APPEND k z"] { log.run(line) }
     let count =
       if case .changes(let page) = Self.watch(log, from: 2, bytesMax: 9_000) { page.items.count } else { 0 }
     #expect(count == 1)
-    log.run("FLUSHALL")
-    #expect(Self.watch(log, from: 2) == .forgotten(before: 5))
+    let before = Self.watch(log, from: 2, bytesMax: 9_000)
+    // The new value gets the number of the former one.
+    log.run(["FLUSHALL", "SETRANGE k 19000 other", "SETBIT k 1 1", "SETBIT k 2 1"])
+    let isSame = Self.watch(log, from: 2, bytesMax: 9_000) == before
+    #expect(isSame)
+  }
+
+  @Test("are forgotten for watches beyond the limits on pages and strings", arguments: [false, true])
+  func forgetting(hasManyStrings: Bool) {
+    var former = FormerPages()
+    let paged = PagedValue(.string, expiry: nil, version: 1, id: 1, count: 1)
+    for number in 1...UInt64(hasManyStrings ? FormerPages.sourcesMax : FormerPages.countMax) + 1 {
+      former.add([7], ofPage: 0, of: 1, at: (number, 0))
+      former.noteEvent(of: hasManyStrings ? number : 1, in: [], at: (number, 1))
+    }
+    #expect(former.value(of: paged, in: [], at: (1, 1), NodeBackend()) == nil)
+    #expect(former.value(of: paged, in: [], at: (1_024, 1), NodeBackend())?.payload == [7])
+  }
+
+  @Test("free their pages when they are evicted or expire", arguments: [false, true])
+  func leaving(hasDatabase: Bool) {
+    var log = Self.log(hasDatabase: hasDatabase)
+    log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
+    log.run(["SETRANGE old 90000 x", "APPEND old y"])
+    log.run(["SETRANGE k 20000 x", "APPEND k y", "GETEX k PX 5", "SET short v"])
+    log.evict(below: 25_000)
+    #expect(log.run(["EXISTS old", "EXISTS k short"]) == [.integer(0), .integer(2)])
+    _ = log.machine.apply(.tick, at: ApplyContext(revision: log.revision + 1, time: 2_000))
+    #expect(Self.pageCount(log) == 0 && log.machine.keyspace.countedBytes < 100)
+  }
+
+  @Test("are found by a JSON client although reading them exceeds the budget")
+  func overBudget() {
+    var log = MachineLog()
+    log.run(["SETRANGE k 20000 x", "APPEND k y"])
+    log.machine.keyspace.meter.leave(30_000)
+    let value = JSONView.value(of: Bytes("k".utf8), in: MachineLog.namespace, &log.machine.keyspace)
+    #expect(value?.payload.count == 20_002 && log.machine.keyspace.meter.hasRefused)
   }
 
   @Test("are rejected in a snapshot if their head is damaged")

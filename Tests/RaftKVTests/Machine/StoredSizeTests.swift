@@ -30,6 +30,7 @@ struct StoredSizeTests {
       of: ["SET \(key) \(value)"], ["HSET \(key) \(pairs)"], ["SADD \(key) \(pairs)"],
       ["ZADD \(key) \(pairs)"],
       ["RPUSH \(key) \(pairs)"], ["PFADD \(key) a"], ["BF.ADD \(key) a"], ["SETBIT \(key) 9000 1"],
+      ["SETRANGE \(key) 17000 x", "APPEND \(key) \(value)"],
       ["GEOADD \(key) 1 2 \(value)"], ["HSET \(key) \(pairs)", "HPEXPIRE \(key) \(time) FIELDS 1 0"],
       ["XADD \(key) * \(pairs)", "XGROUP CREATE \(key) g 0", "XREADGROUP GROUP g c STREAMS \(key) >"])
     let expiring: [String] = one(of: [], ["PEXPIRE \(key) \(time)"])

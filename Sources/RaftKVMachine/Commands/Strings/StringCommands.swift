@@ -173,14 +173,19 @@ enum StringCommands {
   private static func getAndExpire(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     let options = try SetOptions(call, from: 2, allowing: .get)
-    guard var value = try StoredString.find(call.key, in: call.namespace, &store) else { return .null }
+    var payload: Bytes = []
+    let found = try store.find(call.namespace, call.key, upTo: .max) { payload = $1.array }
+    guard let header = found?.header else { return .null }
+    guard header.kind.isString else { throw .wrongType }
     let expiry = try options.expiry(for: call, at: store.time)
-    let answer = Reply.bulk(value.payload)
-    guard expiry != nil || options.persists && value.expiry != nil else { return answer }
-    value.expiry = expiry
+    guard expiry != nil || options.persists && header.expiry != nil else { return .bulk(payload) }
     store.command = expiry == nil ? "persist" : "expire"
-    try store.set(value, namespace: call.namespace, key: call.key)
-    return answer
+    if header.isPaged {
+      try store.moveHead(of: call.key, to: call.key, expiry: expiry, in: call.namespace)
+    } else {
+      try put(payload, header.kind, expiry: expiry, call, &store)
+    }
+    return .bulk(payload)
   }
 
   private static func setMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
