@@ -20,6 +20,17 @@ struct DataLimiterTests {
     await stage.stop()
   }
 
+  @Test("a deletion runs although the writes that have waited with it are rejected")
+  func deletionAmongWrites() async throws {
+    let stage = try await Stage(clients: 1)
+    let push = "RPUSH jobs" + String(repeating: " job", count: 4_000)
+    let first = [push, "SET old 1", "CONFIG SET maxmemory 1", "DEL jobs"].map { stage.ask(0, $0) }
+    #expect(first.joined() == ":4000\r\n+OK\r\n+OK\r\n:1\r\n")
+    let replies = stage.ask([0: ["SET a 1", "DEL old", "SET b 1"]])[0] ?? ""
+    #expect(replies.split(whereSeparator: \.isNewline).map { $0.prefix(4) } == ["-OOM", ":1", "-OOM"])
+    await stage.stop()
+  }
+
   @Test("a cache rejects writes in a brief shortage, and evicts in a lasting one", arguments: [false, true])
   func shortage(lasts: Bool) async throws {
     let stage = try await Stage(clients: 1)

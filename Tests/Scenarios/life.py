@@ -48,7 +48,6 @@ SCENES: list[Callable[[Trial], None]] = [
     years.queues,
     outage,
 ]
-LONG_SCENES = [shapes.shapes, shapes.brief_shortage, shapes.removed_list, years.queues]
 
 
 def main() -> None:
@@ -63,7 +62,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     results = []
     for scene in SCENES:
-        if scene.__name__ not in options.only or options.short and scene in LONG_SCENES:
+        if scene.__name__ not in options.only or options.short and scene is years.queues:
             continue
         trial = Trial(options.executable.resolve(), *((64, 0.1) if options.short else (1_024, 1.0)))
         start = time.monotonic()

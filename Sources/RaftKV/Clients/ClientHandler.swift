@@ -231,6 +231,10 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
       return proposeInTurn(command, once: stamp, then: handler)
     }
     context.limiter.whenRoom { [self] in
+      // An earlier copy of a session's write may have run.
+      if stamp != .none, context.limiter.isFull, command.mayGrowData {
+        return handler(.failure(.unknown(.dataFull)))
+      }
       proposeInTurn(command, once: stamp, then: handler)
     }
   }

@@ -180,7 +180,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     if replica.isWithdrawn, operation.usesData {
       return client.refuse(number, .withdrawn)
     }
-    if context.limiter.isFull, let refusal = operation.refusalWhenFull {
+    if context.limiter.staysFull, let refusal = operation.refusalWhenFull {
       return answer(number, .written(.failure(refusal)))
     }
     switch operation {

@@ -88,12 +88,15 @@ def removed_list(trial: Trial) -> None:
     with Cluster(trial.executable, 3) as cluster:
         leader = cluster.await_leader()
         node = next(other for other in cluster.nodes if other is not leader)
-        with node.redis() as client:
+        with node.redis() as client, node.json() as json:
             pushes = (["RPUSH", "jobs", *["job" * 30] * 1_000] for _ in range(trial.scaled(300, 30)))
             accounts.run_all(client, pushes, depth=5)
             client.insist("CONFIG", "SET", "maxmemory", node.status()["data_bytes"] // 2)
             trial.expect(client.call("SET", "key", 1).is_error, "the node is full")
             client.insist("DEL", "jobs")
             start = time.monotonic()
-            reply = client.call("SET", "key", 1)
+            client.send([["SET", "key", 1]])
+            answer = json.ask({"type": "put", "key": "other", "value": 1})
+            trial.expect("error" not in answer, f"a JSON write after DEL: {answer}")
+            reply = client.read()
             trial.expect(not reply.is_error, f"a write after DEL, in {time.monotonic() - start:.1f} s: {reply.text!r}")
