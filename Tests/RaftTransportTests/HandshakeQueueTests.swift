@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Waiting handshakes", .realTime)
 struct HandshakeQueueTests {
-  /// A client that keeps starting handshakes, with hundreds of them waiting.
+  /// A client that keeps starting handshakes, with thousands of them waiting.
   ///
   /// `@unchecked Sendable`: confined to the loop of its queue.
   private final class Stranger: @unchecked Sendable {
@@ -17,7 +17,7 @@ struct HandshakeQueueTests {
 
     init(_ queue: HandshakeQueue, _ context: TLSContext, _ urgency: HandshakeQueue.Urgency) {
       (self.queue, self.context, self.urgency) = (queue, context, urgency)
-      for _ in 0..<(2 * HandshakeQueue.waitingMax) { begin() }
+      for _ in 0..<(HandshakeQueue.waitingMax + 512) { begin() }
     }
 
     private func begin() {
@@ -44,5 +44,24 @@ struct HandshakeQueueTests {
       }
     }
     #expect(isDone)
+  }
+
+  @Test("of a fleet behind one address all get their turn")
+  func fleet() async throws {
+    let loop = EventLoop()
+    let context = try ClusterKey().context(hosts: [])
+    let abandoned: Int = await withCheckedContinuation { continuation in
+      loop.run {
+        let queue = HandshakeQueue(loop: loop)
+        var results: [Bool] = []
+        for _ in 0..<2_000 {
+          queue.shakeHands(TLSSession(context, .accepting), with: [], .client, from: 1) { isDone in
+            results.append(isDone)
+            if results.count == 2_000 { continuation.resume(returning: results.count { !$0 }) }
+          }
+        }
+      }
+    }
+    #expect(abandoned == 0)
   }
 }

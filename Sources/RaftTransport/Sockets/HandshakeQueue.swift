@@ -40,10 +40,11 @@ final class HandshakeQueue: @unchecked Sendable {
   }
   private lazy var idle = workers
 
-  /// The maximum number of waiting handshakes. Beyond that, one is abandoned.
-  static let waitingMax = 512
+  /// The maximum number of waiting handshakes, which is a few seconds of work. Beyond that, one is abandoned. After a failover,
+  /// all clients of a node arrive at once.
+  static let waitingMax = 4_096
   /// The length of a row beyond which its newest handshake gets every fifth turn. Counter-example to the order of arrival: in
-  /// a burst, every client waits for 512 handshakes of strangers, which takes longer than its timeout on a busy machine.
+  /// a burst, every client waits for all handshakes of strangers, which takes longer than its timeout on a busy machine.
   private static let crowdedCount = 32
   /// The number of connections closed per turn of the loop after their handshake was abandoned. Closing is
   /// slow.
@@ -107,13 +108,18 @@ final class HandshakeQueue: @unchecked Sendable {
     return turn % 2 == 0 ? waiting[turn / 2 % waiting.count] : first
   }
 
+  /// Returns the position of the newest handshake, if possible from another network than the one whose turn comes anyway.
+  private func newest(in row: [Handshake]) -> Int {
+    row.lastIndex { $0.origin != row[0].origin } ?? row.count - 1
+  }
+
   private func work() {
     while let worker = idle.last, let row = nextRow() {
       idle.removeLast()
       // Five is prime to every cycle of `nextRow`, so each row gets such turns. Counter-example to always taking the
       // newest: the flood never ends, and a client that is already waiting never gets its turn.
       let takesNewest = rows[row].count > Self.crowdedCount && turn % 5 == 0
-      let handshake = remove(at: takesNewest ? rows[row].count - 1 : 0, in: row)
+      let handshake = remove(at: takesNewest ? newest(in: rows[row]) : 0, in: row)
       let back = Handover { [self] in
         idle.append(worker)
         handshake.done(true)
