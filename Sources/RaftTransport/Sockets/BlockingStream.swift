@@ -107,16 +107,6 @@ package final class BlockingStream {
     }
   }
 
-  /// Announces that nothing more will be written. If that fails, the next read shows why.
-  package func endOutput() {
-    if let session = sessions.last {
-      session.end()
-      try? write(session.takeOutput(), through: sessions.dropLast())
-    } else {
-      shutdown(descriptor, Int32(SHUT_WR))
-    }
-  }
-
   private func write(_ bytes: Bytes, through sessions: ArraySlice<TLSSession>) throws(Failure) {
     if let session = sessions.last {
       let sealed = session.write(bytes)

@@ -77,7 +77,8 @@ package enum NodeLink {
 
   // MARK: - The connection
 
-  /// Sends bytes, and returns everything received until the connection ends.
+  /// Sends bytes, and returns the line that answers them. The sending side stays open, because some proxies take its end
+  /// for the end of the whole connection.
   private static func exchange(
     _ bytes: Bytes, with endpoint: Endpoint, seconds: Int
   ) throws(NodeError) -> Bytes {
@@ -85,9 +86,9 @@ package enum NodeLink {
     var answer = Bytes()
     do throws(BlockingStream.Failure) {
       try stream.offer(bytes)
-      stream.endOutput()
       while answer.count <= answerBytesMax, case let next = try stream.read(), !next.isEmpty {
         answer += next
+        if next.last == UInt8(ascii: "\n") { break }
       }
     } catch {
       // The node may have answered before the connection broke. A truncated answer is not valid JSON.
