@@ -215,7 +215,7 @@ def secure() -> None:
             run(node, "import", url, *key, *own, REDISCLI_AUTH="p@ss/w")
             run(node, "import", f"rediss://default:p%40ss%2Fw@127.0.0.1:{port}/0", *key, *own, "--flush")
             assert "yes" in run(node, "get", "moved", *key)
-            assert "1 keys" in run(node, "export", folder / "out.rdb", *key)
+            assert "1 key," in run(node, "export", folder / "out.rdb", *key)
 
 
 def writes(draw: random.Random) -> list[Command]:

@@ -3,6 +3,7 @@ import RaftKV
 import RaftOperator
 import RaftProcess
 import RaftRDB
+import RaftServer
 import RaftTransport
 
 /// One import of Redis's data, or one comparison with it. Each way returns whether the cluster has all of that data.
@@ -46,7 +47,7 @@ struct ImportRun {
     ImportCommand.say(
       command.node.json
         ? JSONLine.text(["compared": comparison.keys, "differences": comparison.differences])
-        : "compared: \(comparison.keys) keys; differences: \(comparison.differences)")
+        : "compared: \(Prose.count(comparison.keys, "key")); differences: \(comparison.differences)")
     return comparison.differences == 0
   }
 
@@ -146,7 +147,7 @@ struct ImportRun {
     ImportCommand.say(
       command.node.json
         ? JSONLine.text(fields)
-        : "imported: \(keys) keys, \(libraries) libraries; already expired: \(loader.expired); not imported: \(failures)"
+        : "imported: \(Prose.count(keys, "key")), \(Prose.count(libraries, "library", "libraries")); already expired: \(loader.expired); not imported: \(failures)"
     )
     if !command.node.json, !isCluster { try adviseOnMode() }
     return failures == 0

@@ -70,7 +70,7 @@ struct BackupImport: ParsableArguments {
 
   private func text(_ tally: KeyRestorer.Tally) -> String {
     let summary =
-      "\(dryRun ? "would change" : "imported"): \(tally.changed) keys; already equal: \(tally.unchanged); "
+      "\(dryRun ? "would change" : "imported"): \(Prose.count(tally.changed, "key")); already equal: \(tally.unchanged); "
       + "expired since then: \(tally.expired); not imported: \(tally.failed)"
     guard dryRun, !tally.examples.isEmpty else { return summary }
     let rows = tally.examples.map { [$0.action, $0.namespace.legibleWord, $0.key.legibleWord] }

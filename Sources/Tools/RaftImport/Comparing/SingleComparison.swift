@@ -2,6 +2,7 @@ import RaftCore
 import RaftOperator
 import RaftProcess
 import RaftRDB
+import RaftServer
 
 /// Compares the cluster once with a file or a server, and names the differences. It changes nothing.
 final class SingleComparison {
@@ -99,7 +100,7 @@ final class SingleComparison {
 
   private func count(_ more: Int) {
     keys += more
-    line.tell("comparing: \(keys) keys")
+    line.tell("comparing: \(Prose.count(keys, "key"))")
   }
 
   private func report(_ title: @autoclosure () -> String, _ difference: ValueDigest.Difference?) {

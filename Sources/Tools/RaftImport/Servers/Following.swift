@@ -1,6 +1,7 @@
 import RaftKV
 import RaftOperator
 import RaftProcess
+import RaftServer
 import RaftSystem
 import Synchronization
 
@@ -84,7 +85,8 @@ final class Following {
           "state": "stopped", "changes": changes, "copied_again": comparison.repaired,
           "not_imported": loader.failureCount, "equal": isEqual,
         ])
-        : "stopped following after \(changes) changes\(verdict); later writes to the source are not copied")
+        : "stopped following after \(Prose.count(changes, "change"))\(verdict); later writes to the source are not copied"
+    )
     return obstacle == nil
   }
 
@@ -202,7 +204,7 @@ final class Following {
   private func words(for state: State, _ lag: String) -> (name: String, text: String) {
     switch state {
     case .behind: ("behind", "catching up: \(lag)")
-    case .comparing: ("comparing", "comparing: \(comparison.count) keys so far; \(lag)")
+    case .comparing: ("comparing", "comparing: \(Prose.count(comparison.count, "key")) so far; \(lag)")
     case .following: ("following", "following: \(lag). To switch, stop the clients that write")
     case .waiting(let reason): ("waiting", "waiting: \(reason)")
     case .safe:

@@ -62,7 +62,7 @@ extension VolumeReport {
           "log",
           entries.count == 0
             ? "empty, after entry \(base)"
-            : "\(base.index.next) to \(last?.index ?? base.index): \(entries.count) entries, \(entries.bytes) bytes"
+            : "\(base.index.next) to \(last?.index ?? base.index): \(Prose.count(entries.count, "entry", "entries")), \(entries.bytes) bytes"
         ))
     }
     if let commitIndex { facts.append(("committed", "at least \(commitIndex)")) }

@@ -3,6 +3,7 @@ import RaftCore
 import RaftKV
 import RaftProcess
 import RaftRDB
+import RaftServer
 import RaftStore
 import RaftSystem
 import RaftText
@@ -57,7 +58,8 @@ struct ExportCommand: OperatorCommand {
     try Self.onDisk { try draft?.finish(as: file, needsFolderSync: false) }
     for (name, keys) in export.otherNamespaces {
       omit(
-        "\(keys) keys of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace")
+        "\(Prose.count(keys, "key")) of the namespace \(RDBKey(name, in: 0).quoted), which has no number; see --namespace"
+      )
     }
     line.end()
     try conclude(export, bytes: bytes)
@@ -81,7 +83,7 @@ struct ExportCommand: OperatorCommand {
         "file": file, "keys": export.keys, "libraries": export.libraries, "bytes": bytes,
         "not_exported": omitted,
       ])
-      : "\(name): \(export.keys) keys, \(export.libraries) libraries, \(bytes) bytes; not exported: \(omitted)"
+      : "\(name): \(Prose.count(export.keys, "key")), \(Prose.count(export.libraries, "library", "libraries")), \(bytes) bytes; not exported: \(omitted)"
     if file == "-" { StandardError.write(summary) } else { print(summary) }
     guard omitted == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }

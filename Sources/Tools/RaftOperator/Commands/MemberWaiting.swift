@@ -152,7 +152,8 @@ extension MemberCommand {
             return "\(address) is a learner, and has received \(received) bytes of a snapshot"
           }
           let behind = newcomer.appliedIndex.distance(to: view.commitIndex)
-          return "\(address) is a \(learner.isVoter ? "voter" : "learner"), \(behind) entries behind"
+          return
+            "\(address) is a \(learner.isVoter ? "voter" : "learner"), \(Prose.count(behind, "entry", "entries")) behind"
             + (learner.isVoter || view.members.count(where: \.isVoter) < 3
               ? "" : "; it becomes a voter once it has kept up for ten seconds")
         }
