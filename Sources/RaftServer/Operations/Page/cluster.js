@@ -1,7 +1,18 @@
 // The part of the script that shows the cluster, and starts the updates.
-function tell(isGood, text) {
+function tell(isGood, text, problems, spare) {
   find("state").className = isGood ? "good" : "bad";
   say("state", text);
+  fill(find("problems"), problems.map(problem => make("li",
+    [make("b", problem.what), ` ${problem.do}`, ...problem.commands.map(command => make("code", command))])));
+  say("spare", spare);
+}
+function showVerdict({ healthy, problems, summary }, ready, readiness) {
+  const outage = problems.find(problem => problem.code === "no_quorum");
+  if (!outage) return tell(ready && healthy, readiness, problems,
+    summary + (problems.some(problem => !problem.do) ? " raftnode status says what to do." : ""));
+  // The missing leader and members are the same news. Any other problem may be its cause.
+  const others = problems.filter(problem => !["no_quorum", "no_leader", "no_answer"].includes(problem.code));
+  tell(false, outage.what, [{ ...outage, what: "" }, ...others], "");
 }
 function state(member, status) {
   if (member.withdrawn) return "serves no clients";
@@ -32,17 +43,13 @@ const checkText = checks => !checks ? null : checks.difference ? "DIFFERS"
   : checks.complete ? `${span(checks.complete.ago_ms)} ago` : "not yet";
 function showHealth({ error, ready, reason, status, backup, verdict }) {
   document.body.classList.toggle("old", !!error);
-  say("spare", error ? "What is shown below is old." : verdict.summary);
-  if (error) return tell(false, error);
+  if (error) return tell(false, error, [], "What is shown below is old.");
   document.title = `${status.addr} · raftnode`;
   say("title", `as ${status.addr} knows it`);
-  tell(ready && verdict.healthy, [
-    ready ? `${status.addr} is ready to serve requests.` : `${status.addr} is not ready: ${reason}.`,
-    ...verdict.problems.map(problem => problem.what),
-  ].join(" "));
+  showVerdict(verdict, ready, ready ? `${status.addr} is ready to serve requests.` : `${status.addr} is not ready: ${reason}.`);
   const members = status.members.toSorted((one, other) => one.addr < other.addr ? -1 : 1).map(member => ({
     ...member, ...member.id === status.id ? { traffic: status.traffic, disk: status.disk } : member.reachable ? {} : { traffic: null },
-    lag: member.addr === status.leader ? 0 : member.lag,
+    lag: !member.reachable ? null : member.addr === status.leader ? 0 : member.lag,
   }));
   const all = name => members.map(member => member.traffic?.[name] ?? 0);
   const sum = name => count(all(name).reduce((sum, each) => sum + each, 0));
