@@ -2,6 +2,23 @@
 groups:
   - name: raftnode
     rules:
+      # The first three rules cover every problem of raftnode status. The others warn earlier, or work while nodes are down.
+      - alert: RaftnodeCriticalProblem
+        expr: max by (job, code, severity) (raftnode_problem{severity="critical"}) == 1
+        for: 1m
+        annotations:
+          summary: Clients are affected by the problem {{ $labels.code }}. raftnode status says what to do.
+      - alert: RaftnodeProblem
+        expr: max by (job, code, severity) (raftnode_problem{severity="warning"}) == 1
+        for: 5m
+        annotations:
+          summary: The cluster has the problem {{ $labels.code }}. raftnode status says what to do.
+      - alert: RaftnodeMixedVersions
+        expr: count by (job) (count by (job, version) (raftnode_build_info)) > 1
+        for: 1h
+        labels: {code: mixed_versions, severity: warning}
+        annotations:
+          summary: The nodes run different versions. Finish the upgrade.
       - alert: RaftnodeNoLeader
         expr: max by (job) (raftnode_has_leader) == 0
         for: 10s

@@ -170,6 +170,11 @@ struct Options: ParsableArguments {
   var maxClients: Setting?
 
   @Option(
+    \.clients.watchesMax, .count(1...1_000_000, of: "watches"),
+    "The maximum number of watches of all JSON clients together.")
+  var maxWatches: Setting?
+
+  @Option(
     help: ArgumentHelp(
       "The name under which Sentinel clients ask for the leader. Use the same value on all nodes. "
         + "(default: \(NodeSettings().masterName))", valueName: "name"))

@@ -32,7 +32,8 @@ struct LongReadTests {
     #expect(keys.count == 10_000)
 
     let pauses = Atomic(0)
-    let copy = machine.detached(in: nil) { pauses.add(1, ordering: .relaxed) }
+    let query = LongQuery { pauses.add(1, ordering: .relaxed) }
+    let copy = machine.detached(in: nil, for: query)
     let shortcuts = KeyValueShortcuts()
     shortcuts.summarizeRarely(machine)
     machine.settings[.workLimit] = 1_000
@@ -45,8 +46,25 @@ struct LongReadTests {
     _ = machine.apply(.run([call("FLUSHALL")]), at: ApplyContext(revision: 21, time: 2))
     #expect(replies(copy.read(.run([long, short]))) == whole)
     let pauseCount = pauses.load(ordering: .relaxed)
-    #expect(pauseCount == 10_000 / 64)
     #expect(copy.read(.position) == .position(20) && summary(.position) == .position(20))
     #expect(summary(.users) == machine.read(.users) && summary(.clock) == nil)
+    #expect(pauseCount == 10_000 / 64)
+  }
+
+  @Test(
+    "an abandoned read stops",
+    arguments: ["KEYS *", "SCAN 0 COUNT 999", "SMEMBERS set", "LRANGE list 0 -1", "SORT_RO set"])
+  func abandoned(_ line: String) throws {
+    func parsed(_ line: String) -> KeyValueCall {
+      KeyValueCall(namespace: Databases.first, arguments: line.split(separator: " ").map { Bytes($0.utf8) })
+    }
+    var machine = KeyValueMachine()
+    let numbers = (0..<600).map { "\($0)" }.joined(separator: " ")
+    let calls = ["MSET", "SADD set", "RPUSH list"].map { parsed("\($0) \(numbers)") }
+    _ = machine.apply(.run(calls), at: ApplyContext(revision: 1, time: 1))
+    let query = LongQuery { Issue.record("the scan goes on") }
+    query.abandon()
+    let answer = machine.detached(in: nil, for: query).read(.run([parsed(line)]))
+    #expect(replies(answer)?.first?.isOverSetting == true)
   }
 }

@@ -99,6 +99,7 @@ struct ClusterReportTests {
         "raftnode member remove 10.0.0.3:5000 --ip 10.0.0.1:5000",
         "raftnode member replace 10.0.0.3:5000 10.0.0.3:5000 --ip 10.0.0.1:5000",
       ])
+    #expect(trouble.text.hasSuffix(trouble.commands.joined(separator: "\n  or\n    ")))
     #expect(report.notes == ["If one more voter fails, the cluster stops."])
   }
 
@@ -113,6 +114,15 @@ struct ClusterReportTests {
     #expect(report.troubles[0].advice.contains("Get 10.0.0.1:5000 and 10.0.0.3:5000 back"))
     #expect(report.troubles[0].advice.contains("raftnode recover --help"))
     #expect(report.troubles.flatMap(\.commands).isEmpty)
+  }
+
+  @Test(
+    "a majority that only the command can't ask is no outage",
+    arguments: [NodeError.Obstacle.closed, .noConnection(seconds: 3)])
+  func hiddenMajority(_ obstacle: NodeError.Obstacle) throws {
+    let leader = try Self.view(1, role: "leader", more: #","silent_ms":20"#)
+    let report = try Self.report([leader], failing: [2: obstacle, 3: obstacle])
+    #expect(report.troubles.map(\.kind) == [.noAnswer, .noAnswer])
   }
 
   @Test("a majority of memory nodes has stopped: restarting them would not help, and is not suggested")
@@ -154,6 +164,9 @@ struct ClusterReportTests {
     let damaged = try trouble(true, "Corruption")
     #expect(damaged.code == "store_failed")
     #expect(damaged.advice.contains("raftnode check"))
+    let thrown = try trouble(true, "Bank cannot apply a command (revision 7) in data: noAccount")
+    #expect(thrown.kind == .machineFailed && !thrown.text.contains("disk") && thrown.commands.isEmpty)
+    #expect(try trouble(true, "entry 7 of the log cannot be read: level 9").kind == .tooOld)
     let stopped = try trouble(false, "it was told to")
     #expect(stopped.what.contains("it was shut down 5 s ago"))
   }

@@ -63,7 +63,7 @@ struct FailedViewTests {
     func readBriefly(_ machine: inout Lookup, _ query: Bytes, into result: inout Result<Bool, ReplicaError>)
       -> Bool
     { false }
-    func detach(_ machine: Lookup, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
+    func detach(_ machine: Lookup, in view: MachineStateView?, for long: LongQuery)
       -> Lookup
     {
       Lookup(view: view)

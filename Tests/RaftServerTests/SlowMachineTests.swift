@@ -92,7 +92,7 @@ private final class SumShortcuts: MachineShortcuts {
     result = .success(machine.read(query))
     return true
   }
-  func detach(_ machine: GatedSum, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
+  func detach(_ machine: GatedSum, in view: MachineStateView?, for long: LongQuery)
     -> GatedSum
   {
     machine

@@ -33,6 +33,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   let connectedAt: UInt64
   /// The number of commands since the last ``ClientCensus``.
   final var commandCount: UInt64 = 0
+  /// The ticket of the latest read that the client didn't share with others. Only such a read can become long.
+  final var latestRead: UInt64?
   private let activity: RecentActivity
 
   init(
@@ -62,7 +64,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Handles bytes from the client.
   func received(_ bytes: Bytes, on connection: StreamConnection) {}
   /// Handles the end of the client's input. The client may still read.
-  func inputEnded(on connection: StreamConnection) {}
+  func inputEnded(on connection: StreamConnection) { forsakeRead() }
   /// Starts all operations that can start, and sends the answers that are ready.
   func pump() {}
   /// Handles the result of ``write(_:as:mayShare:)`` or ``read(_:as:mayShare:)``. A read may have fewer replies than calls.
@@ -88,7 +90,12 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   func refusePlainText(on connection: StreamConnection) { end(.plainText) }
 
-  func letGo() { end(.memory) }
+  func letGo() {
+    replica.raise(
+      rejectionOf: "memory for clients",
+      advice: "Let clients send and ask for less at a time, or spread them over more nodes.")
+    end(.memory)
+  }
 
   func closed(_ connection: StreamConnection, reason: String) {
     stop()
@@ -125,7 +132,10 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   private func stop() {
     isOver = true
     timer?.cancel()
+    forsakeRead()
   }
+
+  private func forsakeRead() { if let ticket = latestRead.take() { replica.forsake(read: ticket) } }
 
   /// Updates the memory that the client uses. This may close the connection.
   func countMemory() { if let account { memory.note(heldBytes, for: account) } }
@@ -168,7 +178,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
     // It doesn't wait for the fetch, because the next read of a JSON pipeline could overtake it, and see older data.
     if readAhead.isOn { replica.fetch(RecordForecast(query).records) }
-    replica.read(query, .linearizable, within: nil) { [self] result in
+    latestRead = replica.read(query, for: 1) { [self] result in
       if case .failure = result { noteFailure() }
       handler(result)
     }
@@ -192,9 +202,10 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   @inline(__always)
   private func submit(reads calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls) else {
-      return replica.read(login.marking(.run(calls)), for: 1) { [self] in
+      latestRead = replica.read(login.marking(.run(calls)), for: 1) { [self] in
         stepEnded($0.outcome, sharedFrom: nil)
       }
+      return
     }
     turn.read(calls, bytes: bytes, as: login, for: self)
   }

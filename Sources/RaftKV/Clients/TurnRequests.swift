@@ -120,9 +120,11 @@ final class TurnRequests: @unchecked Sendable {
 
   private func submitReads() {
     let step = exchange(&reads, with: newStep())
-    replica.read(step.login.marking(.run(takeCalls(of: step))), for: step.members.count) { [self] in
+    let ticket = replica.read(step.login.marking(.run(takeCalls(of: step))), for: step.members.count) {
+      [self] in
       end(step, with: $0.outcome)
     }
+    if step.members.count == 1 { step.members[0].0.latestRead = ticket }
   }
 
   private func end(_ step: Step, with result: Result<KeyValueOutcome, ReplicaError>) {

@@ -54,7 +54,7 @@ extension HTTPClientHandler {
     guard let credentials = Credentials(basic: field) else {
       return send(HTTPResponse(.unauthorized, "only basic authentication is known"), to: request)
     }
-    access.logIn(credentials, from: connection.origin) { [self] result in
+    access.logIn(credentials, from: connection) { [self] result in
       if case .failure(let refusal) = result, refusal.isFailedAttempt {
         context.statistics.denials.note(
           .init(

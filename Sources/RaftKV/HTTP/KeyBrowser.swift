@@ -123,6 +123,11 @@ struct KeyBrowser {
     guard known.count < calls.count else { return body(known) }
     replica.read(viewer.login.marking(.run(Array(calls[known.count...]))), .linearizable, within: 4_000) {
       answer in
+      if case .failure(.notExecuted(.deadline)) = answer {
+        return send(
+          HTTPResponse(
+            .unavailable, "This took too long, and was stopped. Try a simpler pattern, or try again later."))
+      }
       guard case .success(.replies(let replies)) = answer, !replies.isEmpty else {
         return send(HTTPResponse(.unavailable, "The node can't answer a read now. Try again later."))
       }

@@ -34,12 +34,17 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
     for handler in Array(followers.values) { handler.end(RequestRefusal(.notReady, reason)) }
   }
 
-  /// Makes room for one more watch. If necessary, it closes the connection with the most watches, from the
+  var isFullOfWatches: Bool { watches >= watchesMax }
+
+  var watchLimitText: String {
+    "this node has reached its limit of \(watchesMax) watches; use another node, or raise --max-watches"
+  }
+
+  /// Makes room for one more watch. It closes the connection with the most watches, from the
   /// origin with the most watches.
   ///
   /// - Returns: False if there is no room, and no other origin has more watches than this one.
   func makeRoom(forWatchFrom origin: UInt64) -> Bool {
-    guard watches >= watchesMax else { return true }
     let followers = followers.values.map { (handler: $0, share: $0.watchShare) }
     let counts = Dictionary(followers.map { ($0.share.origin, $0.share.count) }, uniquingKeysWith: +)
     let most = counts.max { ($0.value, $0.key) < ($1.value, $1.key) }

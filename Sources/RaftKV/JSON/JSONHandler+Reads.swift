@@ -85,7 +85,17 @@ extension JSONHandler {
       answer(number, .watching(request, first))
     }
     let isLogged = client.pipeline.isLogged(number)
-    guard clients.makeRoom(forWatchFrom: connection.origin) else { return end(.failure(.notExecuted(.busy))) }
+    if clients.isFullOfWatches {
+      replica.raise(
+        rejectionOf: "\(clients.options.watchesMax) watches",
+        advice:
+          "Restart it with a larger --max-watches, or let clients watch prefixes instead of single keys.")
+      guard clients.makeRoom(forWatchFrom: connection.origin) else {
+        context.statistics.requests.note(.json, .other, .notExecuted)
+        client.refuse(number, RequestRefusal(.busy, clients.watchLimitText))
+        return pumpSoon()
+      }
+    }
     if isLogged { read(inLog: .position, as: .anonymous, then: end) } else { read(.position, then: end) }
   }
 }

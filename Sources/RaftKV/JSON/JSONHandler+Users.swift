@@ -70,7 +70,7 @@ extension JSONHandler {
     then body: @escaping (JSONHandler) -> Void
   ) {
     client.isHeld = true
-    context.access.logIn(credentials, from: connection.origin) { [self] result in
+    context.access.logIn(credentials, from: connection) { [self] result in
       guard !isOver else { return }
       client.isHeld = false
       switch result {
@@ -108,7 +108,7 @@ extension JSONHandler {
     }
     switch request {
     case .list:
-      context.access.carryOut(.users, as: login, from: connection.origin) { answer in
+      context.access.carryOut(.users, as: login, from: connection) { answer in
         if case .users(let result) = answer { end(result.map(\.all)) }
       }
     case .change(let name, let rules):

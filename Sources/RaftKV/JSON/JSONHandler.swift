@@ -50,6 +50,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
 
   override func inputEnded(on connection: StreamConnection) {
     guard !isOver else { return }
+    super.inputEnded(on: connection)
     client.inputEnded()
     pump()
   }
@@ -74,7 +75,10 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
 
   /// Closes the connection to make room for other clients' watches.
   func giveUpWatches() {
-    end(RequestRefusal(.tooManyWatches, "clients of this address have most watches, and others need some"))
+    end(
+      RequestRefusal(
+        .tooManyWatches,
+        "clients of this address have most watches, and others need some: \(clients.watchLimitText)"))
   }
 
   private func noteWatches() {
@@ -193,6 +197,9 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     case .session(nil):
       let now = connection.loop.milliseconds
       if let refusal = clients.refusalOfSession(from: connection.origin, at: now) {
+        replica.raise(
+          rejectionOf: "new sessions from one address",
+          advice: "Let clients keep their sessions, instead of opening one for each write.")
         return client.refuse(number, refusal)
       }
       replica.openSession(for: login.owner, within: nil) { [weak self] in

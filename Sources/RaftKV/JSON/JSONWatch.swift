@@ -154,7 +154,8 @@ struct WatchTable: Sendable {
       }
       guard list.count < watchesMax else {
         return RequestRefusal(
-          .tooManyWatches, "the connection has \(watchesMax) watches; it may not have more",
+          .tooManyWatches,
+          "the connection has \(watchesMax) watches; it may not have more, so open another connection",
           type: Bytes(#""watch""#.utf8))
       }
       guard mayBegin else { return nil }

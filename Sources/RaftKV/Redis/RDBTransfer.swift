@@ -59,7 +59,11 @@ final class RDBTransfer: @unchecked Sendable {
     guard !access.needsKey(login), isAdministrator == true || !users.isTouched && login.isAnonymous else {
       return refuse("NOPERM a copy of all data needs a user with the role admin, who has logged in")
     }
-    guard isWithinLimit else { return refuse(Reply.text(of: .notExecuted(.busy))) }
+    guard isWithinLimit else {
+      return refuse(
+        "TRYAGAIN not executed: this node is already sending \(Self.countMax) copies of its data; try again later"
+      )
+    }
     let replica = client.replica
     replica.holdCurrentSnapshot { [self] result in
       switch result {

@@ -77,6 +77,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   override func inputEnded(on connection: StreamConnection) {
     guard !isOver else { return }
+    super.inputEnded(on: connection)
     client.inputEnded()
     pump()
   }
@@ -369,7 +370,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         pump()
       }
     case .access(let step):
-      access.carryOut(step, as: login, from: connection.origin) { [self] answer in
+      access.carryOut(step, as: login, from: connection) { [self] answer in
         claimOutcome()
         guard !isOver else { return }
         if case .loggedIn(.success(let login)) = answer {

@@ -19,14 +19,16 @@ extension AccessControl {
   ) {
     withLatestUsers(orFailing: handler) { [self] source, users in
       let former = users[name]?.user ?? User(name: name)
-      let isTaken = passwords.perform(on: source.loop, isChange: true) { () -> Result<User, AccessError> in
+      let bytes = rules.reduce(0) { $0 + $1.count }
+      passwords.perform(on: source.loop, from: nil, bytes: bytes) { () -> Result<User, AccessError> in
         var user = former
         do throws(CommandError) { try user.apply(rules) } catch { return .failure(.refused(error.text)) }
         return .success(user)
       } then: { [self] result in
         switch result {
-        case .failure(let error): handler(.failure(error))
-        case .success(let user):
+        case nil: handler(.failure(.refused(LoginRefusal.busy.text)))
+        case .failure(let error)?: handler(.failure(error))
+        case .success(let user)?:
           let change = UserChange(name: name, expected: former.generation, user: user)
           propose([change], as: login) { [self] result in
             switch result {
@@ -39,7 +41,6 @@ extension AccessControl {
           }
         }
       }
-      if !isTaken { handler(.failure(.refused(LoginRefusal.busy.text))) }
     }
   }
 

@@ -65,11 +65,10 @@ final class AccessControl: @unchecked Sendable {
     /// Gets the current users of the cluster.
     let currentUsers: (@escaping (Result<UserTable, ReplicaError>) -> Void) -> Void
     let propose: (KeyValueCommand, @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void) -> Void
+    /// Tells the operator that too many logins are waiting.
+    let reportRejection: () -> Void
   }
 
-  /// The maximum number of waiting passwords from one address. Otherwise, password guessing from one address
-  /// could block all other logins.
-  private static let waitingOfOriginMax = 16
   /// The maximum number of remembered logins.
   private static let rememberedMax = 16_384
 
@@ -81,9 +80,7 @@ final class AccessControl: @unchecked Sendable {
   /// The digests of the user, password, and generation of successful logins.
   private var remembered: Set<Bytes> = []
   /// The logins that are waiting for the same digest.
-  private var waiting: [Bytes: [(Bool) -> Void]] = [:]
-  /// The number of waiting passwords by client address.
-  private var waitingOfOrigin: [UInt64: Int] = [:]
+  private var waiting: [Bytes: [(client: StreamConnection, handler: (Bool?) -> Void)]] = [:]
   /// The number of logins with an unknown user or a wrong password.
   private(set) var failedLogins: UInt64 = 0
 
@@ -91,6 +88,7 @@ final class AccessControl: @unchecked Sendable {
   func attach(to replica: KeyValueReplica) {
     guard source == nil else { return }
     summary = replica.shortcuts as? KeyValueShortcuts
+    replica.describeLogins { [summary] in summary?.users.map { $0.entry(for: .anonymous) == nil } }
     source = Source(
       loop: replica.loop, isProtected: { [weak replica] in replica?.isProtected ?? true },
       users: { [summary] in summary?.users },
@@ -106,6 +104,11 @@ final class AccessControl: @unchecked Sendable {
       propose: { [weak replica] command, handler in
         guard let replica else { return handler(.failure(.notExecuted(.stopping))) }
         replica.propose(command, within: nil, then: handler)
+      },
+      reportRejection: { [weak replica] in
+        replica?.raise(
+          rejectionOf: "waiting logins",
+          advice: "Look in ACL LOG for clients with wrong passwords, and stop them.")
       })
   }
 
@@ -127,11 +130,11 @@ final class AccessControl: @unchecked Sendable {
   ///
   /// - Parameters:
   ///   - credentials: The user and the password.
-  ///   - origin: The client's address, as a number.
+  ///   - client: The client's connection.
   ///   - isCurrent: Whether the node has made sure that it knows the latest users.
   ///   - handler: Receives the login.
   func logIn(
-    _ credentials: Credentials, from origin: UInt64, isCurrent: Bool = false,
+    _ credentials: Credentials, from client: StreamConnection, isCurrent: Bool = false,
     then handler: @escaping (Result<Login, LoginRefusal>) -> Void
   ) {
     let isDefault = credentials.user == User.defaultName
@@ -140,20 +143,20 @@ final class AccessControl: @unchecked Sendable {
       return handler(.failure(.notReady))
     }
     guard let user = users[credentials.user]?.user, user.isOn else {
-      guard !isCurrent else { return refuseUnknown(credentials, from: origin, as: .wrong, handler) }
-      return logInAgain(credentials, from: origin, ifChangedSince: nil, then: handler)
+      guard !isCurrent else { return refuseUnknown(credentials, from: client, as: .wrong, handler) }
+      return logInAgain(credentials, from: client, ifChangedSince: nil, then: handler)
     }
     let login = Login(user: user.name, generation: user.generation)
     if user.hasNoPassword {
       return handler(credentials.isPasswordAlone ? .failure(.notNeeded) : .success(login))
     }
-    check(credentials, of: user, from: origin) { [self] isRight in
+    check(credentials, of: user, from: client) { [self] isRight in
       switch isRight {
       case nil: handler(.failure(.busy))
       case true?: handler(.success(login))
       case false? where isCurrent: refuse(as: .wrong, handler)
       case false?:
-        logInAgain(credentials, from: origin, ifChangedSince: user.generation, then: handler)
+        logInAgain(credentials, from: client, ifChangedSince: user.generation, then: handler)
       }
     }
   }
@@ -182,28 +185,28 @@ final class AccessControl: @unchecked Sendable {
   /// Retries a login with the current users of the cluster. Counter-example to rejecting it at once: a client
   /// creates a user on one node, and then logs in on another node that has not applied the change yet.
   private func logInAgain(
-    _ credentials: Credentials, from origin: UInt64, ifChangedSince generation: UInt64?,
+    _ credentials: Credentials, from client: StreamConnection, ifChangedSince generation: UInt64?,
     then handler: @escaping (Result<Login, LoginRefusal>) -> Void
   ) {
     source?.currentUsers { [self] result in
       // Counter-example to judging without them: a memory node restarts, knows no users yet, and rejects a right password.
       guard case .success(let users) = result else {
         guard generation == nil else { return refuse(as: .unconfirmed, handler) }
-        return refuseUnknown(credentials, from: origin, as: .unconfirmed, handler)
+        return refuseUnknown(credentials, from: client, as: .unconfirmed, handler)
       }
       if let generation, users.expectedGeneration(of: credentials.user) == generation {
         return refuse(as: .wrong, handler)
       }
-      logIn(credentials, from: origin, isCurrent: true, then: handler)
+      logIn(credentials, from: client, isCurrent: true, then: handler)
     }
   }
 
   /// Rejects an unknown user after as long as a wrong password takes, so that the time doesn't reveal names.
   private func refuseUnknown(
-    _ credentials: Credentials, from origin: UInt64, as refusal: LoginRefusal,
+    _ credentials: Credentials, from client: StreamConnection, as refusal: LoginRefusal,
     _ handler: @escaping (Result<Login, LoginRefusal>) -> Void
   ) {
-    check(credentials, of: nil, from: origin) { [self] isRight in
+    check(credentials, of: nil, from: client) { [self] isRight in
       if isRight == nil { handler(.failure(.busy)) } else { refuse(as: refusal, handler) }
     }
   }
@@ -216,7 +219,8 @@ final class AccessControl: @unchecked Sendable {
   /// Compares a password with those of a user. The result is nil if too many passwords are waiting. Identical
   /// logins share one digest, because thousands of clients log in at the same moment after a failover.
   private func check(
-    _ credentials: Credentials, of user: User?, from origin: UInt64, then handler: @escaping (Bool?) -> Void
+    _ credentials: Credentials, of user: User?, from client: StreamConnection,
+    then handler: @escaping (Bool?) -> Void
   ) {
     guard let source else { return handler(nil) }
     var writer = ByteWriter()
@@ -225,18 +229,11 @@ final class AccessControl: @unchecked Sendable {
     writer.write(user?.generation ?? 0)
     let digest = SHA256Digest.hmac(writer.bytes, key: key)
     if remembered.contains(digest) { return handler(true) }
-    if waiting[digest] != nil {
-      waiting[digest]?.append(handler)
-      return
-    }
-    // Once half of the queue is in use, each address gets only two places. Otherwise, a few addresses could
-    // block all others.
-    let placesMax = passwords.isCrowded ? 2 : Self.waitingOfOriginMax
-    guard waitingOfOrigin[origin] ?? 0 < placesMax else { return handler(nil) }
-    waiting[digest] = [handler]
-    waitingOfOrigin[origin, default: 0] += 1
+    waiting[digest, default: []].append((client, handler))
+    guard waiting[digest]?.count == 1 else { return }
     let password = credentials.password
-    let isTaken = passwords.perform(on: source.loop) {
+    let isAwaited = { [self] in waiting[digest]?.contains { !$0.client.hasHungUp } ?? false }
+    passwords.perform(on: source.loop, from: client.origin, bytes: writer.bytes.count, isAwaited: isAwaited) {
       let sha256 = SHA256Digest.of(password)
       guard let user else {
         _ = Digests.scrypt(sha256, salt: sha256)
@@ -244,22 +241,12 @@ final class AccessControl: @unchecked Sendable {
       }
       return user.password(sha256: sha256) != nil
     } then: { [self] isRight in
-      endWaiting(from: origin)
-      if isRight {
+      if isRight == nil { source.reportRejection() }
+      if isRight == true {
         if remembered.count >= Self.rememberedMax { remembered.removeAll() }
         remembered.insert(digest)
       }
-      for handler in waiting.removeValue(forKey: digest) ?? [] { handler(isRight) }
+      for login in waiting.removeValue(forKey: digest) ?? [] { login.handler(isRight) }
     }
-    if !isTaken {
-      waiting[digest] = nil
-      endWaiting(from: origin)
-      handler(nil)
-    }
-  }
-
-  private func endWaiting(from origin: UInt64) {
-    let count = (waitingOfOrigin[origin] ?? 1) - 1
-    waitingOfOrigin[origin] = count > 0 ? count : nil
   }
 }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 /// A step in handling a request that needs the list of users.
 package enum AccessStep: Hashable, Sendable {
@@ -50,7 +51,8 @@ extension Rights {
 extension AccessControl {
   /// Runs a step for a client.
   func carryOut(
-    _ step: AccessStep, as login: Login, from origin: UInt64, then handler: @escaping (AccessAnswer) -> Void
+    _ step: AccessStep, as login: Login, from client: StreamConnection,
+    then handler: @escaping (AccessAnswer) -> Void
   ) {
     let needsKey = needsKey(login)
     switch step {
@@ -62,7 +64,7 @@ extension AccessControl {
     }
     switch step {
     case .confirm: confirm { handler($0 ? .confirmed : .unconfirmed) }
-    case .logIn(let credentials): logIn(credentials, from: origin) { handler(.loggedIn($0)) }
+    case .logIn(let credentials): logIn(credentials, from: client) { handler(.loggedIn($0)) }
     case .users:
       guard let source else { return handler(.users(.success(UserTable()))) }
       source.currentUsers { result in

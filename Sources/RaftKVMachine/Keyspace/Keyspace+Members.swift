@@ -180,7 +180,9 @@ extension Keyspace {
     var end = collection.stored(section, upper ?? []).array
     if upper == nil { end[end.count - 1] += 1 }
     let isKept = collection.kind != .list
-    backend.scan(from: collection.stored(section, lower).array, to: end, upTo: valueBytes) { stored, value in
+    let isWanted = backend.scanWhileWanted(
+      from: collection.stored(section, lower).array, to: end, upTo: valueBytes
+    ) { stored, value in
       do throws(CommandError) {
         try meter.charge(WorkMeter.visitUnits + stored.count + value.bytes.count)
         try meter.note(loaded: value.total, at: stored)
@@ -194,6 +196,7 @@ extension Keyspace {
     }
     self.meter = meter
     if let failure { throw failure }
+    if !isWanted { try self.meter.charge(.max) }
   }
 
   // MARK: - Copying

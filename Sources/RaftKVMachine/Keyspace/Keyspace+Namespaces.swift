@@ -135,7 +135,7 @@ extension Keyspace {
     try meter.charge(WorkMeter.lookupUnits)
     let range = KeyLayout.range(of: namespace)
     var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
-    backend.scan(
+    let isWanted = backend.scanWhileWanted(
       from: range.lower + lower, to: upper.map { range.lower + $0 } ?? range.upper,
       upTo: StoredValue.headRange.count
     ) { stored, value in
@@ -151,6 +151,7 @@ extension Keyspace {
     }
     self.meter = meter
     if let failure { throw failure }
+    if !isWanted { try self.meter.charge(.max) }
   }
 }
 

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 
+import class RaftServer.LongQuery
 import struct RaftSystem.ByteFiller
 
 /// A node's pairs, with the means to undo changes to them. They are in memory until the node provides its own store.
@@ -17,8 +18,8 @@ public struct NodeBackend: Sendable {
   var undoLog = UndoLog()
   /// The ranges that were removed since the ``undoLog`` was opened.
   private var cleared = ClearedRanges()
-  /// The action between parts of a long scan; nil except in a copy for a long read. It changes no result.
-  var pause: (@Sendable () -> Void)?
+  /// The read for which this copy was made; nil in the machine that applies the log.
+  var longQuery: LongQuery?
 
   /// Creates an empty backend in memory.
   public init() {}
@@ -133,14 +134,27 @@ public struct NodeBackend: Sendable {
     }
   }
 
+  /// Visits pairs in the same way, but stops if the read is abandoned. It then returns false, and the command must fail.
+  @inline(__always)
+  func scanWhileWanted(
+    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
+  ) -> Bool {
+    guard let longQuery else {
+      scan(from: lower, to: upper, upTo: length, visit)
+      return true
+    }
+    scan(from: lower, to: upper, upTo: length) { longQuery.isWanted && visit($0, $1) }
+    return longQuery.isWanted
+  }
+
   private func scanStore(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    guard let pause else { return store.scan(from: lower, to: upper, upTo: length, visit) }
+    guard let longQuery else { return store.scan(from: lower, to: upper, upTo: length, visit) }
     var count = 0
     store.scan(from: lower, to: upper, upTo: length) { key, value in
       count += 1
-      if count % 64 == 0 { pause() }
+      if count % 64 == 0 { longQuery.pause() }
       return visit(key, value)
     }
   }

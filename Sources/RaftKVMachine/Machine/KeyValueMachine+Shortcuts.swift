@@ -80,9 +80,9 @@ package final class KeyValueShortcuts: MachineShortcuts {
   }
 
   package func detach(
-    _ machine: KeyValueMachine, in view: MachineStateView?, pause: @escaping @Sendable () -> Void
+    _ machine: KeyValueMachine, in view: MachineStateView?, for long: LongQuery
   ) -> KeyValueMachine {
-    machine.detached(in: view, pausing: pause)
+    machine.detached(in: view, for: long)
   }
 
   package func resume(_ machine: inout KeyValueMachine, at level: UInt8) {
@@ -108,12 +108,12 @@ extension KeyValueMachine: MachineWithShortcuts {
 
   /// Returns a copy for queries on another thread. Unlike ``frozen(in:)``, it keeps the revision and the positions of
   /// scans.
-  package func detached(in view: MachineStateView?, pausing pause: (@Sendable () -> Void)? = nil)
+  package func detached(in view: MachineStateView?, for long: LongQuery? = nil)
     -> KeyValueMachine
   {
     var copy = self
     if let view { copy.keyspace.backend = NodeBackend(view) }
-    copy.keyspace.backend.pause = pause
+    copy.keyspace.backend.longQuery = long
     // While the copy shared them, the next write would have to copy them.
     (copy.keyspace.history, copy.keyspace.messages) = (ChangeHistory(), ChangeHistory())
     return copy

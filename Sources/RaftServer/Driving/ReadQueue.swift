@@ -29,7 +29,7 @@ struct WaitingRead: Sendable {
 struct ReadQueue: Sendable {
   /// The maximum number of frozen views at a time. Each keeps old data from being freed.
   static let viewsMax = 2
-  /// The maximum number of reads that wait for a view. Clients that give up and try again leave theirs behind.
+  /// The maximum number of reads that wait for a view.
   static let longMax = 1_024
 
   private(set) var ready: Deque<WaitingRead> = []
@@ -61,6 +61,12 @@ struct ReadQueue: Sendable {
     running.removeAll(where: isDue)
     long.removeAll(where: isDue)
     ready.removeAll(where: isDue)
+  }
+
+  /// Returns those of some reads that keep another one from a view.
+  func obstacles(among tickets: Set<UInt64>) -> [UInt64] {
+    guard let last = long.lastIndex(where: { !tickets.contains($0.ticket) }) else { return [] }
+    return (running + long[..<last]).map(\.ticket).filter(tickets.contains)
   }
 
   mutating func takeFailure() -> ReadAction? { failures.popFirst() }

@@ -19,7 +19,7 @@ class PendingRead: @unchecked Sendable {
 
   /// Returns a function that does the same on a frozen copy, without that budget; nil if the machine has no such copies.
   func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, pause: @escaping @Sendable () -> Void
+    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery
   ) -> (@Sendable () -> Void)? { nil }
 
   /// Passes the answer to the caller.
@@ -82,9 +82,9 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
   }
 
   override func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, pause: @escaping @Sendable () -> Void
+    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery
   ) -> (@Sendable () -> Void)? {
-    guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, pause: pause) else {
+    guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, for: long) else {
       return nil
     }
     return { [self] in result = .success(copy.read(query)) }

@@ -23,7 +23,10 @@ extension ReplicaHost {
       _ = withDriver { _ in }
       beat()
     }
-    if sharesVitals { shareVitals() }
+    if sharesVitals {
+      shareVitals()
+      displaceForsakenReads()
+    }
     guard running != nil else { return }
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()

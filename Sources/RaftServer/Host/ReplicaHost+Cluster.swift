@@ -167,6 +167,7 @@ extension ReplicaHost {
   func beginTransfer(to target: NodeID?) -> Result<Void, MembershipError> {
     loop.preconditionOnLoop()
     if let obstacle = obstacleToLeading { return .failure(obstacle) }
+    measurements.harm.transferredAt = loop.milliseconds
     guard let target else {
       let isBegun = withDriver { $0.handOver() } ?? false
       return isBegun ? .success(()) : .failure(.notTransferred(.notAVoter))

@@ -8,8 +8,12 @@ import RaftTransport
 /// The threads that query frozen views.
 struct LongReads {
   var idle: [EventLoop] = []
-  /// The number at work. They may outlast the driver.
-  var count = 0
+  /// The queries at work. They may outlast the driver.
+  var running: [(ticket: UInt64, query: LongQuery)] = []
+  /// The tickets of the reads whose clients have hung up.
+  var forsaken: Set<UInt64> = []
+
+  var count: Int { running.count }
 }
 
 extension ReplicaHost {
@@ -76,7 +80,7 @@ extension ReplicaHost {
       switch action {
       case .answer(let ticket): answer(ticket, in: running, at: now)
       case .answerOnView(let ticket): answerOnView(ticket, in: running)
-      case .fail(let ticket, let error): readers.remove(ticket)?.fail(error)
+      case .fail(let ticket, let error): fail(read: ticket, error)
       }
       guard self.running === running else { return }
       readClock()
@@ -85,6 +89,24 @@ extension ReplicaHost {
     if now - begin >= 1_000_000 { noticeDiskSpeed(running) }
     // During a slow query, the stand-in may have received entries that it couldn't apply.
     if usesMachine, running.driver.hasReadActions || now - begin >= 1_000_000 { scheduleFlush() }
+  }
+
+  /// Ends a read, and stops its query if that runs on a view.
+  @inline(never)
+  func fail(read ticket: UInt64, _ error: ReplicaError) {
+    for read in longReads.running where read.ticket == ticket { read.query.abandon() }
+    readers.remove(ticket)?.fail(error)
+  }
+
+  /// Ends the long reads of clients that have hung up, if others wait for a view. Counter-example to ending them at once: a
+  /// client that has closed only its sending side looks the same, and still expects its reply.
+  func displaceForsakenReads() {
+    guard !longReads.forsaken.isEmpty, let running else { return }
+    longReads.forsaken = longReads.forsaken.filter { readers[$0] != nil }
+    for ticket in running.driver.core.readQueue.obstacles(among: longReads.forsaken)
+    where waiter(for: ticket).begin + 1_000_000_000 <= loop.nanoseconds {
+      cancel(ticket)
+    }
   }
 
   private func waiter(for ticket: UInt64) -> PendingRead {
@@ -110,10 +132,11 @@ extension ReplicaHost {
   private func answerOnView(_ ticket: UInt64, in running: Running) {
     let state = running.driver.freeApplier.state
     let view = state?.view()
+    let long = LongQuery { [budget = YieldBudget()] in budget.yield() }
     // The replica is about to stop if there is no view.
     guard state == nil || view != nil,
       let query = waiter(for: ticket).detach(
-        from: running.driver.freeApplier, in: view, pause: { [budget = YieldBudget()] in budget.yield() })
+        from: running.driver.freeApplier, in: view, for: long)
     else {
       if running.driver.didReadOnView(ticket) { readers.remove(ticket)?.fail(.notExecuted(.stopping)) }
       return
@@ -123,7 +146,7 @@ extension ReplicaHost {
     let thread =
       longReads.idle.popLast()
       ?? EventLoop.inBackground(label: "raftnode.read", isAwaited: true, beside: loop)
-    longReads.count += 1
+    longReads.running.append((ticket, long))
     thread.async { [self, driver = driversEnded] in
       let failure = frozen.open().flatMap { query, view -> StoreError? in
         query()
@@ -131,7 +154,7 @@ extension ReplicaHost {
       }
       loop.async { [self] in
         longReads.idle.append(thread)
-        longReads.count -= 1
+        longReads.running.removeAll { $0.query === long }
         if let failure, !isStopped { fail(failure) }
         if driver == driversEnded, self.running?.driver.didReadOnView(ticket) == true {
           readers.remove(ticket)?.succeed()

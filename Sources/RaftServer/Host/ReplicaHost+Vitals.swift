@@ -14,6 +14,9 @@ extension ReplicaHost {
     status.clusterID = running == nil ? nil : identity.cluster
     status.store = identity.store
     status.version = options.version
+    status.isSynced = identity.store == .durable ? disk.isLogSynced : nil
+    status.isEncrypted = transport.isProtected
+    status.needsLogin = measurements.needsLogin?()
     status.space = space.volume
     status.founders = cluster.founders
     status.dataBytes = running?.driver.core.estimatedDataBytes ?? 0
@@ -49,6 +52,8 @@ extension ReplicaHost {
         caughtUp: status.role == .leader ? caughtUp : nil)
       tell(member.id, .vitals) { vitals.encode(into: &$0) }
     }
+    measurements.harm.look(
+      at: status, refused: transport.refusals.limit, now: loop.milliseconds, on: &measurements.board)
     share(status.problems + status.problemsOfStorage)
     recordActivity(status)
   }
@@ -114,6 +119,8 @@ extension NodeStatus {
   /// Returns the number of committed entries that a member lacks. Returns nil unless this node leads and the
   /// member is another node.
   func lag(of member: MemberStatus) -> UInt64? {
-    member.matchIndex.map { UInt64($0.distance(to: commitIndex)) }
+    // A new leader starts from zero, which says nothing about a member that has been dead since before its election.
+    guard let match = member.matchIndex, match > .zero || member.isReachable else { return nil }
+    return UInt64(match.distance(to: commitIndex))
   }
 }

@@ -368,7 +368,7 @@ final class ReplicaHost: @unchecked Sendable {
     progress.didObserve(through: nil)
     if let ended { finishWrites(ended) }
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
-      readers.remove(ticket)?.fail(error)
+      fail(read: ticket, error)
     }
     noticeMachine()
   }

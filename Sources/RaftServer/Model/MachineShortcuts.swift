@@ -23,8 +23,8 @@ package protocol MachineShortcuts<Machine>: AnyObject {
   /// Returns true only if the command's encoding is certain to be decodable. The node then spares itself the trial.
   func isSurelyReadable(_ command: Machine.Command) -> Bool
   /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
-  /// must read from the view. A long query calls `pause` every few dozen records, to let other threads run.
-  func detach(_ machine: Machine, in view: MachineStateView?, pause: @escaping @Sendable () -> Void)
+  /// must read from the view.
+  func detach(_ machine: Machine, in view: MachineStateView?, for long: LongQuery)
     -> Machine
   /// Returns the stored records that a command will probably read.
   func wantedRecords(of command: Machine.Command) -> [WantedRecord]

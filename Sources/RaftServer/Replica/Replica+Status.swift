@@ -14,6 +14,15 @@ extension Replica {
     onLoop { host.raise(problem, for: milliseconds) }
   }
 
+  /// Reports that a limit has turned a client away. Call this on ``loop``.
+  package func raise(rejectionOf limit: String, advice: String) {
+    host.measurements.board.raise(
+      rejectionOf: limit, at: host.address, advice: advice, now: loop.milliseconds)
+  }
+
+  /// Sets the function that says whether clients must log in. Call this on ``loop``.
+  package func describeLogins(by source: @escaping () -> Bool?) { host.measurements.needsLogin = source }
+
   package func clear(_ kind: ProblemKind) { onLoop { host.clear(kind) } }
 }
 

@@ -23,12 +23,20 @@ extension Replica {
   ///
   /// If the query of several clients would have to move to a frozen view, it fails as `.notExecuted(.tooLarge)`.
   /// Otherwise, short reads would wait for the long read of another client.
+  ///
+  /// - Returns: The ticket for ``forsake(read:)``; nil if the read has ended already.
   @inlinable
+  @discardableResult
   package func read(
     _ query: Machine.Query, for clients: Int,
     then handler: @escaping (Result<Machine.Answer, ReplicaError>) -> Void
-  ) {
+  ) -> UInt64? {
     submit(ReadWaiter(query, handler), clients: clients, within: nil)
+  }
+
+  /// Notes that the client of a read has hung up. If the read is long, it now gives way to others.
+  package func forsake(read ticket: UInt64) {
+    if host.readers[ticket] != nil { host.longReads.forsaken.insert(ticket) }
   }
 
   /// The object that says whether ``fetch(_:then:)`` pays. It stays the same for the life of the replica.

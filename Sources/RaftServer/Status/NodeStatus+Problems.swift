@@ -8,6 +8,15 @@ extension NodeStatus {
     [problemOfWrite, space?.problem(at: address), problemOfDataLimit].compactMap { $0 }
   }
 
+  /// Returns the problem of a node that doesn't come closer to its leader.
+  package func problem(lacking entries: Int) -> Problem {
+    Problem(
+      .behind, at: address,
+      "\(address) is \(Prose.count(entries, "entry", "entries")) behind, and is not catching up.",
+      advice:
+        "Its machine or its disk is too slow, or hangs: check the end of its log, and what else runs there.")
+  }
+
   private var problemOfWrite: Problem? {
     guard isDiskHanging, let writeMilliseconds else { return nil }
     return Problem(

@@ -71,6 +71,12 @@ public struct NodeStatus: Hashable, Sendable {
   public var awaited: [String] = []
   /// The addresses that the node was started with, including its own, while it isn't in a cluster.
   public var founders: [String] = []
+  /// Whether the node syncs entries before it acknowledges them; nil with the memory store, and before version 0.6.
+  package var isSynced: Bool?
+  /// Whether the node has a key or a certificate; nil before version 0.6.
+  package var isEncrypted: Bool?
+  /// Whether clients must log in; nil if the node knows no users, and before version 0.6.
+  package var needsLogin: Bool?
   /// The problems that the node has found, and that no other field shows.
   package var problems: [Problem] = []
   /// All members sorted by ID, including this node; empty until the cluster is bootstrapped.
@@ -115,6 +121,9 @@ extension NodeStatus: JSONRecord {
     fields.pass("join_obstacle", &joinObstacle)
     fields.pass("awaited", &awaited)
     fields.pass("founders", &founders)
+    fields.pass("synced", ifAny: &isSynced)
+    fields.pass("encrypted", ifAny: &isEncrypted)
+    fields.pass("needs_login", ifAny: &needsLogin)
     fields.pass("problems", ifAny: &problems)
     fields.pass("members", &members)
   }

@@ -12,6 +12,8 @@ package struct Problem: Hashable, Sendable {
   package var advice = ""
   /// The commands at the end of the advice, ready to paste.
   package var commands: [String] = []
+  /// Whether the operator chooses one of the commands, instead of running them in order.
+  package var isChoice = false
 
   package init() {}
 

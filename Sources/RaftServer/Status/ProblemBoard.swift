@@ -21,6 +21,13 @@ struct ProblemBoard {
     raised.append((problem, milliseconds.map { now + $0 } ?? .max))
   }
 
+  /// Reports that a limit has turned a client away.
+  mutating func raise(rejectionOf limit: String, at address: String, advice: String, now: UInt64) {
+    let what =
+      "\(address) has turned clients away in the last 30 s, because it reached its limit of \(limit)."
+    raise(Problem(.clientsRejected, at: address, what, advice: advice), for: 30_000, at: now)
+  }
+
   mutating func clear(_ kind: ProblemKind) { raised.removeAll { $0.problem.kind == kind } }
 
   func own(at now: UInt64) -> [Problem] { raised.compactMap { now < $0.until ? $0.problem : nil } }

@@ -16,6 +16,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case diskFull = "disk_full"
   case storeFailed = "store_failed"
   case machineFailed = "machine_failed"
+  case tooOld = "too_old"
   case behind
   case catchingUp = "catching_up"
 
@@ -54,6 +55,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case dataFull = "data_full"
   case diskAlmostFull = "disk_almost_full"
   case clientsRejected = "clients_rejected"
+  case writesFailing = "writes_failing"
   case mixedStores = "mixed_stores"
   case mixedVersions = "mixed_versions"
 
@@ -72,7 +74,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   package var severity: Severity {
     switch self {
     case .noQuorum, .noLeader, .secondCluster, .conflictingHistory, .duplicateIdentity, .clusterTime,
-      .certificateInvalid, .dataDiffers, .dataFull, .clientsRejected:
+      .certificateInvalid, .dataDiffers, .dataFull, .clientsRejected, .writesFailing:
       .critical
     default: .warning
     }
@@ -82,13 +84,14 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   /// the same to a node. It is nil for versions, which an alert rule compares.
   package var signal: ProblemKind? {
     switch self {
-    case .formerLeader, .leaderAlone, .noNode, .stopped, .diskFull, .storeFailed, .machineFailed, .cut,
+    case .formerLeader, .leaderAlone, .noNode, .stopped, .diskFull, .storeFailed, .machineFailed, .tooOld,
+      .cut,
       .cutOff,
       .emptyMember, .newIncarnation, .moved, .otherCluster:
       .noAnswer
     case .knowsNoLeader: .noLeader
     case .notAdmitted, .wrongPeers: .notFounded
-    case .lostEntries: .catchingUp
+    case .lostEntries: .behind
     case .mixedVersions: nil
     default: self
     }

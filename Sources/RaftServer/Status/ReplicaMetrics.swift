@@ -58,6 +58,9 @@ public struct PeerMetrics: Hashable, Sendable {
 final class Measurements {
   var metrics = ReplicaMetrics()
   var board = ProblemBoard()
+  var harm = HarmWatch()
+  /// Returns whether clients must log in; nil without a server that has users.
+  var needsLogin: (() -> Bool?)?
   var vitals = VitalsTable()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?
@@ -79,6 +82,7 @@ final class Measurements {
     case .leaderChanged(_?, let term) where term > metrics.latestLedTerm:
       metrics.latestLedTerm = term
       metrics.leaderChanges &+= 1
+    case .roleChanged(let role, _): harm.note(role)
     case .snapshotInstalled: metrics.installedSnapshots &+= 1
     default: break
     }
@@ -88,9 +92,10 @@ final class Measurements {
   func writesEnded(_ count: Int, _ error: ReplicaError?, after nanoseconds: UInt64) {
     metrics.pendingWrites -= count
     switch error {
-    case nil: metrics.writeDurations.record(nanoseconds, times: UInt64(count))
+    case nil: return metrics.writeDurations.record(nanoseconds, times: UInt64(count))
     case .notExecuted: metrics.refusedWrites &+= UInt64(count)
     case .unknown: metrics.unknownWrites &+= UInt64(count)
     }
+    if error?.reason == .deadline || error?.reason == .busy { harm.hasWriteFailed = true }
   }
 }

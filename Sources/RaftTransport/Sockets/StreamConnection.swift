@@ -97,6 +97,9 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Whether the connection still accepts output.
   public var isOpen: Bool { phase == .open }
 
+  /// Whether the connection is closed, or the other side has at least closed its sending side.
+  package var hasHungUp: Bool { !isOpen || hasInputEnded }
+
   // MARK: - Writing
 
   /// Sends as much of `bytes` as the system accepts in one call, and keeps the rest until it accepts more.

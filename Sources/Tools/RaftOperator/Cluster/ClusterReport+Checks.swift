@@ -68,11 +68,7 @@ extension ClusterReport {
           + "an empty --volume, and replace it:",
         commands: [replaceCommand(view.address)])
     }
-    return Problem(
-      .behind, at: view.address, "\(view.address) is \(lag.after) entries behind, and is not catching up.",
-      advice:
-        "Its machine or its disk is too slow, or hangs: check the end of its log, and what else runs there."
-    )
+    return view.problem(lacking: lag.after)
   }
 
   /// The followers that are far behind, but catching up.

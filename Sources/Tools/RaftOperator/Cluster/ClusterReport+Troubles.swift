@@ -280,7 +280,8 @@ extension ClusterReport {
     trouble.commands = [Words.command("raftnode", "member", "remove", name(of: member), "--ip", contact)]
     if member.store == .durable {
       trouble.advice +=
-        " If it is gone for good, remove it, or start a new node there with an empty --volume, and replace it:"
+        " If it is gone for good, either remove it, or replace it with a new node that you start there with an empty --volume:"
+      trouble.isChoice = true
       trouble.commands.append(replaceCommand(member.address))
     } else {
       trouble.advice += " If it is gone for good, remove it:"
@@ -297,7 +298,25 @@ extension ClusterReport {
       addWayBack(of: member, to: &trouble)
       return trouble
     }
-    let isFull = ["No space left", "Disk quota", "File too large"].contains { words.reason.contains($0) }
+    let isFull = ["No space left", "Disk quota", "File too large", "disk is full"].contains {
+      words.reason.contains($0)
+    }
+    if words.isTooOld {
+      return Problem(
+        .tooOld, at: address,
+        "\(address) does not answer: it stopped \(time), because its version is too old for the cluster.",
+        advice:
+          "Install the version that the other nodes run, and start it again with the same command. Its data is intact."
+      )
+    }
+    if words.isFailureOfMachine, !isFull {
+      return Problem(
+        .machineFailed, at: address,
+        "\(address) does not answer: it stopped \(time), because \(words.reason).",
+        advice:
+          "The program's state machine threw this error. Fix its cause, and start the node again with the same directory: "
+          + "it repeats that step. To reject a command, apply must return an outcome instead of throwing.")
+    }
     return Problem(
       isFull ? .diskFull : .storeFailed, at: address,
       "\(address) does not answer: it stopped \(time), because "

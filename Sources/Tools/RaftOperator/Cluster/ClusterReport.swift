@@ -69,7 +69,20 @@ package struct ClusterReport {
   /// Whether the member itself answers, at its address or at another one.
   func answers(_ member: NodeStatus.MemberStatus) -> Bool { views.contains { $0.id == member.id } }
 
-  var aliveVoters: [NodeStatus.MemberStatus] { voters.filter(answers) }
+  /// The voters that answer, or that only this command can't ask. Counter-example to counting answers: a firewall or the limit of
+  /// clients hides two of three nodes, and the operator is told to recover a cluster that works.
+  var aliveVoters: [NodeStatus.MemberStatus] { voters.filter { answers($0) || isHidden($0) } }
+
+  private func isHidden(_ member: NodeStatus.MemberStatus) -> Bool {
+    guard member.isReachable, newest.silenceMilliseconds ?? .max < Self.silenceMillisecondsMax else {
+      return false
+    }
+    switch findings.first(where: { $0.address == member.address })?.result {
+    // The others may not have noticed yet that it has ended or hangs.
+    case .failure(.unreachable(_, .refused)), .failure(.unreachable(_, .silent)), .success, nil: return false
+    case .failure: return true
+    }
+  }
 
   var quorum: Int { voters.count / 2 + 1 }
 
@@ -96,6 +109,7 @@ package struct ClusterReport {
     var lines = [TextTable(Self.heads, rows).text, ""]
     lines += troubles.map(\.text)
     lines += notes.map { "- \($0)" }
+    if !checklist.isEmpty { lines.append("- For production: \(checklist.joined(separator: "; ")).") }
     if asked.clusterID != nil { lines.append("- \(verdict.summary)") }
     lines += unchecked.map { "? Not checked: \($0)." }
     if troubles.isEmpty, unchecked.isEmpty { lines.append("No problems found.") }
@@ -131,7 +145,7 @@ package struct ClusterReport {
     }
     var object: [String: any JSONConvertible] = [
       "nodes": nodes, "unreachable": findings.filter { $0.view == nil }.map(\.address), "notes": notes,
-      "unchecked": unchecked,
+      "unchecked": unchecked, "checklist": checklist,
       "troubles": troubles.map { JSONValue.object(($0.json.members ?? []).filter { $0.value != .null }) },
     ]
     // The troubles include the verdict's problems, in more detail.
@@ -144,5 +158,7 @@ package struct ClusterReport {
 }
 
 extension Problem {
-  var text: String { (["! \(what)", "  \(advice)"] + commands.map { "    \($0)" }).joined(separator: "\n") }
+  var text: String {
+    "! \(what)\n  \(advice)" + commands.map { "\n    \($0)" }.joined(separator: isChoice ? "\n  or" : "")
+  }
 }

@@ -49,7 +49,7 @@ extension NodeStatus {
   func state(of member: MemberStatus) -> String {
     if let stopped = member.lastWords {
       return stopped.isFailure
-        ? "stopped \(Words.ago(stopped.ageMilliseconds)), its store failed"
+        ? "stopped \(Words.ago(stopped.ageMilliseconds)), \(stopped.cause)"
         : "shut down \(Words.ago(stopped.ageMilliseconds))"
     }
     if member.isWithdrawn == true { return "serves no clients" }
@@ -57,9 +57,25 @@ extension NodeStatus {
     if let silence = member.silenceMilliseconds, silence > ClusterReport.silenceMillisecondsMax {
       return "not heard from for \(Words.time(silence))"
     }
+    if !member.isReachable { return "-" }
     if let snapshot = member.snapshot { return "receiving a snapshot: \(Words.progress(snapshot))" }
     guard let behind = behind(member) else { return "-" }
-    return behind == 0 ? "up to date" : "\(behind) entries behind"
+    return behind == 0 ? "up to date" : "\(Words.count(behind, "entry", "entries")) behind"
+  }
+}
+
+// Older versions reject further kinds of last words, so only the text tells these failures apart.
+extension NodeStatus.LastWords {
+  var isFailureOfMachine: Bool {
+    [" cannot apply a command (", " cannot restore a snapshot in "].contains { reason.contains($0) }
+  }
+
+  var isTooOld: Bool {
+    [" of the log cannot be read: ", "this version reads level"].contains { reason.contains($0) }
+  }
+
+  fileprivate var cause: String {
+    isTooOld ? "its version is too old" : isFailureOfMachine ? "its state machine failed" : "its store failed"
   }
 }
 
