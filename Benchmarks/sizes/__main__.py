@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 from .loads import Plan, Row
+from .records import record, table
 from .single import disk, eviction, growth, redis, values
 from .steady import steady
 
@@ -19,23 +20,29 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=PARTS, default=list(PARTS), help="the parts to run")
     parser.add_argument("--keys", type=int, default=3_000_000, help="the size; other counts follow from it")
     parser.add_argument("--seconds", type=float, default=600, help="the steady load; other times follow from it")
-    parser.add_argument("--output", type=Path, default=Path(".build/sizes"), help="the folder for table and chart")
+    parser.add_argument("--output", type=Path, default=Path(".build/sizes"), help="the folder for tables and chart")
+    parser.add_argument("--record", action="store_true", help="write the results of these parts into the manual")
     options = parser.parse_args()
+    if options.record and any(getattr(options, name) != parser.get_default(name) for name in ("keys", "seconds")):
+        parser.error("the manual describes the full size: use --record without --keys and --seconds")
     if options.keys < 10_000 or options.seconds < 1:
         parser.error("--keys must be at least 10000, and --seconds at least 1")
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     plan = Plan(options.raftnode.resolve(), options.keys, options.seconds, options.output)
     plan.output.mkdir(parents=True, exist_ok=True)
-    head = f"| with {plan.keys:,} keys | result | target | |\n|---|---|---|---|\n"
-    rows: list[Row] = []
+    is_met = True
     for name in options.only:
         random.seed(1)
+        rows: list[Row] = []
         for row in PARTS[name](plan):
             print(row, flush=True)
             rows.append(row)
-            (plan.output / "table.md").write_text(head + "".join(f"{each}\n" for each in rows))
+            is_met &= row.is_met
+        (plan.output / f"{name}.md").write_text(table(rows))
+        if options.record:
+            record(name, plan.output)
     print(f"the results are in {plan.output}")
-    sys.exit(not all(row.is_met for row in rows))
+    sys.exit(not is_met)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """A chart of rate and latency over time, in SVG."""
 
+import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -22,8 +23,14 @@ def label(x: float, y: float, text: str, anchor: str = "start") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}">{text}</text>'
 
 
+def round_up(value: float) -> float:
+    """Returns the next number with a single significant digit."""
+    unit = 10.0 ** math.floor(math.log10(value))
+    return math.ceil(value / unit) * unit
+
+
 def panel(title: str, top: int, points: Sequence[tuple[float, float]], spans: Sequence[Span]) -> Iterator[str]:
-    seconds, highest = points[-1][0], 1.2 * max(value for _, value in points)
+    seconds, highest = points[-1][0], 4 * round_up(0.3 * max(value for _, value in points))
     scale, bottom = WIDTH / seconds, top + HEIGHT
     yield label(LEFT, top - 8, title)
     for span in spans:
@@ -33,7 +40,7 @@ def panel(title: str, top: int, points: Sequence[tuple[float, float]], spans: Se
     for share in 0, 0.25, 0.5, 0.75, 1:
         y = bottom - share * HEIGHT
         yield f'<path d="M{LEFT} {y}h{WIDTH}" stroke="#ddd"/>'
-        yield label(LEFT - 6, y + 4, f"{share * highest:,.{int(highest < 20)}f}", "end")
+        yield label(LEFT - 6, y + 4, f"{share * highest:,g}", "end")
         yield label(LEFT + share * WIDTH, bottom + 16, f"{share * seconds:.0f} s", "middle")
     line = " ".join(f"{LEFT + second * scale:.1f},{bottom - value / highest * HEIGHT:.1f}" for second, value in points)
     yield f'<polyline points="{line}" fill="none" stroke="#1f5fa8" stroke-width="2"/>'

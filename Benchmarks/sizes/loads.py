@@ -2,6 +2,7 @@
 
 import base64
 import ctypes
+import itertools
 import json
 import random
 import subprocess
@@ -27,6 +28,7 @@ class Row:
     name: str
     value: float
     target: float
+    figures: str = ""
     is_minimum: bool = False
 
     @property
@@ -35,7 +37,8 @@ class Row:
 
     def __str__(self) -> str:
         target = f"at {'least' if self.is_minimum else 'most'} {self.target:g}"
-        return f"| {self.name} | {self.value:.2f} | {target} | {'met' if self.is_met else 'missed'} |"
+        verdict = "met" if self.is_met else "missed"
+        return f"| {self.name} | {self.figures} | {round(self.value, 2):g} | {target}: {verdict} |"
 
 
 @dataclass
@@ -44,6 +47,10 @@ class Cost:
 
     seconds: float = 0
     written: float = 0
+
+    def compared(self, other: "Cost", name: str, target: float) -> Row:
+        figures = f"{self.seconds * 1e6:.1f} and {other.seconds * 1e6:.1f} µs"
+        return Row(name, self.seconds / other.seconds, target, figures)
 
 
 @dataclass
@@ -82,6 +89,11 @@ def usage(server: Server) -> Cost:
     return Cost(time.clock_gettime(clock.value), int(counts["write_bytes"]))
 
 
+def mebibytes(file: str, field: str) -> int:
+    """Returns a size from a file below /proc."""
+    return int(Path("/proc", file).read_text().split(f"{field}:")[1].split()[0]) >> 10
+
+
 def await_idle(server: Server) -> None:
     def is_idle() -> bool:
         before = usage(server).seconds
@@ -106,12 +118,39 @@ def shuffled(keys: int) -> list[int]:
     return random.sample(range(keys), keys)
 
 
-def write(server: Server, numbers: Iterable[int]) -> None:
-    """Sets keys in one pipeline. Unlike those of `raftnode bench`, the values differ, and compress to about half."""
-    with tempfile.TemporaryFile() as requests:
-        for number in numbers:
-            value = base64.b64encode(random.randbytes(VALUE_BYTES * 3 // 8)).ljust(VALUE_BYTES)
-            requests.write(b"*3\r\n$3\r\nSET\r\n$16\r\nkey:%012d\r\n$%d\r\n%b\r\n" % (number, VALUE_BYTES, value))
-        requests.seek(0)
+def pairs(numbers: Iterable[int]) -> Iterator[bytes]:
+    """Unlike the values of `raftnode bench`, these compress only to about half. They repeat too rarely to matter."""
+    values = [base64.b64encode(random.randbytes(VALUE_BYTES * 3 // 8)).ljust(VALUE_BYTES) for _ in range(10_007)]
+    form = b"$16\r\nkey:%%012d\r\n$%d\r\n%%b\r\n" % VALUE_BYTES
+    return map(form.__mod__, zip(numbers, itertools.cycle(values)))
+
+
+@contextmanager
+def sending(server: Server, requests: Iterable[bytes]) -> Iterator[subprocess.Popen[bytes]]:
+    """Sends one pipeline during the block. It comes from a file, so that Python doesn't set the pace."""
+    with tempfile.TemporaryFile(buffering=1 << 20) as file:
+        file.writelines(requests)
+        file.seek(0)
         line = ["redis-cli", "-h", "127.0.0.1", "-p", str(server.port), "--pipe"]
-        subprocess.run(line, stdin=requests, stdout=subprocess.DEVNULL, check=True)
+        with subprocess.Popen(line, stdin=file, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as client:
+            try:
+                yield client
+            finally:
+                client.kill()
+
+
+def send(server: Server, requests: Iterable[bytes]) -> None:
+    with sending(server, requests) as client:
+        errors = client.communicate()[1]
+        if client.returncode:
+            raise RuntimeError(f"requests have failed: {errors[:500].decode(errors='replace')}")
+
+
+def sets(numbers: Iterable[int]) -> Iterator[bytes]:
+    return (b"*3\r\n$3\r\nSET\r\n" + pair for pair in pairs(numbers))
+
+
+def write(server: Server, numbers: Sequence[int]) -> None:
+    """Sets keys. In ascending order, they need the fewest compactions."""
+    for start in range(0, len(numbers), 500_000):
+        send(server, sets(numbers[start : start + 500_000]))

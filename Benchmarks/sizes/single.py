@@ -2,14 +2,15 @@
 
 import random
 import subprocess
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, eventually
 from harness.redis_server import RedisServer
 
-from .loads import VALUE_BYTES, Cost, Plan, Row, Server, await_idle, measured, shuffled, write
+from .loads import VALUE_BYTES, Cost, Plan, Row, Server, await_idle, measured, mebibytes, sending, sets, shuffled, write
 
 
 def small_cache(plan: Plan) -> list[str]:
@@ -17,29 +18,36 @@ def small_cache(plan: Plan) -> list[str]:
     return ["--cache-bytes", str(max((32 << 20) * plan.keys // 3_000_000, 1 << 20))]
 
 
-def request_costs(plan: Plan, server: Server, name: str, keys: int) -> dict[str, Cost]:
+def request_costs(plan: Plan, server: Server, keys: int) -> dict[str, Cost]:
     costs: dict[str, Cost] = {}
-    with measured(server, keys) as costs["a new key"]:
-        write(server, shuffled(keys))
-    # Fewer writes could end before the compaction that they cause.
-    with measured(server, keys) as costs["an overwrite"]:
-        write(server, random.choices(range(keys), k=keys))
-    with measured(server, plan.keys // 3) as costs["GET"]:
-        plan.bench([server], keys=keys, requests=plan.keys // 3, reads=1, pipeline=32)
-    print(f"{name}, {keys:,} keys:", "; ".join(f"{kind} {cost.seconds * 1e6:.1f} µs" for kind, cost in costs.items()))
+    # Fewer writes could end before the compactions that they cause.
+    writes, reads = plan.keys * 2 // 3, plan.keys // 6
+    with measured(server, writes) as costs["an overwrite"]:
+        write(server, random.choices(range(keys), k=writes))
+    with measured(server, reads) as costs["`GET`"]:
+        plan.bench([server], keys=keys, requests=reads, reads=1, pipeline=32)
     return costs
 
 
 def redis(plan: Plan) -> Iterator[Row]:
+    def costs(server: Server) -> dict[str, Cost]:
+        with measured(server, plan.keys) as loading:
+            write(server, shuffled(plan.keys))
+        return {"a new key": loading, **request_costs(plan, server, plan.keys)}
+
     with RedisServer("redis-server", "--appendonly", "yes", "--appendfsync", "always") as server:
-        theirs = request_costs(plan, server, "Redis", plan.keys)
+        theirs = costs(server)
     with Cluster(plan.raftnode, 1) as cluster:
-        ours = request_costs(plan, cluster.nodes[0], "raftnode", plan.keys)
-    for kind, target in ("a new key", 2.5), ("an overwrite", 4.5), ("GET", 2.5):
-        yield Row(f"processor time to synced Redis: {kind}", ours[kind].seconds / theirs[kind].seconds, target)
+        node = cluster.nodes[0]
+        assert node.process
+        ours = costs(node)
+        peak, memory = mebibytes(f"{node.process.pid}/status", "VmHWM"), mebibytes("meminfo", "MemTotal")
+    for kind, target in ("a new key", 2.5), ("an overwrite", 4.5), ("`GET`", 2.5):
+        yield ours[kind].compared(theirs[kind], f"{kind}, to synced Redis", target)
     if not (written := ours["an overwrite"].written):
         raise RuntimeError("the system counted no writes: set TMPDIR to a folder on a disk")
-    yield Row("bytes written for each byte overwritten", written / VALUE_BYTES, 5)
+    yield Row("bytes written, to bytes overwritten", written / VALUE_BYTES, 5, f"{written:,.0f} and {VALUE_BYTES}")
+    yield Row("the node's peak memory, to the machine's", peak / memory, 0.25, f"{peak:,} and {memory:,} MiB")
 
 
 def growth(plan: Plan) -> Iterator[Row]:
@@ -47,17 +55,37 @@ def growth(plan: Plan) -> Iterator[Row]:
     costs = []
     for keys in few, 10 * few:
         with Cluster(plan.raftnode, 1, arguments=small_cache(plan)) as cluster:
-            costs.append(request_costs(plan, cluster.nodes[0], "a small cache", keys))
+            node = cluster.nodes[0]
+            write(node, range(keys))
+            # This fills the upper levels with keys from everywhere, as in a database that has been in use.
+            write(node, random.choices(range(keys), k=keys // 10))
+            await_idle(node)
+            costs.append(request_costs(plan, node, keys))
     for kind, cost in costs[0].items():
-        yield Row(f"{10 * few:,} keys to {few:,}: {kind}", costs[1][kind].seconds / cost.seconds, 1.5)
+        yield costs[1][kind].compared(cost, f"{kind}: {10 * few:,} keys, to {few:,}", 1.5)
+
+
+def restart(plan: Plan, cluster: Cluster) -> Row:
+    """Kills a node while it writes the file of a flush, when it has the most to apply again."""
+    node = cluster.nodes[0]
+    # The first flush would still hold keys that were loaded in order, and are cheap to apply.
+    write(node, random.choices(range(plan.keys), k=plan.keys // 15))
+    await_idle(node)
+    with sending(node, sets(random.choices(range(plan.keys), k=500_000))):
+        eventually("the node flushes", lambda: any(node.volume.glob("data-*/next-table")))
+        node.kill()
+    start = time.monotonic()
+    cluster.start()
+    return Row("seconds from `kill -9` during a flush to the first read", time.monotonic() - start, 5)
 
 
 def disk(plan: Plan) -> Iterator[Row]:
-    seconds = max(plan.seconds / 120, 0.5)
+    seconds = max(plan.seconds / 200, 0.5)
     with Cluster(plan.raftnode, 1, arguments=small_cache(plan)) as cluster:
         nodes, library = cluster.nodes, cluster.folder / "slow_disk.so"
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).with_name("slow_disk.c"), "-o", library], check=True)
-        write(nodes[0], shuffled(plan.keys))
+        write(nodes[0], range(plan.keys))
+        yield restart(plan, cluster)
         # The last flush may call for a compaction, which must end while the disk is fast.
         for environment in {}, {"LD_PRELOAD": str(library)}:
             await_idle(nodes[0])
@@ -72,10 +100,12 @@ def disk(plan: Plan) -> Iterator[Row]:
             # At a fixed rate, the moment before the others connect can't supply most of the samples.
             cached = plan.bench(nodes, reads=1, duration=seconds, keys=1, clients=20, rate=100)["latency_us"]["p50"]
             others.result()
-        yield Row("slow disk: a cached GET beside 50 clients, to an uncached one alone", cached / alone, 1)
+        figures = f"{cached:,.0f} and {alone:,.0f} µs"
+        yield Row("slow disk: a cached `GET` beside 50 clients, to an uncached one alone", cached / alone, 1, figures)
         for name, reads in ("GET", 1), ("SET", 0):
             one, many = (plan.bench(nodes, reads=reads, duration=seconds, clients=n)["throughput"] for n in (1, 50))
-            yield Row(f"slow disk: rate of 50 clients to one, {name}", many / one, 10, is_minimum=True)
+            figures = f"{many:,.0f} and {one:,.0f} per second"
+            yield Row(f"slow disk: `{name}` from 50 clients, to one", many / one, 10, figures, is_minimum=True)
 
 
 def values(plan: Plan) -> Iterator[Row]:
@@ -94,22 +124,23 @@ def values(plan: Plan) -> Iterator[Row]:
                 for _ in range(count):
                     client.insist("SETBIT", f"bits:{size}", random.randrange(8 * size), 1)
     for name in "BF.ADD", "SETBIT":
-        yield Row(f"{name} on 12 MB, to 12 kB", costs[name, 12_000_000].seconds / costs[name, 12_000].seconds, 2)
+        yield costs[name, 12_000_000].compared(costs[name, 12_000], f"`{name}` on 12 MB, to 12 kB", 2)
 
 
 def eviction(plan: Plan) -> Iterator[Row]:
-    count = plan.keys // 2
-    numbers = shuffled(3 * count)
+    count = plan.keys // 5
+    # The new keys lie between the others.
+    numbers = [3 * number for number in shuffled(2 * count)]
     with Cluster(plan.raftnode, 1) as cluster, cluster.nodes[0].redis() as client:
         node = cluster.nodes[0]
         client.insist("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-        write(node, numbers[:count])
+        write(node, [number for number in range(6 * count) if number % 3])
         await_idle(node)
         with measured(node, count) as plain:
-            write(node, numbers[count : 2 * count])
+            write(node, numbers[:count])
         client.insist("CONFIG", "SET", "maxmemory", client.insist("INFO").text.split(b"\nused_memory:")[1].split()[0])
         with measured(node, count) as evicting:
-            write(node, numbers[2 * count :])
-        if int(client.insist("DBSIZE").text) > 2.5 * count:
+            write(node, numbers[count:])
+        if int(client.insist("DBSIZE").text) > 5.1 * count:
             raise RuntimeError("the node has evicted too few keys for a measurement")
-    yield Row("an evicting SET to a plain one", evicting.seconds / plain.seconds, 3)
+    yield evicting.compared(plain, "a `SET` that evicts, to a plain one", 3)

@@ -10,7 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from harness.cluster import Cluster, eventually
 
 from .chart import Sample, Span, chart
-from .loads import Plan, Row, await_idle, shuffled, write
+from .loads import Plan, Row, await_idle, write
+from .records import PAGE
 
 MIX = {"reads": 0.8, "distribution": "zipfian"}
 
@@ -56,10 +57,10 @@ def serve(plan: Plan, cluster: Cluster, rate: int) -> tuple[list[Sample], list[S
 
 def steady(plan: Plan) -> Iterator[Row]:
     with Cluster(plan.raftnode, 3, is_steady=False) as cluster:
-        write(cluster.await_leader(), shuffled(plan.keys))
+        write(cluster.await_leader(), range(plan.keys))
         for node in cluster.nodes:
             await_idle(node)
-        capacity = plan.bench(cluster.nodes, duration=max(plan.seconds / 20, 1), **MIX)["throughput"]
+        capacity = plan.bench(cluster.nodes, duration=max(plan.seconds / 30, 1), **MIX)["throughput"]
         term = cluster.await_leader().status()["term"]
         samples, spans = serve(plan, cluster, int(capacity / 2))
         elections = max(node.status()["term"] for node in cluster.nodes) - term
@@ -67,6 +68,13 @@ def steady(plan: Plan) -> Iterator[Row]:
     (plan.output / "steady.json").write_text(json.dumps(figures))
     (plan.output / "steady.svg").write_text(chart(samples, spans))
     rate, p99 = statistics.harmonic_mean(each.rate for each in samples), [each.p99_ms for each in samples]
-    print(f"three nodes: {rate:,.0f} of {capacity:,.0f} requests per second, without an error")
-    print(f"their p99: median {statistics.median(p99):.1f} ms, highest {max(p99):.1f} ms")
-    yield Row(f"elections in {samples[-1].second:.0f} s, through a backup and a verification", elections, 0)
+    served = f"{rate:,.0f} of {capacity:,.0f} requests per second"
+    yield Row("the rate, to the capacity", rate / capacity, 0.49, served, is_minimum=True)
+    latency = f"p99: median {statistics.median(p99):.1f} ms, highest {max(p99):,.0f} ms"
+    yield Row(f"elections in {samples[-1].second:.0f} s", elections, 0, latency)
+    headline = [
+        f"| with [{plan.keys:,} keys]({PAGE}) | requests per second | p99 at half that rate |",
+        "|---|---|---|",
+        f"| 80% reads of skewed keys, from 50 clients | {capacity:,.0f} | {statistics.median(p99):.1f} ms |",
+    ]
+    (plan.output / "headline.md").write_text("\n".join(headline))
