@@ -121,6 +121,27 @@ class Trial:
             self.load.await_writes(20)
             self.expect_old_level()
 
+    def snapshots(self) -> None:
+        """A node of each version falls behind the log of a leader of the other version."""
+        for sender, receiver in (self.old, self.new), (self.new, self.old):
+            self.cluster.kill()
+            absent, *others = self.cluster.nodes
+            limits = ["--log-bytes-max", str(8 << 20), "--write-buffer-bytes", str(1 << 20)]
+            for node in others:
+                node.start(sender, limits + (self.release.hold if sender == self.new else []))
+            self.load.await_writes()
+            # That is enough for files of both flushes and compactions.
+            with self.cluster.await_leader().redis() as client:
+                for number in range(160):
+                    client.insist("SET", f"filler-{number % 30}", os.urandom(50_000) + bytes(50_000))
+            self.load.await_writes()
+            known = len(absent.log)
+            absent.start(receiver)
+            absent.await_ready()
+            if "caught up by a snapshot" not in absent.log[known:]:
+                raise Violation(f"{absent.address} has caught up without a snapshot")
+            self.expect_old_level()
+
     def too_late(self) -> None:
         self.cluster.kill()
         self.cluster.start(self.new, self.release.hold)
@@ -176,6 +197,7 @@ def main() -> None:
     trials: list[tuple[str, str, Callable[[Trial], None]]] = [
         ("there and back while the level is held, in memory", "memory", Trial.there_and_back),
         ("there and back while the level is held", "database", Trial.there_and_back),
+        ("snapshots in both directions", "database", Trial.snapshots),
         ("no way back once the hold has ended", "database", Trial.too_late),
         ("all at once after kill -9", "database", Trial.all_at_once),
     ]
