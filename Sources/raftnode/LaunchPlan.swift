@@ -84,11 +84,11 @@ struct NodeSettings: Settings, Hashable {
   /// The node sets disk space aside for each buffer. Counter-example to going by the size of the disk: other programs fill
   /// most of it, and the buffers take a third of the room for data.
   fileprivate mutating func growWriteBuffer(memory: Int, freeDisk: UInt64) {
-    let room = min(Self.spare(of: memory) / 96, Int(min(freeDisk / 256, replica.logBytesMax / 8)), 128 << 20)
+    let room = min(Self.spare(of: memory) / 96, Int(min(freeDisk / 256, replica.logBytesMax / 8)), 64 << 20)
     guard 2 * writeBufferBytes <= room else { return }
-    replica.earlyFlushBytes = writeBufferBytes
-    while 2 * writeBufferBytes <= room { writeBufferBytes *= 2 }
-    replica.snapshotBytes = max(replica.snapshotBytes, writeBufferBytes)
+    (replica.flushes.earlyBytes, volume.hasLargeFlushes) = (writeBufferBytes, true)
+    // Large flushes bypass the library's own buffers, so those stay small.
+    while 2 * replica.stateBytes <= room { replica.stateBytes *= 2 }
   }
 
   /// Derives the settings that depend on others.
@@ -97,6 +97,7 @@ struct NodeSettings: Settings, Hashable {
     if let level = Environment.value(of: "RAFTNODE_FEATURE_LEVEL").flatMap({ UInt8($0) }) {
       replica.featureLevel = max(level, FeatureLevel.lowest)
     }
+    replica.flushes.savesWrites = store == .durable
     replica.joiningNeedsPermission = admission == .ask
     replica.checks = verification == .on ? checks : nil
     if store == .memory, replica.dataBytesMax == nil { replica.dataBytesMax = MemoryLimit().dataShare }

@@ -104,7 +104,7 @@ struct Options: ParsableArguments {
 
   @Option(
     \.writeBufferBytes, .bytes(1 << 20...1 << 30), needs: .database,
-    default: "a share of the memory up to 134217728",
+    default: "a share of the memory up to 67108864",
     "The amount of data that the database buffers in memory before it writes a file.")
   var writeBufferBytes: Setting?
 

@@ -177,18 +177,19 @@ struct OptionSourceTests {
       let options = try Options.parse(["--ip=h:1", "-d"] + options)
       return try LaunchPlan(options, memory: gibibytes << 30) { _ in (free: free, total: 1 << 40) }.settings
     }
-    for (memory, cache, buffer) in [(1, 32, 16), (2, 128, 16), (4, 384, 32), (8, 896, 64), (64, 8_064, 128)] {
+    for (memory, cache, buffer) in [(1, 32, 16), (2, 128, 16), (4, 384, 32), (8, 896, 64), (64, 8_064, 64)] {
       let chosen = try settings(memory)
-      #expect(chosen.volume.cacheBytes == cache << 20 && chosen.volume.writeBufferBytes == buffer << 20)
+      #expect(chosen.volume.cacheBytes == cache << 20 && chosen.writeBufferBytes == buffer << 20)
+      #expect(chosen.volume.writeBufferBytes == 16 << 20 && chosen.volume.hasLargeFlushes == (buffer > 16))
       #expect(chosen.volume.cacheBytes + 6 * chosen.replica.stateBytes < (memory << 30) / 5)
       #expect(chosen.replica.snapshotBytes >= chosen.replica.stateBytes)
-      #expect(min(chosen.replica.earlyFlushBytes, chosen.replica.stateBytes) == 16 << 20)
+      #expect(min(chosen.replica.flushes.earlyBytes, chosen.replica.stateBytes) == 16 << 20)
     }
     #expect(try settings(64, free: 7 << 30).writeBufferBytes == 16 << 20)
     #expect(try settings(64, "--log-bytes-max=64MB").writeBufferBytes == 16 << 20)
     let given = try settings(64, "--cache-bytes=2MB", "--write-buffer-bytes=32MB")
     #expect(given.volume.cacheBytes == 2 << 20 && given.writeBufferBytes == 32 << 20)
-    #expect(given.replica.earlyFlushBytes == .max && given.replica.snapshotBytes == 64 << 20)
+    #expect(given.replica.flushes.earlyBytes == .max && !given.volume.hasLargeFlushes)
   }
 
   @Test("memory is returned after deletions and when the node is idle, but not while the data grows")

@@ -161,8 +161,8 @@ struct BusyMachineTests {
   }
 
   @Test(
-    "a flush is planned after four seconds of applying, or when the data has shrunk, but not because changes are old",
-    arguments: [(4_000, 0, true), (3_999, 4 << 20, true), (3_999, 4 << 20 - 1, false)])
+    "a flush is planned after a second of applying, or when the data has shrunk, but not because changes are old",
+    arguments: [(1_000, 0, true), (999, 4 << 20, true), (999, 4 << 20 - 1, false)])
   func flushes(milliseconds: Int, formerBytes: Int, isPlanned: Bool) throws {
     var (network, leader) = try cluster()
     _ = network.add(1, at: leader)

@@ -4,24 +4,42 @@ import Testing
 
 @Suite("The pace of flushes")
 struct FlushPacingTests {
+  private let pacing = FlushPacing(earlyBytes: 16, savesWrites: true)
+
   @Test("flushes grow with the data", arguments: [(0, 16), (64, 16), (400, 100)])
   func growth(data: Int, flushed: Int) {
-    #expect(FlushPacing.isEnough(changes: flushed, log: 0, data: data, least: 16))
-    #expect(FlushPacing.isEnough(changes: 0, log: 4 * flushed, data: data, least: 16))
-    #expect(!FlushPacing.isEnough(changes: flushed - 1, log: 4 * flushed - 1, data: data, least: 16))
+    #expect(pacing.isEnough(changes: flushed, records: 1, data: data))
+    #expect(!pacing.isEnough(changes: flushed - 1, records: 1, data: data))
+  }
+
+  @Test("a larger buffer holds only as many records as a restart reads quickly")
+  func records() {
+    #expect(pacing.isEnough(changes: 16, records: 100_000, data: 1 << 40))
+    #expect(!pacing.isEnough(changes: 16, records: 99_999, data: 1 << 40))
+    #expect(!pacing.isEnough(changes: 15, records: 100_000, data: 1 << 40))
   }
 
   @Test("an embedded replica fills the buffer that it was given")
   func embedded() {
-    #expect(
-      !FlushPacing.isEnough(changes: 1 << 30, log: 1 << 30, data: 0, least: ReplicaOptions().earlyFlushBytes))
+    #expect(!ReplicaOptions().flushes.isEnough(changes: 1 << 30, records: 1 << 20, data: 0))
   }
 
-  @Test("a node that is three times slower fills its buffer too, but slow scripts don't")
-  func slowNode() {
-    for mebibytes in 1...128 {
-      #expect(!FlushPacing.isCostly(changes: mebibytes << 20, milliseconds: 3 * 40 * mebibytes))
+  @Test(
+    "a node that is up to eight times slower flushes after the same work",
+    arguments: [(1, 3_500), (2, 3_500), (8, 3_500), (80, 350)] as [(UInt64, UInt64)])
+  func slowNode(slowness: UInt64, work: UInt64) {
+    var (clock, used, counted) = (ApplyClock(), UInt64(0), UInt64(0))
+    while !pacing.isCostly(milliseconds: Int(counted)), used < 10_000 {
+      used += 2
+      counted += clock.count(2 * slowness) { used }
     }
-    #expect(FlushPacing.isCostly(changes: 16 << 20, milliseconds: 4_000))
+    #expect(used == work)
+  }
+
+  @Test("the thread's other work doesn't count, nor does the time of another thread")
+  func otherWork() {
+    var clock = ApplyClock()
+    let counted = [9_000, 20].map { (used: UInt64) in clock.count(100) { used } }
+    #expect(counted == [100, 100])
   }
 }

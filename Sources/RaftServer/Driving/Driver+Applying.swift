@@ -109,8 +109,9 @@ extension Driver {
     if !job.work.isBetweenEntries { core.node.excuseApplier() }
     guard job.work.endedCount > 0 else { return true }
     if job.work.last.index == core.applyingThrough { core.applyingThrough = nil }
-    if job.work.isBetweenEntries, let (changes, parts) = job.work.unflushed {
+    if job.work.isBetweenEntries, let (changes, records, parts) = job.work.unflushed {
       core.disk.note(changes: changes, parts: parts)
+      core.disk.recentRecords = records
     }
     core.didApply(through: job.work.last, time: job.work.time)
     return true

@@ -179,9 +179,8 @@ extension DriverCore {
       flushed.distance(to: lastApplied.index) >= options.snapshotEntries
         || disk.bytesSinceSnapshot - disk.partBytes >= options.snapshotBytes
         || disk.recentBytes >= options.stateBytes
-        || FlushPacing.isEnough(
-          changes: disk.recentBytes, log: disk.bytesSinceSnapshot - disk.partBytes, data: machine.dataBytes,
-          least: options.earlyFlushBytes)
+        || options.flushes.isEnough(
+          changes: disk.recentBytes, records: disk.recentRecords, data: machine.dataBytes)
         || isFlushOverdue(since: flushed) || hasSpaceToReturn || hasCostlyChanges
     else { return }
     beginFlush()
@@ -205,9 +204,7 @@ extension DriverCore {
     }
   }
 
-  private var hasCostlyChanges: Bool {
-    FlushPacing.isCostly(changes: disk.recentBytes, milliseconds: disk.applyMilliseconds)
-  }
+  private var hasCostlyChanges: Bool { options.flushes.isCostly(milliseconds: disk.applyMilliseconds) }
 
   private mutating func beginFlush() {
     guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }

@@ -21,7 +21,8 @@ extension ReplicaHost {
     guard self.running === running else { return false }
     let taken = readClock() - begin
     if taken >= MachineUse.sliceMilliseconds { running.driver.advance(to: moment) }
-    let isKept = running.driver.takeBack(&running.job, after: Int(taken))
+    let counted = taken > 0 && options.flushes.savesWrites ? applyClock.count(taken) : taken
+    let isKept = running.driver.takeBack(&running.job, after: Int(counted))
     summarize(running)
     if taken > 0 { noticeDiskSpeed(running) }
     if isKept { progress.didObserve(through: running.driver.appliedIndex) }

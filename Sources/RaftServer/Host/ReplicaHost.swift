@@ -15,6 +15,7 @@ final class ReplicaHost: @unchecked Sendable {
 
   let loop: EventLoop
   let options: ReplicaOptions
+  var applyClock = ApplyClock()
   let address: String
   let transport: DispatchTransport
   let report: @Sendable (ReplicaEvent) -> Void

@@ -26,7 +26,7 @@ package struct ApplyWork: Sendable {
   var isBetweenEntries = true
   var dataBytes = 0
   /// The sizes of the stored state's recent changes, and of the parts that wait; nil if the state isn't stored.
-  var unflushed: (changes: Int, parts: Int)?
+  var unflushed: (changes: Int, records: Int, parts: Int)?
 
   mutating func reset() {
     entries.recycle(upTo: .max)
@@ -64,7 +64,7 @@ extension Applier {
     (work.last, work.time, work.isBetweenEntries) = (last, time, isBetweenEntries)
     if work.endedCount > 0, work.isBetweenEntries { commit() }
     work.dataBytes = dataBytes
-    work.unflushed = if let state { (state.recentBytes, chains.bytes) } else { nil }
+    work.unflushed = if let state { (state.recentBytes, state.recentRecords, chains.bytes) } else { nil }
   }
 
   /// The size of the machine's data.

@@ -53,8 +53,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// on disk writes them, 1 or more. The hard limit is six times as much, without the parts of large
   /// commands. Default 16 MiB.
   public var stateBytes = 16 << 20
-  /// The size in bytes from which changes are written before they reach ``stateBytes``, if the data is small.
-  package var earlyFlushBytes = Int.max
+  /// The rules for writing changes before they reach ``stateBytes``.
+  package var flushes = FlushPacing()
   /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
   /// default, nil, means as much as the disks of a majority have room for, and no limit in memory. See ``Replica/isDataFull``.
   public var dataBytesMax: Int?

@@ -10,6 +10,8 @@ extension RocksDatabase {
     var isReadOnly = false
     /// Whether opening a table file reads its whole filter and index, which then take the place of data in the cache.
     var loadsFilters = false
+    /// See ``VolumeOptions/hasLargeFlushes``.
+    var hasLargeFlushes = false
     /// The text that follows each report of damage.
     var remedy =
       ". To replace the damaged data, move this node's folder aside, start the node with an empty one, and run "

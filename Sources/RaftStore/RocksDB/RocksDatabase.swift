@@ -39,11 +39,11 @@ package final class RocksDatabase: @unchecked Sendable {
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
     rocksdb_options_set_paranoid_checks(options, 1)
-    Self.setSizes(of: options, writeBufferBytes: writeBufferBytes, at: path)
+    Self.setSizes(of: options, settings, at: path)
     rocksdb_options_set_wal_recovery_mode(options, Int32(rocksdb_tolerate_corrupted_tail_records_recovery))
     rocksdb_options_set_max_background_jobs(options, 2)
     // Each flush adds to the manifest, which by default starts anew only at 1 GiB.
-    rocksdb_options_set_max_manifest_file_size(options, writeBufferBytes / 4)
+    rocksdb_options_set_max_manifest_file_size(options, min(writeBufferBytes / 4, 4 << 20))
     rocksdb_options_set_keep_log_file_num(options, 4)
     if let tables = FileShares.claim().tables {
       // The library takes ten for its other files, and rounds the rest up for each shard.
@@ -79,14 +79,16 @@ package final class RocksDatabase: @unchecked Sendable {
   }
 
   /// Sets the sizes of buffers, levels and files.
-  private static func setSizes(of options: OpaquePointer, writeBufferBytes: Int, at path: String) {
+  private static func setSizes(of options: OpaquePointer, _ settings: Options, at path: String) {
+    let writeBufferBytes = settings.writeBufferBytes
     rocksdb_options_set_write_buffer_size(options, writeBufferBytes)
     rocksdb_options_set_max_write_buffer_number(options, 3)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
-    // Each new file spans all keys, so every fourth one rewrites the whole level below it. Counter-example to the
-    // default of 256 MiB: a node with one write a second spends most of its disk's writes on that.
-    rocksdb_options_set_max_bytes_for_level_base(
-      options, UInt64(max(min(4 * writeBufferBytes, 128 << 20), writeBufferBytes, 32 << 20)))
+    // Each new file spans all keys, so every few of them rewrite the whole level below it. Counter-example to the
+    // default of 256 MiB for four: a node with one write a second spends most of its disk's writes on that.
+    let (newFiles, buffers): (Int32, Int) = settings.hasLargeFlushes ? (8, 16) : (4, 4)
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, newFiles)
+    rocksdb_options_set_max_bytes_for_level_base(options, UInt64(max(buffers * writeBufferBytes, 32 << 20)))
     let fileBytes = UInt64(min(max(4 * writeBufferBytes, 8 << 20), 64 << 20))
     rocksdb_options_set_target_file_size_base(options, fileBytes)
     // A compaction removes its old files only at its end. Counter-example to the default of 25 files: on a disk of 200 MiB,

@@ -243,6 +243,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// The approximate memory used by changes that are not being written to the device yet, in bytes.
   package var recentBytes: Int { recent.bytes }
+  package var recentRecords: Int { recent.count }
 
   /// Takes all changes, to be written by ``flush(_:)``. Call ``didFlush()`` when that is done, and before
   /// sealing again. Call this method only when the changes are those of complete entries, including the

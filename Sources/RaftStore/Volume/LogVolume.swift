@@ -50,9 +50,7 @@ struct SystemVolume: LogVolume {
 
   private var logPath: String { "\(path)/consensus" }
   private var options: RocksDatabase.Options {
-    // The library reserves a buffer's size on the disk for each of its logs.
-    RocksDatabase.Options(
-      hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: min(writeBufferBytes, 16 << 20))
+    RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
   }
 
   func checkDatabase(against synced: any SyncedCount) throws(StoreError) {

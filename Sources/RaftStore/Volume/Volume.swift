@@ -17,6 +17,8 @@ public struct VolumeOptions: Hashable, Sendable {
   package var segmentsLevel: UInt8?
   /// Whether a state consists of the machine's own files, instead of a database.
   package var hasMachineFiles = false
+  /// Whether flushes of the state may be several times ``writeBufferBytes``, and the disk has room for more of their files.
+  package var hasLargeFlushes = false
 
   /// Creates the default options for a folder.
   public init(path: String) { self.path = path }
@@ -125,10 +127,10 @@ private final class StateFolders: FileStateHome {
   private func path(of generation: UInt64) -> String { "\(folder.path)/data-\(generation)" }
 
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
-    let database = try LogFiles.openDatabase(
-      at: path(of: generation),
-      .init(hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes),
-      holding: folder, copies)
+    var settings = RocksDatabase.Options(
+      hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes)
+    settings.hasLargeFlushes = options.hasLargeFlushes
+    let database = try LogFiles.openDatabase(at: path(of: generation), settings, holding: folder, copies)
     try VolumeFolder.syncFolder(folder.path)
     open.withLock { $0.append((generation, Weak(database: database))) }
     return database

@@ -1,0 +1,28 @@
+/// The rules by which a state on disk is flushed before its buffer is full. The defaults are those of an embedded replica.
+package struct FlushPacing: Hashable, Sendable {
+  /// The size in bytes from which changes may be enough for a flush.
+  package var earlyBytes = Int.max
+  /// Whether a restart may take a few seconds instead of one, and longer on a slow node, so that the node writes less.
+  package var savesWrites = false
+
+  /// The number of records that a restart reads in about two seconds. Counter-example to going by the time that applying
+  /// took: the records were in a cache, which a restart doesn't have.
+  private static var recordsMax: Int { 100_000 }
+
+  /// Returns whether changes are enough for a flush. Every few files rewrite older data, so larger files save writes only if
+  /// there is much of it.
+  ///
+  /// - Parameters:
+  ///   - changes: The memory of the unwritten changes, in bytes.
+  ///   - records: Their number.
+  ///   - data: The size of all data, in bytes.
+  func isEnough(changes: Int, records: Int, data: Int) -> Bool {
+    changes >= earlyBytes && (changes >= data / 4 || records >= Self.recordsMax)
+  }
+
+  /// Returns whether a restart would take too long to apply the changes again. Counter-example to counting only entries and
+  /// bytes: after 3,000 scripts of 10 ms, a restart takes half a minute.
+  func isCostly(milliseconds: Int) -> Bool {
+    milliseconds >= 1_000 && (!savesWrites || milliseconds >= 3_500)
+  }
+}
