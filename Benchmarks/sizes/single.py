@@ -12,10 +12,13 @@ from harness.redis_server import RedisServer
 
 from .loads import VALUE_BYTES, Cost, Plan, Row, Server, await_idle, measured, mebibytes, sending, sets, shuffled, write
 
+# A new cluster soon verifies all its data, which would count as the cost of whichever requests run then.
+UNVERIFIED = ["--verify", "off"]
+
 
 def small_cache(plan: Plan) -> list[str]:
     """32 MiB for three million keys, and the same share of other sizes."""
-    return ["--cache-bytes", str(max((32 << 20) * plan.keys // 3_000_000, 1 << 20))]
+    return ["--cache-bytes", str(max((32 << 20) * plan.keys // 3_000_000, 1 << 20)), *UNVERIFIED]
 
 
 def request_costs(plan: Plan, server: Server, keys: int) -> dict[str, Cost]:
@@ -37,7 +40,7 @@ def redis(plan: Plan) -> Iterator[Row]:
 
     with RedisServer("redis-server", "--appendonly", "yes", "--appendfsync", "always") as server:
         theirs = costs(server)
-    with Cluster(plan.raftnode, 1) as cluster:
+    with Cluster(plan.raftnode, 1, arguments=UNVERIFIED) as cluster:
         node = cluster.nodes[0]
         assert node.process
         ours = costs(node)
@@ -110,7 +113,7 @@ def disk(plan: Plan) -> Iterator[Row]:
 
 def values(plan: Plan) -> Iterator[Row]:
     count = max(plan.keys // 1_000, 10)
-    with Cluster(plan.raftnode, 1) as cluster, cluster.nodes[0].redis() as client:
+    with Cluster(plan.raftnode, 1, arguments=UNVERIFIED) as cluster, cluster.nodes[0].redis() as client:
         costs: dict[tuple[str, int], Cost] = {}
         for size in 12_000, 12_000_000:
             # At this rate of errors, an item takes 1.2 bytes.
@@ -131,7 +134,7 @@ def eviction(plan: Plan) -> Iterator[Row]:
     count = plan.keys // 5
     # The new keys lie between the others.
     numbers = [3 * number for number in shuffled(2 * count)]
-    with Cluster(plan.raftnode, 1) as cluster, cluster.nodes[0].redis() as client:
+    with Cluster(plan.raftnode, 1, arguments=UNVERIFIED) as cluster, cluster.nodes[0].redis() as client:
         node = cluster.nodes[0]
         client.insist("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
         write(node, [number for number in range(6 * count) if number % 3])
