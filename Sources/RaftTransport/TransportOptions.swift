@@ -84,7 +84,7 @@ public struct TransportOptions: Hashable, Sendable {
     return self
   }
 
-  var linkTiming: LinkTiming {
+  package var linkTiming: LinkTiming {
     LinkTiming(
       reconnectMin: reconnectMillisecondsMin, reconnectMax: reconnectMillisecondsMax,
       connectMax: connectMillisecondsMax, handshakeMax: handshakeMillisecondsMax)

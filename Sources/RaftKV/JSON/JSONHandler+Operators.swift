@@ -69,9 +69,12 @@ extension RecordOwner {
 
 extension ClientOperation {
   /// Whether the operation needs data that the node can trust.
-  var usesData: Bool {
+  ///
+  /// - Parameter inDoubt: Whether that data may be wrong. If not, it may still be saved.
+  func usesData(inDoubt: Bool) -> Bool {
     switch self {
-    case .write, .writeOnce, .session, .read, .readStale, .watch, .snapshot, .users, .backup: true
+    case .write, .writeOnce, .session, .read, .readStale, .watch, .users, .backup: true
+    case .snapshot: inDoubt
     default: false
     }
   }

@@ -181,7 +181,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   func carryOut(_ operation: ClientOperation, _ number: UInt64, as author: Login) {
     context.statistics.countCommand()
     commandCount &+= 1
-    if replica.isWithdrawn, operation.usesData {
+    if replica.isWithdrawn, operation.usesData(inDoubt: replica.isStateInDoubt) {
       return client.refuse(number, .withdrawn)
     }
     if context.limiter.staysFull, let refusal = operation.refusalWhenFull {

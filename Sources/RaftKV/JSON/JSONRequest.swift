@@ -181,7 +181,7 @@ struct FieldReader: RequestFields {
     case .session:
       return .session(closing: try number(of: "close"))
     case .snapshot:
-      return .snapshot(try SnapshotRequest(document, type: type))
+      return .snapshot(try SnapshotRequest(self))
     case .addPeer:
       let payload = try text(of: "payload", isRequired: true) ?? ""
       do {

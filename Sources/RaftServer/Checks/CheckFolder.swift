@@ -6,6 +6,7 @@ import RaftText
 /// The files of the checks in a node's directory. Version 0.3 ignores them.
 ///
 /// - `CHECKS` has one line: the node, its cluster, the checksum of the record, and the record in hexadecimal.
+/// - `HISTORY` has the same form, with a ``HistoryRecord``.
 /// - `aside-INDEX-TIME.snapshot` is a state that was replaced, in the format of a backup.
 struct CheckFolder: CheckShelf {
   let path: String
@@ -13,8 +14,9 @@ struct CheckFolder: CheckShelf {
   let cluster: ClusterID
   /// Whether the node's state outlives the process. Otherwise, there is nothing to remember about it.
   let isDurable: Bool
+  var recordName = "CHECKS"
 
-  private var recordPath: String { "\(path)/CHECKS" }
+  private var recordPath: String { "\(path)/\(recordName)" }
   /// The path for an operator, who doesn't know the node's working directory.
   private var absolutePath: String {
     guard let resolved = realpath(path, nil) else { return path }
@@ -70,5 +72,13 @@ struct CheckFolder: CheckShelf {
       throw .failed("the state cannot be set aside, and was not replaced: \(error)")
     }
     return name
+  }
+}
+
+extension CheckFolder {
+  /// Creates the place for a node's ``HistoryRecord``. Returns nil if the node has no folder or no cluster.
+  init?(forHistoryIn path: String?, of node: NodeID, _ cluster: ClusterID?) {
+    guard let path, let cluster else { return nil }
+    self.init(path: path, node: node, cluster: cluster, isDurable: true, recordName: "HISTORY")
   }
 }

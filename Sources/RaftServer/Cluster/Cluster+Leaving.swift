@@ -84,7 +84,7 @@ extension Cluster {
     let longest = peers.filter { silence(of: $0) >= limit }.sorted {
       (silence(of: $1), $0.id) < (silence(of: $0), $1.id)
     }
-    for peer in longest {
+    for peer in longest where !around.rivals.contains(peer.id) {
       guard let member = standing.configuration.member(peer.id) else { continue }
       switch policy.judge(member, in: standing.configuration, present: present) {
       case .keep(let reason): report(.absentKept(address: member.address, reason: reason))

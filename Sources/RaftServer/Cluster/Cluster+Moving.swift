@@ -8,6 +8,7 @@ extension Cluster {
   mutating func refreshPeers() {
     var addresses = founding?.peerAddresses ?? []
     addresses += standing?.configuration.members.map(\.address) ?? []
+    addresses += around.probed
     addresses += around.newcomers.addresses(now: now)
     around.leaving.removeAll { $0.until <= now }
     addresses += around.leaving.map(\.address)
@@ -32,6 +33,8 @@ extension Cluster {
 
   /// Handles a new connection to a node.
   package mutating func connected(to peer: RemotePeer) {
+    if isAlias(peer) { return stopProbing(peer.address) }
+    if standing != nil, peer.cluster == identity.cluster { around.probed.removeAll { $0 == peer.address } }
     around.up(peer)
     if founding != nil {
       if let others = founding?.met(peer.identity, at: peer.address), nextAsk == nil {

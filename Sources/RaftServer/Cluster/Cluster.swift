@@ -148,6 +148,7 @@ package struct Cluster: Sendable {
     identity.machineOutline = options.machineOutline
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
+    around.probed = around.given
     around.isJoining = isMember && known.isJoining
   }
 
@@ -215,6 +216,7 @@ package struct Cluster: Sendable {
       around.leaving += gone.map { ($0.address, now + Neighbourhood.farewellMilliseconds) }
       endPermissions(of: gone)
       around.seen = configuration
+      around.probed.removeAll { address in configuration.members.contains { $0.address == address } }
       around.isMoving = configuration.member(identity.node).map { $0.address != address } ?? false
       refreshPeers()
       report(.configurationChanged(configuration))
@@ -239,6 +241,7 @@ package struct Cluster: Sendable {
     {
       founded = Founded(cluster: cluster, configuration: configuration)
     }
+    probeFormerMembers(in: recovered)
     // It remains to be seen whether the node is still a member.
     around.wasMember = true
     notice()

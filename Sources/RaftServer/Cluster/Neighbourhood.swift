@@ -24,6 +24,10 @@ struct Neighbourhood: Sendable {
   private(set) var moved: [(node: NodeID, address: String, until: UInt64)] = []
   /// The peers that the node was started with.
   var given: [String] = []
+  /// The addresses at which a second cluster may run; see Cluster+Probing.swift.
+  var probed: [String] = []
+  /// The members with another history. Only an operator may remove them.
+  var rivals: [NodeID] = []
   /// Whether the configuration has a different address for this node.
   var isMoving = false
   /// Whether there was no known leader at the last check.

@@ -22,6 +22,7 @@ package enum PeerFrames {
     case .check:
       var reader = frame.bodyReader()
       _ = try CheckNote(from: &reader)
+    case .history: try read(HistoryNote.self, frame)
     case .repair: try read(RepairMessage.self, frame)
     default: break
     }

@@ -20,7 +20,7 @@ extension DriverCore {
       case .sendNote: sendNote()
       case .notify(let kind, let text): effects.notify(kind, text)
       case .updateWithdrawal:
-        isWithdrawn = checks.isOutvoted || repair.isRunning
+        isWithdrawn = checks.isOutvoted || repair.isRunning || history.isStopped
         node.isReluctant = isWithdrawn
         // The outcomes of pending writes would come from the state in doubt.
         if isWithdrawn { endClientRequests(with: .notReady) }
@@ -96,6 +96,9 @@ extension DriverCore {
   /// Starts to replace this node's state with that of `source`.
   mutating func beginRepair(from source: NodeID) throws(RepairError) {
     guard checks.isOn else { throw RepairError("checks are turned off on this node") }
+    guard !history.isStopped, history.rival(source) == nil else {
+      throw RepairError("the nodes have different histories, which a repair cannot join; see raftnode status")
+    }
     guard !repair.isRunning else { throw RepairError("a repair of this node is already running") }
     guard source != id else { throw RepairError("a node cannot be repaired from itself") }
     guard node.configuration.member(source) != nil, checks.note(of: source, in: situation) != nil else {

@@ -9,6 +9,7 @@ extension DriverCore {
     let isNews = links.set(true, peer, trafficClass, now: now.ticks)
     if trafficClass == .consensus {
       links.setLevel(level, version: version, of: peer)
+      tellHistory(to: peer)
       node.connected(to: peer)
       checksLinkChanged(to: peer, isUp: true)
     }
@@ -132,6 +133,7 @@ extension DriverCore {
     status.isRegaining = node.isRegaining
     status.members = known.configuration.members.map { self.status(of: $0, known, situation) }
     addLevel(to: &status)
+    status.problems += problemsOfHistory
     status.checks = checks.status(with: repair.status, in: situation)
     return status
   }
@@ -146,6 +148,9 @@ extension DriverCore {
     status.isReachable = member.id == id || links.isReachable(member.id, now: now.ticks)
     status.store = member.store
     if checks.isOn { status.isWithdrawn = checks.note(of: member.id, in: situation)?.isWithdrawn }
+    if member.id == id ? history.isStopped : history.rival(member.id)?.isStopped == true {
+      status.isWithdrawn = true
+    }
     status.clockMilliseconds = time.clocks.difference(of: member.id)
     guard let peer = known.peers.first(where: { $0.id == member.id }) else { return status }
     status.matchIndex = peer.matchIndex

@@ -68,7 +68,8 @@ struct DriverCore: Sendable {
   var checkPlan = CheckPlan()
   var repair = StateRepair()
   var lender: StateLender
-  /// Whether the node serves no clients and no snapshots, because it is outvoted or being repaired.
+  var history = HistoryWatch()
+  /// Whether the node serves no clients and no snapshots, because it is outvoted, being repaired, or has another history.
   var isWithdrawn = false
   /// The earliest time at which a withdrawn leader tries again to transfer leadership.
   var nextHandover = Ticks.zero
@@ -125,6 +126,7 @@ struct DriverCore: Sendable {
       reportDelays()
       raiseLevel()
       advanceChecks()
+      advanceHistory()
     }
     if time.isReadingDue(tickMilliseconds: options.tickMilliseconds) {
       for member in node.configuration.members where member.id != id { tellTime(to: member.id) }
@@ -148,6 +150,11 @@ struct DriverCore: Sendable {
 
   /// Handles a frame from a peer. Reports a malformed one and otherwise ignores it.
   mutating func receive(_ frame: Frame, from peer: NodeID) {
+    if history.isDivided, frame.header.kind != .beat, frame.header.kind != .history,
+      history.shuns(peer, boot: frame.header.boot)
+    {
+      return
+    }
     do throws(MalformedBytes) {
       switch frame.header.kind {
       case .message:
@@ -171,6 +178,7 @@ struct DriverCore: Sendable {
       case .check:
         var reader = frame.bodyReader()
         carryOut(checks.receive(try CheckNote(from: &reader), from: peer, in: situation))
+      case .history: try receiveHistory(frame, from: peer)
       case .repair: receive(try decode(RepairMessage.self, from: frame), from: peer)
       default:
         break
@@ -320,7 +328,11 @@ struct DriverCore: Sendable {
 
   mutating func tellTime(to peer: NodeID) { send(time.reading, .clock, .consensus, to: peer) }
 
-  func name(of peer: NodeID) -> String { node.configuration.name(of: peer) }
+  /// Returns a peer's address, if it is known. A node that replays the log after a recovery follows a leader that its
+  /// configuration doesn't have yet.
+  func name(of peer: NodeID) -> String {
+    node.configuration.member(peer)?.address ?? links.address(of: peer) ?? peer.description
+  }
 }
 
 extension Configuration {

@@ -9,6 +9,7 @@ import RaftTransport
 struct LinkTable: Sendable {
   private struct Link: Sendable {
     let peer: NodeID
+    var address: String?
     var consensus = false
     var bulk = false
     var downSince: Ticks?
@@ -48,6 +49,13 @@ struct LinkTable: Sendable {
 
   /// Returns the version of a connected peer's state machine, and 1 for any other peer.
   func version(of peer: NodeID) -> UInt32 { links.first { $0.peer == peer }?.version ?? 1 }
+
+  /// Returns the address at which a peer was last reached.
+  func address(of peer: NodeID) -> String? { links.first { $0.peer == peer }?.address }
+
+  mutating func setAddress(_ address: String, of peer: NodeID) {
+    if let position = links.firstIndex(where: { $0.peer == peer }) { links[position].address = address }
+  }
 
   mutating func setLevel(_ level: UInt8?, version: UInt32 = 1, of peer: NodeID) {
     guard let position = links.firstIndex(where: { $0.peer == peer }) else { return }

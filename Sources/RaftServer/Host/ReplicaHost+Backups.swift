@@ -21,12 +21,17 @@ extension ReplicaHost {
     read(CurrentWaiter(result: .success(()), handler: handler), within: milliseconds)
   }
 
+  /// Whether the state may not be what the node's log leads to. That of a node with another history is intact.
+  var isStateInDoubt: Bool {
+    running.map { $0.driver.isWithdrawn && !$0.driver.core.history.isStopped } ?? false
+  }
+
   /// Takes a copy of the state and holds it.
   ///
   /// - Parameter isLabelled: Whether the copy begins with a ``SnapshotLabel``.
   func holdSnapshot(isLabelled: Bool = false, then handler: @escaping HeldSnapshots.TakenHandler) {
     loop.preconditionOnLoop()
-    guard !shutdown.isDraining, running?.driver.isWithdrawn == false, let cluster = identity.cluster else {
+    guard !shutdown.isDraining, running != nil, !isStateInDoubt, let cluster = identity.cluster else {
       return handler(.failure(.notExecuted(reasonNotRunning)))
     }
     // A copy that doesn't fit would stop the node.
@@ -47,7 +52,7 @@ extension ReplicaHost {
   func readHeld(_ id: UInt64, from offset: UInt64, then handler: @escaping HeldSnapshots.PieceHandler) {
     loop.preconditionOnLoop()
     guard !shutdown.isDraining else { return handler(.failure(.notExecuted(.stopping))) }
-    guard running?.driver.isWithdrawn != true else { return handler(.failure(.notExecuted(.notReady))) }
+    guard !isStateInDoubt else { return handler(.failure(.notExecuted(.notReady))) }
     held.read(id, from: offset, then: handler)
   }
 }

@@ -8,6 +8,7 @@ extension ReplicaHost {
   /// Returns the problems that this node has found. It runs once a second, and for each request of the status.
   func ownProblems(_ status: NodeStatus) -> [Problem] {
     var problems = status.problems
+    problems += strangers.problems(of: status, now: loop.milliseconds)
     problems += measurements.board.own(at: loop.milliseconds)
     return problems
   }

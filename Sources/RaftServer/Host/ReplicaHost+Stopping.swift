@@ -48,7 +48,7 @@ extension ReplicaHost {
     shutdown.timer = loop.schedule(after: UInt64(options.tickMilliseconds)) { [weak self] in self?.drain() }
   }
 
-  private func stop(isFailing: Bool) {
+  func stop(isFailing: Bool) {
     guard !isStopped else { return }
     shutdown.stop()
     flushAlarm.stop()

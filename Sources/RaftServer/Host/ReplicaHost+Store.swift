@@ -15,16 +15,19 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
   /// The applier as of `recovered.appliedIndex`.
   var applier: Applier<Machine>
   let keepsLogBehindSnapshot: Bool
+  /// The directory of the store; nil if it has none.
+  let folder: String?
+  var history = HistoryRecord()
 
   /// Reads everything that a store holds. If the node has no identity yet, saves the new one immediately.
   ///
   /// - Throws: `StoreError` if the data can't be read, is inconsistent, or belongs to another node.
   init(
     _ store: consuming any LogStore & SnapshotStore, _ kind: StoreKind, blank: Applier<Machine>,
-    address: String, newNode: NodeID
+    address: String, newNode: NodeID, folder: String? = nil
   ) throws(StoreError) {
     var store = store
-    self.kind = kind
+    (self.kind, self.folder) = (kind, folder)
     var recovered: RecoveredState<Bytes>?
     if var sparing = store as? any SparingStore {
       recovered = try sparing.recover(isSparing: Machine.self is any StoredStateMachine.Type)
@@ -54,6 +57,9 @@ struct OpenedStore<Machine: StateMachine>: Sendable {
     self.recovered = recovered
     keepsLogBehindSnapshot = store.keepsLogBehindSnapshot
     self.store = store
+    guard let recovered else { return }
+    let stored = CheckFolder(forHistoryIn: folder, of: identity.node, identity.cluster)?.record()
+    history = HistoryRecord(stored, continuedBy: recovered, in: store)
   }
 
   private static func applier(
@@ -80,7 +86,7 @@ extension ReplicaHost {
   /// entering a cluster doesn't have it in its identity yet.
   func beginDriver(
     _ applier: (any DrivenApplier)?, _ recovered: RecoveredState<Bytes>, in cluster: ClusterID?,
-    keepsLog: Bool
+    keepsLog: Bool, history: HistoryRecord = HistoryRecord()
   ) -> Bool {
     do {
       running = Running(
@@ -95,6 +101,8 @@ extension ReplicaHost {
     first = nil
     running?.driver.core.node.alignHeartbeats()
     running?.driver.core.space = space.volume
+    let shelf = CheckFolder(forHistoryIn: self.folder, of: identity.node, cluster)
+    running?.driver.core.resumeHistory(from: history, on: shelf)
     guard let path = options.checks?.folder, let cluster else { return true }
     let folder = CheckFolder(
       path: path, node: identity.node, cluster: cluster, isDurable: identity.store == .durable)
@@ -106,7 +114,9 @@ extension ReplicaHost {
   func resume<Machine>(_ opened: OpenedStore<Machine>, since start: UInt64) {
     loop.preconditionOnLoop()
     guard let recovered = opened.recovered, let cluster = opened.identity.cluster,
-      beginDriver(opened.applier, recovered, in: cluster, keepsLog: opened.keepsLogBehindSnapshot)
+      beginDriver(
+        opened.applier, recovered, in: cluster, keepsLog: opened.keepsLogBehindSnapshot,
+        history: opened.history)
     else { return }
     retainEntries(for: opened.applier)
     let applied = opened.applier.last.index

@@ -26,7 +26,10 @@ final class ReplicaHost: @unchecked Sendable {
   var first: (any DrivenApplier)?
   /// The cluster's membership and its changes.
   var cluster: Cluster
+  var strangers: Strangers
   let disk: DiskQueue
+  /// The directory of the store; nil if it has none.
+  let folder: String?
   let measurements = Measurements()
   let activity = RecentActivity()
   /// The number of tasks that the store is performing or has queued.
@@ -103,6 +106,7 @@ final class ReplicaHost: @unchecked Sendable {
     self.machine = machine
     blank = machine.blank
     first = opened.applier
+    (folder, strangers) = (opened.folder, Strangers(options.transport))
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     cluster = Cluster(
       opened.identity, boot: self.random.next(), store: opened.kind, isMember: opened.recovered != nil,
@@ -379,14 +383,21 @@ final class ReplicaHost: @unchecked Sendable {
 
 extension ReplicaHost: TransportDelegate {
   func inboundUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
-    if trafficClass == .consensus { withCluster { $0.called(by: peer) } }
+    guard trafficClass == .consensus else { return }
+    noteCall(from: peer)
+    withCluster { $0.called(by: peer) }
   }
 
   func linkUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
     _ = withDriver {
       $0.linkUp(peer.node, trafficClass, reading: peer.identity.level, running: peer.identity.machineVersion)
     }
-    if trafficClass == .consensus { withCluster { $0.connected(to: peer) } }
+    guard trafficClass == .consensus else { return }
+    strangers.noteFriend(at: peer.address)
+    running?.driver.core.links.setAddress(peer.identity.address, of: peer.node)
+    // A node must know this history before it believes that it was removed in it.
+    if let running, !isMember(peer.node) { sendAll(running) }
+    withCluster { $0.connected(to: peer) }
   }
 
   func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {
@@ -400,7 +411,10 @@ extension ReplicaHost: TransportDelegate {
   }
 
   func received(_ frame: Frame, from peer: NodeID) {
-    guard !Cluster.takes(frame.header.kind) else { return withCluster { $0.receive(frame, from: peer) } }
+    guard !Cluster.takes(frame.header.kind) else {
+      if running?.driver.core.history.shuns(peer, boot: frame.header.boot) == true { return }
+      return withCluster { $0.receive(frame, from: peer) }
+    }
     guard cluster.isFellow(peer) else { return withCluster { $0.reportStranger(frame) } }
     switch frame.header.kind {
     case .vitals: receiveVitals(frame, from: peer)
@@ -409,15 +423,6 @@ extension ReplicaHost: TransportDelegate {
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }
-  }
-
-  func refused(byAddress address: String, _ refusal: Refusal) {
-    report(.refused(address: address, reason: refusal.message))
-    if refusal.code == .wrongCluster { withCluster { $0.isElsewhere(address) } }
-  }
-
-  func refusedInbound(address: String, _ refusal: Refusal) {
-    report(.refused(address: address, reason: refusal.message))
   }
 
   func violation(from address: String, reason: String) {

@@ -12,6 +12,10 @@ extension ReplicaStore {
     }
   }
 
+  private var folderPath: String? {
+    if case .durable(let options) = self { options.path } else { nil }
+  }
+
   private var isSyncedFolder: Bool {
     if case .durable(let options) = self { options.isSynced } else { false }
   }
@@ -59,7 +63,8 @@ extension ReplicaStore {
         case .durable(let options): try Self.openVolume(options.adapted(to: replica), for: blank)
         case .custom(_, let open): try open()
         }
-      var opened = try OpenedStore(store, kind, blank: blank, address: address, newNode: newNode)
+      var opened = try OpenedStore(
+        store, kind, blank: blank, address: address, newNode: newNode, folder: folderPath)
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
         opened.applier.witness = ApplyWitness(

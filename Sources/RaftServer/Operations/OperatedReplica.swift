@@ -7,6 +7,7 @@ package protocol OperatedReplica: BackupSource {
   var unreadyReason: String? { get }
   var isProtected: Bool { get }
   var isWithdrawn: Bool { get }
+  var isStateInDoubt: Bool { get }
   /// Whether this node is testing whether it can write backups. Only one test runs at a time.
   var isTestingBackups: Bool { get set }
 
@@ -20,6 +21,9 @@ package protocol OperatedReplica: BackupSource {
   func changeMembers(
     _ changes: [ConfigurationChange], within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, MembershipError>) -> Void)
+
+  /// Takes and holds a snapshot for a file, of what this node has applied. It needs no majority.
+  func holdStaleSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void)
 
   func beginCheck() -> Result<LogIndex, MembershipError>
   func beginRepair(from member: NodeID) -> Result<Void, RepairError>

@@ -18,6 +18,7 @@ extension Replica: OperatedReplica {
   }
 
   package var isStopped: Bool { host.isStopped }
+  package var isStateInDoubt: Bool { host.isStateInDoubt }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }
   package var appliedLog: any AppliedLog { host }
 
@@ -37,6 +38,13 @@ extension Replica: OperatedReplica {
       if case .failure(let error) = result { return handler(.failure(error)) }
       host.holdSnapshot(isLabelled: !host.machine.hasOwnBackups, then: handler)
     }
+  }
+
+  package func holdStaleSnapshot(then handler: @escaping (Result<HeldSnapshot, ReplicaError>) -> Void) {
+    guard host.replay == nil, !host.cluster.isJoining else {
+      return handler(.failure(.notExecuted(.notReady)))
+    }
+    host.holdSnapshot(isLabelled: !host.machine.hasOwnBackups, then: handler)
   }
 
   package func changeBackups(

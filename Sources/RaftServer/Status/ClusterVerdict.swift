@@ -19,6 +19,7 @@ package struct ClusterVerdict: Hashable, Sendable {
     problems += problemsOfData + problemsOfMachines
     problems.merge(status.problems)
     for member in status.members { problems.merge(member.problems ?? []) }
+    problems.dropEffectsOfConflicts()
   }
 
   // MARK: - Stopping a node
@@ -32,6 +33,9 @@ package struct ClusterVerdict: Hashable, Sendable {
 
   /// Returns the reason why the cluster needs the node at an address right now; nil if it doesn't.
   package func obstacle(toStopping address: String) -> String? {
+    if problems.contains(where: { $0.kind == .conflictingHistory }) {
+      return "the members have different histories"
+    }
     guard status.leaderAddress != nil else { return "there is no leader" }
     // The voters that were there before the change may still count.
     guard status.changeIndex == nil else { return "a change of members is in progress" }

@@ -141,8 +141,7 @@ extension LocalIdentity {
       )
     }
     if other.node == node {
-      return Refusal(
-        .sameNode, "\(other.address) and \(address) are the same node \(node), or one is a copy of the other")
+      return sameNode(at: other.address)
     }
     if let target, target != asked.node {
       return Refusal(
@@ -150,6 +149,13 @@ extension LocalIdentity {
     }
     return nil
   }
+
+  private func sameNode(at other: String) -> Refusal {
+    Refusal(.sameNode, "\(other) and \(address) are the same node \(node), or one is a copy of the other")
+  }
+
+  /// Returns whether a refusal is this node's answer to itself, which it has dialed under another name.
+  package func isOwnEcho(_ refusal: Refusal) -> Bool { refusal == sameNode(at: address) }
 
   private func incompatible(_ other: LocalIdentity, versions: String, isOlder: Bool) -> Refusal {
     let (old, new) = isOlder ? (other.address, address) : (address, other.address)

@@ -102,6 +102,8 @@ struct DriverWorld {
       var decoder = FrameDecoder(frameBytesMax: 1 << 20)
       decoder.append(outbox.writer.bytes)
       while let frame = try decoder.next() {
+        // These change nothing in a single history, and would only multiply the schedules.
+        if frame.header.kind == .history { continue }
         if frame.header.kind == .batch { lastChange = now }
         queue.append(.frame(frame, from: node, to: Int(outbox.peer.rawValue) - 1))
       }

@@ -39,9 +39,9 @@ struct OperatorRequest: RequestFields {
     case "verify", "repair":
       let result = try verify(on: replica)
       reply { $0.write(result, type: name) }
-    case "snapshot" where replica.isWithdrawn, "backup" where replica.isWithdrawn: throw typed(.withdrawn)
+    case "snapshot" where replica.isStateInDoubt, "backup" where replica.isWithdrawn: throw typed(.withdrawn)
     case "snapshot":
-      try SnapshotRequest(document, type: type).carryOut(on: replica) { result in reply { $0.write(result) } }
+      try SnapshotRequest(self).carryOut(on: replica) { result in reply { $0.write(result) } }
     case "backup":
       try backupRequest().carryOut(
         on: replica, answer: { result in reply { $0.write(result) } }, refuse: { send(typed($0).line) })

@@ -4,8 +4,8 @@ import RaftText
 
 /// A request about snapshots of all data.
 package enum SnapshotRequest: Hashable, Sendable {
-  /// Takes a snapshot and holds it.
-  case take
+  /// Takes a snapshot and holds it. A stale one has what the node has applied, and needs no majority.
+  case take(isStale: Bool)
   /// Reads a chunk of the snapshot with this id.
   case read(id: UInt64, offset: UInt64)
 }
@@ -18,14 +18,16 @@ package enum SnapshotReply: Hashable, Sendable {
   case piece(id: UInt64, offset: UInt64, Bytes)
   /// There is no snapshot with this id, or it has expired.
   case unknown
+  /// No majority has confirmed that the node's data is current.
+  case unconfirmed(ReplicaError.Reason)
 }
 
 extension SnapshotRequest {
   /// Reads the fields of a request.
-  package init(_ document: JSONDocument, type: Bytes) throws(RequestRefusal) {
-    let (id, offset) = (document["id"], document["offset"])
+  package init(_ request: some RequestFields) throws(RequestRefusal) {
+    let (id, offset, type) = (request.document["id"], request.document["offset"], request.type)
     if id == nil, offset == nil {
-      self = .take
+      self = .take(isStale: try request.isStale())
       return
     }
     guard let text = id?.string, text.utf8.count <= 16, let number = UInt64(text, radix: 16) else {
@@ -41,13 +43,21 @@ extension SnapshotRequest {
   }
 
   /// Runs the request. Call this on the replica's loop, which also runs the completion handler. A snapshot
-  /// includes everything committed before the request.
+  /// includes everything committed before the request, unless it is stale.
   package func carryOut(
     on replica: any OperatedReplica, then handler: @escaping (Result<SnapshotReply, ReplicaError>) -> Void
   ) {
     switch self {
-    case .take:
-      replica.holdCurrentSnapshot { handler($0.map { .taken($0) }) }
+    case .take(isStale: true):
+      replica.holdStaleSnapshot { handler($0.map { .taken($0) }) }
+    case .take(isStale: false):
+      let isWithdrawn = replica.isWithdrawn
+      replica.holdCurrentSnapshot { result in
+        if case .failure(let error) = result, isWithdrawn || [.noLeader, .deadline].contains(error.reason) {
+          return handler(.success(.unconfirmed(error.reason)))
+        }
+        handler(result.map { .taken($0) })
+      }
     case .read(let id, let offset):
       replica.readSnapshot(id, from: offset) { result in
         handler(result.map { $0.map { .piece(id: id, offset: offset, $0) } ?? .unknown })
@@ -74,6 +84,12 @@ extension JSONWriter {
         $0.field("bytes", UInt64(bytes.count))
         $0.field("piece", plain: bytes.base64)
       }
+    case .success(.unconfirmed(let reason)):
+      writeError(
+        type: Bytes(#""snapshot""#.utf8), code: reason.rawValue,
+        message: "no majority confirms that this node's data is current; to save it as it is, use "
+          + "raftnode snapshot save --stale, or the consistency 'stale'",
+        mayBeExecuted: false)
     case .success(.unknown):
       writeError(
         type: Bytes(#""snapshot""#.utf8), code: "no_snapshot",

@@ -16,6 +16,7 @@ extension ClusterReport {
     found += views.flatMap(troubles(with:)) + troublesOfChecks
     found.merge(reported)
     found.merge(troublesOfVerdict(besides: found))
+    found.dropEffectsOfConflicts()
     return found
   }
 
@@ -102,6 +103,8 @@ extension ClusterReport {
     let names = Words.list(missing.map(\.address))
     // If the process of a memory node has ended, the node can never return as the same voter.
     let gone = missing.filter { $0.store == .memory && isEnded($0.address) }
+    let rescue = views.max { $0.appliedIndex < $1.appliedIndex }
+      .map { "First, copy the data: \(Problem.staleSnapshotCommand(at: $0.address)). " }
     let isLost = voters.count - gone.count < quorum
     return [
       Problem(
@@ -110,11 +113,9 @@ extension ClusterReport {
           + "nothing can be written or read.",
         advice: isLost
           ? "The data in the memory of \(Words.list(gone.map(\.address))) is lost: this cluster cannot come back. "
-            + (aliveVoters.isEmpty
-              ? ""
-              : "First, copy the data from a node that answers, using scans with \"consistency\":\"stale\". ")
+            + (rescue ?? "")
             + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, or restore "
-            + "a backup: raftnode snapshot restore --help."
+            + "that file or a backup: raftnode snapshot restore --help."
           : "Get \(names) back: run the same command as before. You need at least \(quorum - aliveVoters.count) of them. Only if "
             + "their data is lost for good, see raftnode recover --help. If they end again at each start, search their logs for "
             + "'recover --before' instead.")

@@ -8,6 +8,7 @@ extension ClusterReport {
     var status = newest
     status.leaderAddress = leader?.address
     status.checks = checks
+    status.problems.merge(views.flatMap(\.problems).filter { $0.kind == .conflictingHistory })
     status.members = status.members.map(corrected)
     return ClusterVerdict(status)
   }

@@ -55,7 +55,7 @@ package struct ClusterReport {
   /// The most reliable source on members and leadership: the leader of the newest term, or else the most
   /// up-to-date node.
   var newest: NodeStatus {
-    views.max {
+    views.filter { !$0.isStoppedForConflict }.max {
       ($0.term, $0.isLeader ? 1 : 0, $0.commitIndex) < ($1.term, $1.isLeader ? 1 : 0, $1.commitIndex)
     }
       ?? asked

@@ -29,6 +29,9 @@ extension SnapshotCommand {
     @Option("How long to wait for each answer; 1 to 86400.", valueName: "seconds", read: Quantity.seconds)
     var patience = 600
 
+    @Flag(help: "Save what this node has, even without a majority. The latest writes may be missing.")
+    var stale = false
+
     @OptionGroup var login: LoginOptions
 
     @OptionGroup var security: SecurityOptions
@@ -50,7 +53,7 @@ extension SnapshotCommand {
       let line = ProgressLine()
       defer { line.end() }
       line.tell("\(ip) is taking a snapshot")
-      let taken = try NodeLink.takeCopy(at: ip, seconds: patience).fields["data"] ?? .null
+      let taken = try NodeLink.takeCopy(at: ip, seconds: patience, isStale: stale).fields["data"] ?? .null
       let head = try head(taken)
       guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
       let writer = try SnapshotFileWriter(file, head)
@@ -62,6 +65,11 @@ extension SnapshotCommand {
       }
       try writer.finish()
       line.end()
+      if stale {
+        StandardError.write(
+          "raftnode: warning: no majority has confirmed this data, so acknowledged writes may be missing. "
+            + "If other nodes still run, save theirs too, and compare the entries")
+      }
       print(
         json
           ? head.json(file: file) : "\(file): all data up to entry \(head.last), \(head.bytes) bytes")
@@ -83,9 +91,11 @@ extension SnapshotCommand {
 
 extension NodeLink {
   /// Has a node make a copy of its data.
-  static func takeCopy(at address: String, seconds: Int) throws(NodeError) -> NodeReply {
+  static func takeCopy(at address: String, seconds: Int, isStale: Bool = false) throws(NodeError) -> NodeReply
+  {
     do throws(NodeError) {
-      return try askOnce(NodeRequest("snapshot"), at: address, seconds: seconds)
+      return try askOnce(
+        NodeRequest("snapshot", [("consistency", isStale ? "stale" : nil)]), at: address, seconds: seconds)
     } catch {
       guard case .refused(let failure) = error, failure.code == "busy" else { throw error }
       throw .notInTime(
