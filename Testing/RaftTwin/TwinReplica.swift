@@ -9,8 +9,10 @@ struct TwinReplica {
   var machine = KeyValueMachine()
   /// The store; nil if the machine keeps its data in memory.
   private var stored: (database: RocksDatabase, state: MachineState)?
-  /// The records of earlier entries that haven't been fetched yet.
-  private var lateRecords: [WantedRecord] = []
+  /// The records that were read for earlier entries, and haven't reached the cache yet.
+  private var lateRecords: [FetchedRecord] = []
+  private var fetches = 0
+  private var flushes = 0
 
   /// Creates an empty replica. A database is in a temporary folder, which is removed with it.
   init(hasDatabase: Bool) throws(FuzzFailure) {
@@ -34,7 +36,7 @@ struct TwinReplica {
 
   private mutating func open(_ database: RocksDatabase) {
     let state = MachineState(database, generation: 1)
-    stored = (database, state)
+    (stored, lateRecords) = ((database, state), [])
     machine = KeyValueMachine()
     machine.keep(in: state)
   }
@@ -68,19 +70,24 @@ struct TwinReplica {
     KeyValueShortcuts().resume(&machine, at: context.level)
   }
 
-  /// Fetches the records of a command before it runs, or after later entries have changed them, or never.
-  mutating func fetch(for command: KeyValueCommand) {
+  /// Fetches the records of a request. In turn, they reach the cache at once, after the next flush, or never.
+  mutating func fetch(_ records: [WantedRecord]) {
     guard let state = stored?.state, let cache = state.cache else { return }
-    let records = RecordForecast(command).records
-    lateRecords += records + cache.missing(records, above: state)
-    guard lateRecords.count >= 8 else { return }
-    for record in exchange(&lateRecords, with: []).suffix(7) { cache.fetch(record) }
+    for record in cache.missing(records, above: state).prefix(8) {
+      let fetched = cache.fetch(record)
+      fetches += 1
+      if fetches % 3 == 0 { cache.keep(fetched) } else if fetches % 3 == 1 { lateRecords.append(fetched) }
+      fetch(fetched.further)
+    }
   }
 
-  /// Writes the recent changes to the database, as a running node does. The state keeps them as a cache.
-  func flush() throws(FuzzFailure) {
+  /// Writes the recent changes to the database, as a running node does. Every second time, the state keeps them as a cache.
+  mutating func flush() throws(FuzzFailure) {
     guard let state = stored?.state else { return }
+    flushes += 1
+    if flushes % 2 == 1 { state.spill() }
     do throws(StoreError) { try state.flush(state.seal()) } catch { throw FuzzFailure(reason: "\(error)") }
     state.didFlush()
+    for fetched in exchange(&lateRecords, with: []) { state.cache?.keep(fetched) }
   }
 }

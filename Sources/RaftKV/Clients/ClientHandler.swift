@@ -15,6 +15,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   private let language: ClientProtocol
   private let turn: TurnRequests
   private let readAhead: ReadAhead
+  /// The reads that wait for the disk; nil if there are none.
+  private var heldReads: HeldReads?
   private let quota: WriteQuota.Origin
   /// The part of that quota which the client's calls in a shared step take, in bytes.
   private var sharedBytes: Int?
@@ -176,8 +178,29 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Runs a linearizable read.
   func read(_ query: KeyValueQuery, then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void) {
     guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
-    // It doesn't wait for the fetch, because the next read of a JSON pipeline could overtake it, and see older data.
-    if readAhead.isOn { replica.fetch(RecordForecast(query).records) }
+    guard fetchesFirst else { return submit(query, then: handler) }
+    fetch(for: query) { [self] in submit(query, then: handler) }
+  }
+
+  /// Whether a query must pass through ``fetch(for:then:)``.
+  final var fetchesFirst: Bool { readAhead.isOn || heldReads != nil }
+
+  /// Calls `start` once a query's records are in memory, and the client's earlier reads have started.
+  @inline(never)
+  final func fetch(for query: KeyValueQuery, then start: @escaping () -> Void) {
+    let held = heldReads ?? HeldReads()
+    heldReads = held
+    let release = held.add { [self] in
+      if heldReads?.isEmpty == true { heldReads = nil }
+      start()
+    }
+    if !replica.fetch(RecordForecast(query).records, then: release) { release() }
+  }
+
+  @inline(__always)
+  private func submit(
+    _ query: KeyValueQuery, then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void
+  ) {
     latestRead = replica.read(query, for: 1) { [self] result in
       if case .failure = result { noteFailure() }
       handler(result)
@@ -187,16 +210,9 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// Runs commands that only read. If `mayShare`, they may be in one step with those of other clients.
   final func read(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard !dismissesRequest() else { return answered(.failure(.notExecuted(.noLeader))) }
-    if readAhead.isOn, waitsForDisk(calls, as: login, mayShare: mayShare) { return }
-    submit(reads: calls, as: login, mayShare: mayShare)
-  }
-
-  /// Returns whether the calls need records from the disk. If so, it submits them once those are in the cache.
-  @inline(never)
-  private func waitsForDisk(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) -> Bool {
-    replica.fetch(RecordForecast(KeyValueQuery.run(calls)).records) { [self] in
-      submit(reads: calls, as: login, mayShare: mayShare)
-    }
+    // A Redis client has one step at a time, so no earlier read is held.
+    guard readAhead.isOn else { return submit(reads: calls, as: login, mayShare: mayShare) }
+    fetch(for: .run(calls)) { [self] in submit(reads: calls, as: login, mayShare: mayShare) }
   }
 
   @inline(__always)

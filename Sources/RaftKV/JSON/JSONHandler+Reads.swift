@@ -11,6 +11,8 @@ extension JSONHandler {
           !replica.isCutOff
         else { return false }
       }
+      // The estimate would read the record on the loop.
+      if fetchesFirst, replica.fetch(RecordForecast(query).records) { return false }
       return replica.inspectMachine { $0.expectsShortAnswer(to: query) } == true
     }
   }
@@ -47,6 +49,11 @@ extension JSONHandler {
 
   private func read(outsideLog query: KeyValueQuery, isStale: Bool, _ number: UInt64) {
     guard isStale else { return read(query) { [self] in answer(number, .read($0)) } }
+    guard fetchesFirst else { return read(stale: query, number) }
+    fetch(for: query) { [self] in read(stale: query, number) }
+  }
+
+  private func read(stale query: KeyValueQuery, _ number: UInt64) {
     replica.readStaleSoon(query) { [self, age = replica.ageMilliseconds] in
       answer(number, .readStale($0, age: age))
     }

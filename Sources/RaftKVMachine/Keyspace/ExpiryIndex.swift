@@ -86,6 +86,7 @@ struct ExpiryIndex: Sendable {
       return true
     }
     nothingExpiresBefore = next
+    if expired.count > 1 { backend.store.state?.fetchSoon(expired.map(\.stored)) }
     return expired
   }
 

@@ -57,6 +57,8 @@ package final class KeyValueShortcuts: MachineShortcuts {
     RecordForecast(command).records
   }
 
+  package func wantedRecords(ofQuery query: KeyValueQuery) -> [WantedRecord] { RecordForecast(query).records }
+
   package func recall(_ query: KeyValueQuery) -> KeyValueAnswer? {
     switch query {
     case .users: return .users(latestUsers)

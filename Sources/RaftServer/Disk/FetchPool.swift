@@ -4,28 +4,26 @@ import RaftStore
 import RaftTransport
 import Synchronization
 
-/// The threads that read records into a device's cache, many at a time. They take their work from one queue, so they go
+/// The threads that read records into a state's cache, many at a time. They take their work from one queue, so they go
 /// on while the loop's own thread waits for the disk.
 final class FetchPool: Sendable {
   static var threadsMax: Int { 32 }
   /// The maximum number of records that wait or are being read.
   static var recordsMax: Int { 8_192 }
 
-  /// The records of one call of ``add(_:to:then:)``.
+  /// The records of one call of ``add(_:to:then:)``, and those that they lead to.
   private final class Group: Sendable {
-    let left: Atomic<Int>
+    let left = Atomic(0)
     let done: (@Sendable () -> Void)?
 
-    init(count: Int, done: (@Sendable () -> Void)?) {
-      left = Atomic(count)
-      self.done = done
-    }
+    init(done: (@Sendable () -> Void)?) { self.done = done }
   }
 
   private struct Fetch {
     let record: WantedRecord
     let cache: DeviceCache
     let group: Group
+    var result: FetchedRecord?
   }
 
   private struct Work {
@@ -50,10 +48,15 @@ final class FetchPool: Sendable {
   @discardableResult
   func add(_ records: [WantedRecord], to cache: DeviceCache, then done: (@Sendable () -> Void)? = nil) -> Bool
   {
+    add(records, to: cache, in: Group(done: done))
+  }
+
+  private func add(_ records: [WantedRecord], to cache: DeviceCache, in group: Group) -> Bool {
     let woken = work.withLock { work -> [SerialWorker]? in
       let taken = records.prefix(Self.recordsMax - work.count)
       guard !taken.isEmpty else { return nil }
-      let (group, before) = (Group(count: taken.count, done: done), work.keys.count)
+      let before = work.keys.count
+      group.left.add(taken.count, ordering: .relaxed)
       for record in taken {
         if work.fetches[record.key] == nil { work.keys.append(record.key) }
         work.fetches[record.key, default: []].append(Fetch(record: record, cache: cache, group: group))
@@ -66,7 +69,7 @@ final class FetchPool: Sendable {
       }
       return woken
     }
-    for worker in woken ?? [] { loop.offload(to: worker) { [self] in drain(on: worker) } }
+    for worker in woken ?? [] { loop.offload(to: worker) { [self] in fetchNext(on: worker) } }
     return woken != nil
   }
 
@@ -79,16 +82,24 @@ final class FetchPool: Sendable {
     }
   }
 
-  private func drain(on worker: SerialWorker) {
-    while let key = nextKey(for: worker) {
-      while fetchNext(of: key) {}
+  /// Runs the waiting fetches of the next key. Keeping their results is a job of its own, so that a simulation can let
+  /// writes overtake them, as a real scheduler can.
+  private func fetchNext(on worker: SerialWorker) {
+    guard let (key, waiting) = takeNext(for: worker) else { return }
+    var fetches = waiting
+    for place in fetches.indices where work.withLock({ $0.whenIdle == nil }) {
+      fetches[place].result = fetches[place].cache.fetch(fetches[place].record)
+    }
+    loop.offload(to: worker) { [self, parcel = Parcel(fetches)] in
+      finish(parcel, of: key)
+      fetchNext(on: worker)
     }
   }
 
-  /// Returns the next key. If there is none, the worker becomes idle.
-  private func nextKey(for worker: SerialWorker) -> Bytes? {
+  /// Returns the next key with its fetches. If there is none, the worker becomes idle.
+  private func takeNext(for worker: SerialWorker) -> (Bytes, [Fetch])? {
     work.withLock { work in
-      if let key = work.keys.popFirst() { return key }
+      if let key = work.keys.popFirst() { return (key, work.fetches.updateValue([], forKey: key) ?? []) }
       work.idle.append(worker)
       work.busyCount -= 1
       if work.busyCount == 0, let retry = work.whenIdle.take() { loop.async(retry) }
@@ -96,20 +107,21 @@ final class FetchPool: Sendable {
     }
   }
 
-  /// Runs the waiting fetches of a key, and releases their device. Returns whether there were any.
+  /// Keeps the results of a key's fetches, and releases their device before the worker can become idle.
   @inline(never)
-  private func fetchNext(of key: Bytes) -> Bool {
-    let fetches = work.withLock { work in
-      let fetches = work.fetches[key] ?? []
-      work.fetches[key] = fetches.isEmpty ? nil : []
-      return fetches
-    }
+  private func finish(_ parcel: Parcel<[Fetch]>, of key: Bytes) {
+    let fetches = parcel.open() ?? []
     for fetch in fetches {
-      if work.withLock({ $0.whenIdle == nil }) { fetch.cache.fetch(fetch.record) }
-      work.withLock { $0.count -= 1 }
+      if let result = fetch.result {
+        fetch.cache.keep(result)
+        _ = add(fetch.cache.missing(result.further, above: nil), to: fetch.cache, in: fetch.group)
+      }
       let isLast = fetch.group.left.subtract(1, ordering: .acquiringAndReleasing).newValue == 0
       if isLast, let done = fetch.group.done { loop.async(done) }
     }
-    return !fetches.isEmpty
+    work.withLock { work in
+      work.count -= fetches.count
+      if work.fetches[key]?.isEmpty == false { work.keys.prepend(key) } else { work.fetches[key] = nil }
+    }
   }
 }

@@ -28,8 +28,12 @@ extension ReplicaHost {
   /// Turns reading ahead on or off. While it's off, this is called only after slow work of the machine.
   func noticeDiskSpeed(_ running: Running) {
     guard machine.hasShortcuts, !running.driver.isMachineBusy else { return }
-    let cache = running.driver.ownApplier.state?.cache
-    if readAhead.cache !== cache { readAhead.cache = cache }
+    let state = running.driver.ownApplier.state
+    let cache = state?.cache
+    if readAhead.cache !== cache {
+      readAhead.cache = cache
+      state?.fetcher = { [pool = readAhead.pool] in pool.add($0, to: $1) }
+    }
     readAhead.isOn = cache?.isDiskSlow == true
   }
 
@@ -61,14 +65,19 @@ extension ReplicaHost {
   }
 
   /// Starts to fetch those records that aren't in memory. Returns whether there are any; only then does it call `resume`.
-  func fetch(_ records: [WantedRecord], then resume: (() -> Void)?) -> Bool {
-    guard let running, let cache = readAhead.cache else { return false }
+  func fetch(_ records: [WantedRecord], within milliseconds: UInt64 = .max, then resume: (() -> Void)?)
+    -> Bool
+  {
+    guard let running else { return false }
+    noticeDiskSpeed(running)
+    guard let cache = readAhead.cache else { return false }
     let missing = cache.missing(
       records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)
     guard !missing.isEmpty else { return false }
     guard let resume else { return readAhead.pool.add(missing, to: cache) }
     let waiter = Parcel(resume)
-    let timer = Parcel(loop.schedule(after: Self.fetchMillisecondsMax) { waiter.open()?() })
+    let timer = Parcel(
+      loop.schedule(after: min(milliseconds, Self.fetchMillisecondsMax)) { waiter.open()?() })
     let isAdded = readAhead.pool.add(missing, to: cache) {
       guard let resume = waiter.open() else { return }
       timer.open()?.cancel()

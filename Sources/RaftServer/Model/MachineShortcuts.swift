@@ -28,6 +28,8 @@ package protocol MachineShortcuts<Machine>: AnyObject {
     -> Machine
   /// Returns the stored records that a command will probably read.
   func wantedRecords(of command: Machine.Command) -> [WantedRecord]
+  /// Returns the stored records that a query will probably read.
+  func wantedRecords(ofQuery query: Machine.Query) -> [WantedRecord]
   /// Tells a machine whose state was loaded the feature level of that state.
   func resume(_ machine: inout Machine, at level: UInt8)
   /// Returns the notable changes that the summary has gained since the last call.
@@ -36,6 +38,7 @@ package protocol MachineShortcuts<Machine>: AnyObject {
 
 extension MachineShortcuts {
   package func wantedRecords(of command: Machine.Command) -> [WantedRecord] { [] }
+  package func wantedRecords(ofQuery query: Machine.Query) -> [WantedRecord] { [] }
   package func takeNotableChanges() -> [NotableChange] { [] }
   package func isSurelyReadable(_ command: Machine.Command) -> Bool { false }
 }

@@ -1,5 +1,3 @@
-import RaftStore
-
 // For servers that gather the requests of many clients in one turn of the loop, and submit them as one. The code that
 // depends on the machine's type then runs once per turn. Call all of this on the loop.
 
@@ -37,16 +35,6 @@ extension Replica {
   /// Notes that the client of a read has hung up. If the read is long, it now gives way to others.
   package func forsake(read ticket: UInt64) {
     if host.readers[ticket] != nil { host.longReads.forsaken.insert(ticket) }
-  }
-
-  /// The object that says whether ``fetch(_:then:)`` pays. It stays the same for the life of the replica.
-  package var readAhead: ReadAhead { host.readAhead }
-
-  /// Starts to read those records from the disk that aren't in memory. Returns whether there are any; only then does it
-  /// call `resume`, in a later turn.
-  @discardableResult
-  package func fetch(_ records: [WantedRecord], then resume: (() -> Void)? = nil) -> Bool {
-    host.fetch(records, then: resume)
   }
 
   /// Returns whether a condition holds for the state that this node has applied; nil while the machine is busy or absent.

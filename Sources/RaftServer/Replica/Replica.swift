@@ -193,8 +193,11 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ query: Machine.Query, _ consistency: ReadConsistency = .linearizable, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Answer {
     try await LoopCall.run(on: loop, ifCancelled: ReplicaError.notExecuted(.deadline)) { [self, host] done in
-      let ticket = submit(
-        ReadWaiter(query, done), isLinearizable: consistency == .linearizable, within: milliseconds)
+      let (waiter, isLinearizable) = (ReadWaiter<Machine>(query, done), consistency == .linearizable)
+      if host.readAhead.isOn {
+        return fetchAndSubmit(waiter, isLinearizable: isLinearizable, within: milliseconds)
+      }
+      let ticket = submit(waiter, isLinearizable: isLinearizable, within: milliseconds)
       return { host.cancel(ticket) }
     }
   }

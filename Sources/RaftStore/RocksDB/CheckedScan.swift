@@ -88,7 +88,7 @@ struct CheckedScan {
 }
 
 /// The library's count of what the current thread has read from files.
-private struct FileReads: ~Copyable {
+struct FileReads: ~Copyable {
   private let counters: OpaquePointer
 
   init() {

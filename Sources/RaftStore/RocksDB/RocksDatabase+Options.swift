@@ -18,6 +18,12 @@ extension RocksDatabase {
       + "`raftnode member replace` with its address as both the old and the new one. If it is the only member, "
       + "restore a backup"
 
+    /// The share of ``cacheBytes`` for single records. Most of a small cache is for blocks, because every other read
+    /// needs the indexes and filters among them.
+    var recordBytes: Int {
+      hasLog || isReadOnly ? 0 : max(cacheBytes / 8, cacheBytes - max(cacheBytes / 4, 32 << 20))
+    }
+
     package init(hasLog: Bool, cacheBytes: Int, writeBufferBytes: Int) {
       self.hasLog = hasLog
       self.cacheBytes = cacheBytes

@@ -10,7 +10,9 @@ import Synchronization
 /// batch.
 package final class RocksDatabase: @unchecked Sendable {
   let path: String
+  /// The size of the library's cache of blocks, and that of the state's cache of records.
   let cacheBytes: Int
+  let recordBytes: Int
   let writeBufferBytes: Int
   let handle: OpaquePointer
   private let remedy: String
@@ -33,7 +35,8 @@ package final class RocksDatabase: @unchecked Sendable {
   ) throws(StoreError) {
     self.folder = folder
     self.copies = copies
-    (cacheBytes, writeBufferBytes) = (settings.cacheBytes, settings.writeBufferBytes)
+    (recordBytes, writeBufferBytes) = (settings.recordBytes, settings.writeBufferBytes)
+    cacheBytes = settings.cacheBytes - settings.recordBytes
     remedy = settings.remedy
     self.path = path
     options = rocksdb_options_create()
@@ -57,7 +60,7 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_max_total_wal_size(options, UInt64(4 * writeBufferBytes))
     // A check must not jump over the blocks that hold former values of a key.
     if settings.isReadOnly { rocksdb_options_set_max_sequential_skip_in_iterations(options, .max) }
-    Self.setTables(of: options, cacheBytes: settings.cacheBytes, kind: .lasting)
+    Self.setTables(of: options, cacheBytes: cacheBytes, kind: .lasting)
     writing = rocksdb_writeoptions_create()
     writingSynced = rocksdb_writeoptions_create()
     if settings.hasLog {

@@ -1,127 +1,160 @@
 import RaftCore
 import Synchronization
 
-/// A device that keeps what it has read in a cache of its own. Any thread may call these methods.
+/// A device whose reads are costly enough to be cached, and may wait for a disk. Any thread may read from it.
 package protocol CachingDevice: StateDevice {
-  /// Looks for a key without reading from the disk. Returns false if that isn't enough. Otherwise, it lends the value to
-  /// `body`, if there is one.
-  func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool
-  /// Reads a key into the cache, and lends its value. It ignores failures, which the state's own read reports.
-  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void)
-  /// Runs a read, and returns whether it waited for longer than it takes to wake another thread.
-  func waits(during read: () -> Void) -> Bool
+  /// The memory for the values that were written last, and that for other records, in bytes.
+  var cacheShares: (written: Int, records: Int) { get }
+  /// Lends the value of a key to a fetch. Returns false after a failure, which the state's own read then reports.
+  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool
+  /// Runs a read, and returns where its data came from.
+  func source(of read: () -> Void) -> ReadSource
 }
 
-/// A record that a command or a query will probably read.
-package struct WantedRecord: Sendable {
-  /// The size of the longest value that can lead to further records, in bytes.
-  private static var leadBytesMax: Int { 128 }
-
-  /// The state machine's key.
-  package let key: Bytes
-  private let further: (@Sendable (Bytes) -> [Bytes])?
-
-  /// - Parameter further: Returns the keys that a short value of the record leads to. That value may be out of date.
-  package init(_ key: Bytes, further: (@Sendable (Bytes) -> [Bytes])? = nil) {
-    (self.key, self.further) = (key, further)
-  }
-
-  func records(behind value: UnsafeRawBufferPointer) -> [WantedRecord] {
-    guard let further, value.count <= Self.leadBytesMax else { return [] }
-    return further(Bytes(value)).map { WantedRecord($0) }
-  }
+/// The slowest place that a read has needed.
+package enum ReadSource: Sendable {
+  case memory
+  /// A file that was read in less time than it takes to wake another thread.
+  case quickFile
+  case slowFile
 }
 
-/// Fills the cache of a state's device from any thread, and knows whether that is worthwhile.
-///
-/// No fetched value reaches the state. Counter-example to handing it over: a write and its flush overtake the fetch, and
-/// the former value comes back.
+/// Fills the caches of a state from any thread, and knows whether that is worthwhile.
 package final class DeviceCache: Sendable {
   /// The size from which a value isn't fetched, in bytes. Each thread would hold one, and the cache might not keep it.
   static var longBytes: Int { 256 << 10 }
-  private static var longKeysMax: Int { 16_384 }
+  /// The maximum number of long keys, and that of topics.
+  private static var notesMax: Int { 16_384 }
   /// The number of reads for each one that is measured.
-  static var sampleInterval: Int { 128 }
+  private static var sampleInterval: Int { 128 }
+  /// The number of needless rehearsals in a row after which a topic gets only one in as many.
+  private static var needlessMax: Int { 16 }
 
-  /// The evidence that reads wait. It grows if more than one in nine of the cache's misses does. Counter-example to
+  /// The evidence that reads wait. It grows if more than one in nine reads of files does. Counter-example to
   /// trusting one slow read: on a busy machine, any read can lose its processor.
   private struct Evidence {
     private var points = 0
     private(set) var isEnough = false
     var isUndecided: Bool { points > 0 && !isEnough }
 
-    mutating func noteMiss(hasWaited: Bool) { add(hasWaited ? 4_096 : -512) }
-
-    mutating func noteHits(_ count: Int) { add(-count) }
-
-    private mutating func add(_ more: Int) {
+    /// - Parameter hits: The number of reads that one from memory stands for.
+    mutating func note(_ source: ReadSource, hits: Int) {
+      let more =
+        switch source {
+        case .memory: -hits
+        case .quickFile: -512
+        case .slowFile: 4_096
+        }
       points = min(max(points + more, 0), 32_768)
       isEnough = points >= (isEnough ? 1 : 16_384)
     }
   }
 
+  let records: RecordCache
   private let device: any CachingDevice
   private let evidence = Mutex(Evidence())
   /// The hashes of keys that have had a long value.
   private let longKeys = Mutex(Set<UInt32>())
+  /// The number of rehearsals of each topic since one has waited, including the skipped ones.
+  private let needless = Mutex([UInt32: Int]())
 
-  init(of device: any CachingDevice) { self.device = device }
+  init(of device: any CachingDevice) {
+    (self.device, records) = (device, RecordCache(bytesMax: device.cacheShares.records))
+  }
 
-  /// Whether the reads that miss the cache have lately waited for the disk.
+  var writtenBytesMax: Int { device.cacheShares.written }
+
+  /// Whether the reads that miss the caches have lately waited for the disk.
   package var isDiskSlow: Bool { evidence.withLock { $0.isEnough } }
 
   /// Measures a read of the state. Returns the number of reads until the next one to measure.
-  func measure(_ key: StateKey, _ read: () -> Void) -> Int {
-    if device.peek(key.stored, { _ in }) {
-      read()
-      evidence.withLock { $0.noteHits(Self.sampleInterval) }
-    } else {
-      let hasWaited = device.waits(during: read)
-      evidence.withLock { $0.noteMiss(hasWaited: hasWaited) }
+  func measure(_ read: () -> Void) -> Int {
+    let source = device.source(of: read)
+    return evidence.withLock { evidence in
+      evidence.note(source, hits: Self.sampleInterval)
+      return evidence.isUndecided ? 1 : Self.sampleInterval
     }
-    return evidence.withLock { $0.isUndecided } ? 1 : Self.sampleInterval
   }
 
-  /// Returns those of the records, and of the ones that they lead to, which only the disk has.
+  /// Returns those of the records, and of the ones that they lead to, which only the device has.
   ///
   /// - Parameter state: The state with its changes in memory; nil if another thread is using it.
-  package func missing(_ records: [WantedRecord], above state: MachineState?) -> [WantedRecord] {
+  package func missing(_ wanted: [WantedRecord], above state: MachineState?) -> [WantedRecord] {
     var (absent, further) = ([WantedRecord](), [WantedRecord]())
-    for record in records {
+    for record in wanted {
       func follow(_ value: UnsafeRawBufferPointer) { further += record.records(behind: value) }
-      if state?.peek(record.key, follow) == true || isLong(record.key) { continue }
-      if !device.peek(StateKey.Owner.machine.stored(record.key), follow) { absent.append(record) }
+      if let topic = record.rehearsal?.topic {
+        if isWorthRehearsing(topic) { absent.append(record) }
+      } else if state?.peek(record.key, follow) != true, !peek(record.key, follow), !isLong(record.key) {
+        absent.append(record)
+      }
     }
-    evidence.withLock { [hits = records.count - absent.count] in $0.noteHits(hits) }
+    evidence.withLock { [hits = wanted.count - absent.count] in $0.note(.memory, hits: hits) }
     return further.isEmpty ? absent : absent + missing(further, above: state)
   }
 
-  /// Reads a record into the cache, and then those that it leads to.
-  package func fetch(_ record: WantedRecord) {
-    guard !isLong(record.key) else { return }
-    let stored = StateKey.Owner.machine.stored(record.key)
-    var further: [WantedRecord] = []
-    func follow(_ value: UnsafeRawBufferPointer) {
-      if value.count >= Self.longBytes { noteLong(record.key) }
-      further = record.records(behind: value)
+  /// Reads a record from the device, or runs a rehearsal. Pass the result to ``keep(_:)``.
+  package func fetch(_ record: WantedRecord) -> FetchedRecord {
+    var fetched = FetchedRecord()
+    if let (topic, run) = record.rehearsal {
+      let source = useDevice { if let view = try? device.view() { run(MachineStateView(view, below: [])) } }
+      needless.withLock { counts in
+        if counts.count >= Self.notesMax { counts.removeAll() }
+        counts[topic] = source == .slowFile ? nil : counts[topic, default: 0] + 1
+      }
+      return fetched
     }
-    // If another read has been faster, this one says nothing about the disk.
-    if !device.peek(stored, follow) {
-      let hasWaited = device.waits { device.load(stored, follow) }
-      evidence.withLock { $0.noteMiss(hasWaited: hasWaited) }
+    guard !isLong(record.key) else { return fetched }
+    let edition = records.edition
+    var (value, isRead, isShort) = (Bytes?.none, false, true)
+    useDevice {
+      isRead = device.load(StateKey.Owner.machine.stored(record.key)) { found in
+        isShort = found.count < Self.longBytes
+        if isShort { (value, fetched.further) = (Bytes(found), record.records(behind: found)) }
+      }
     }
-    for next in further { fetch(next) }
+    if !isShort { noteLong(record.key) } else if isRead { fetched.found = (record.key, value, edition) }
+    return fetched
+  }
+
+  /// Adds a fetched record to the cache, unless a flush has overtaken it.
+  package func keep(_ fetched: FetchedRecord) {
+    guard let (key, value, edition) = fetched.found else { return }
+    StateKey.Owner.machine.withKey(key) { records.add(value.map { LentBytes($0) }, for: $0, asOf: edition) }
   }
 
   func noteLong(_ key: Bytes) {
     let hash = key.withUnsafeBytes { KeyIndex.hash($0) }
     longKeys.withLock { keys in
-      if keys.count >= Self.longKeysMax { keys.removeAll() }
+      if keys.count >= Self.notesMax { keys.removeAll() }
       keys.insert(hash)
     }
   }
 
+  @discardableResult
+  private func useDevice(_ read: () -> Void) -> ReadSource {
+    var source = ReadSource.memory
+    ExitGate.shared.pass { source = device.source(of: read) }
+    // A needless fetch costs much more than a lookup in memory.
+    evidence.withLock { [source] in $0.note(source, hits: 32) }
+    return source
+  }
+
+  private func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    StateKey.Owner.machine.withKey(key) { records.lendValue(of: $0, to: body) != nil }
+  }
+
   private func isLong(_ key: Bytes) -> Bool {
     longKeys.withLock { !$0.isEmpty && $0.contains(key.withUnsafeBytes { KeyIndex.hash($0) }) }
+  }
+
+  /// Counter-example to always rehearsing: the top of a leaderboard is cached, but each read of it runs twice, and waits
+  /// for a thread behind the fetches of other clients.
+  private func isWorthRehearsing(_ topic: UInt32) -> Bool {
+    needless.withLock { counts in
+      guard let count = counts[topic], count >= Self.needlessMax else { return true }
+      counts[topic] = count + 1
+      return count % Self.needlessMax == Self.needlessMax - 1
+    }
   }
 }

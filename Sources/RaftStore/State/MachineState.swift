@@ -23,6 +23,8 @@ public final class MachineState: @unchecked Sendable {
   private let database: RocksDatabase?
   /// The device's cache; nil if it has none.
   package let cache: DeviceCache?
+  /// The function that passes records to the threads that fetch them.
+  package var fetcher: (([WantedRecord], DeviceCache) -> Void)?
   /// The number of the device's reads until one is measured.
   private var readsUntilSample = 1
   /// Recent changes that are not being written to the device yet.
@@ -116,13 +118,20 @@ public final class MachineState: @unchecked Sendable {
     recent.warm(&warmed)
     if isSealed { sealed.warm(&warmed) }
     written.warm(&warmed)
+    cache?.records.warm(warmed)
     warmed.removeAll(keepingCapacity: true)
+  }
+
+  /// If the disk is slow, starts to fetch keys that the state machine is about to read.
+  package func fetchSoon(_ keys: @autoclosure () -> [Bytes]) {
+    guard let fetcher, let cache, cache.isDiskSlow else { return }
+    fetcher(cache.missing(keys().map { WantedRecord($0) }, above: self), cache)
   }
 
   /// Lends the whole value of `key` to `body`, which must not use the state. Returns false if there is none.
   package func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
     let key = StateKey(.machine, key)
-    return recent.lendValue(of: key, to: body) ?? withValueBelow(of: key, body)
+    return recent.lendValue(of: key, to: body) ?? withValueBelow(of: key, keeps: true, body)
   }
 
   /// Sets or removes the value of `key` if `accepts` returns true for its whole former value, which is nil if there is
@@ -135,7 +144,7 @@ public final class MachineState: @unchecked Sendable {
     let value = value.map { LentBytes($0) }
     if let isPut = recent.replace(with: value, for: key, if: accepts) { return isPut }
     var isAccepted = false
-    let isNew = recent.hides(key) || !withValueBelow(of: key) { isAccepted = accepts($0) }
+    let isNew = recent.hides(key) || !withValueBelow(of: key, keeps: false) { isAccepted = accepts($0) }
     guard isNew ? accepts(nil) : isAccepted else { return false }
     if value != nil || !isNew { recent.insert(value, for: key, isNew: isNew) }
     return true
@@ -274,12 +283,15 @@ public final class MachineState: @unchecked Sendable {
     }
     if let liveBytes = sealed.liveBytes { database?.reclaimSpace(keeping: liveBytes) }
     guard let written = sealed.written else { return }
-    let next = sealed.changes.cache(above: written, bytesMax: (database?.writeBufferBytes ?? 1 << 20) / 2 * 3)
+    if sealed.liveBytes != nil { cache?.records.sweep() }
+    let next = sealed.changes.cache(
+      above: written, bytesMax: cache?.writtenBytesMax ?? 3 << 19, overflow: cache?.records)
     nextWritten.withLock { $0 = next }
   }
 
   private func write(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
     if let database { try database.apply(changes, isFlush: isFlush) } else { try device.apply(changes.batch) }
+    cache?.records.didWrite(changes)
   }
 
   /// Returns the unwritten changes of a state that is no longer used. Flush them after any changes that were
@@ -308,7 +320,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Spills once the changes fill a file of the usual size. Counter-example to spilling each chunk of a snapshot: its
   /// keys are in order, so no compaction ever merges the files, and 20 GB become 20,000 of them.
-  package func spillIfFull() { if recent.bytes >= database?.writeBufferBytes ?? 0 { spill() } }
+  package func spillIfFull() { if recent.bytes >= min(database?.writeBufferBytes ?? 0, 16 << 20) { spill() } }
 
   /// Returns once everything is on stable storage. Nothing else may be using the state.
   ///
@@ -371,7 +383,7 @@ public final class MachineState: @unchecked Sendable {
     owner.withKey(key) { key in
       if let value = recent.withChange(to: key, { $0?.bytes }) { return value }
       if let value = withOlderChange(to: key, { $0?.bytes }) { return value }
-      return storedValue(of: key)
+      return storedPart(0..<Int.max, of: key)?.bytes
     }
   }
 
@@ -383,27 +395,46 @@ public final class MachineState: @unchecked Sendable {
     return written.withChange(to: key, body)
   }
 
-  private func storedValue(of key: StateKey) -> Bytes? {
-    lookUp(key) { device throws(StoreError) in try device.get(key.stored) } ?? nil
+  private func storedPart(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
+    if cache == nil {
+      return read { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
+    }
+    var part: ValuePart?
+    _ = withStoredValue(of: key, keeps: true) { part = ValuePart(range, of: $0) }
+    return part
   }
 
   /// Returns part of the value that a key had before the recent changes.
   private func partBelow(_ range: Range<Int>, of key: StateKey) -> ValuePart? {
     if let part = withOlderChange(to: key, { $0?.part(range) }) { return part }
-    return lookUp(key) { device throws(StoreError) in try device.part(range, of: key.stored) } ?? nil
+    return storedPart(range, of: key)
   }
 
   /// Lends the value that a key had before the recent changes. Returns false if there was none.
-  private func withValueBelow(of key: StateKey, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+  private func withValueBelow(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool
+  {
     if isSealed, let isFound = sealed.lendValue(of: key, to: body) { return isFound }
-    if let isFound = written.lendValue(of: key, to: body) { return isFound }
-    guard let database else { return storedValue(of: key)?.withUnsafeBytes(body) != nil }
+    return written.lendValue(of: key, to: body) ?? withStoredValue(of: key, keeps: keeps, body)
+  }
+
+  /// Lends the device's value of a key that has no change. If `keeps`, the value enters the cache.
+  private func withStoredValue(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
+    -> Bool
+  {
+    if let isFound = cache?.records.lendValue(of: key, to: body) { return isFound }
+    func pass(_ value: UnsafeRawBufferPointer) {
+      // A flush can't overtake this read, because it writes only keys that have a change.
+      if keeps, let records = cache?.records {
+        records.add(LentBytes(value), for: key, asOf: records.edition)
+      }
+      body(value)
+    }
     return withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
       if let start = stored.baseAddress { key.copy(to: start) }
-      return lookUp(key) { _ throws(StoreError) in
-        try database.withValue(of: UnsafeRawBufferPointer(stored), body)
-      }
-        ?? false
+      return read { device throws(StoreError) -> Bool in
+        guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
+        return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
+      } ?? false
     }
   }
 
@@ -411,7 +442,7 @@ public final class MachineState: @unchecked Sendable {
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
     let runs = TombstoneRuns(from: lower, on: device)
-    attempt { device throws(StoreError) in
+    read { device throws(StoreError) in
       try LayeredScan(layers: layers(), base: device, length: length, tombstones: runs)
         .run(from: lower, to: upper, visit)
     }
@@ -434,15 +465,13 @@ public final class MachineState: @unchecked Sendable {
     if let value, value.count >= DeviceCache.longBytes { cache?.noteLong(key) }
   }
 
-  /// Attempts to read a key from the device, and measures some of these reads.
-  @inline(__always)
-  private func lookUp<Result>(_ key: StateKey, _ read: (any StateDevice) throws(StoreError) -> Result)
-    -> Result?
-  {
+  /// Attempts to read from the device, and measures some of these reads.
+  @inline(__always) @discardableResult
+  private func read<Result>(_ body: (any StateDevice) throws(StoreError) -> Result) -> Result? {
     readsUntilSample &-= 1
-    guard readsUntilSample == 0, let cache else { return attempt(read) }
+    guard readsUntilSample == 0, let cache else { return attempt(body) }
     var result: Result?
-    readsUntilSample = cache.measure(key) { result = attempt(read) }
+    readsUntilSample = cache.measure { result = attempt(body) }
     return result
   }
 

@@ -305,11 +305,20 @@ struct StateChanges: Sendable {
 
   // MARK: - As a cache
 
+  /// Visits all changes to single keys, in no particular order.
+  func forEachChange(_ visit: (StateKey, LentBytes?) -> Void) {
+    for place in pairs.indices where pairs[place].isUsed {
+      arena.withMemory(at: pairs[place].key) { stored in
+        withValue(at: place) { visit(StateKey(stored: stored, hash: pairs[place].hash), $0) }
+      }
+    }
+  }
+
   /// Returns these changes, together with the newest values of `older` that they leave valid, as far as those fit
-  /// into `bytesMax`. The result serves only for looking up keys.
+  /// into `bytesMax`. The other valid ones move to `overflow`. The result serves only for looking up keys.
   ///
   /// The removals of `older` are left out, so that deleted data soon takes no memory.
-  func cache(above older: StateChanges, bytesMax: Int) -> StateChanges {
+  func cache(above older: StateChanges, bytesMax: Int, overflow: RecordCache? = nil) -> StateChanges {
     if isEmpty, older.removed.isEmpty, older.pairs.allSatisfy({ $0.hasValue }) { return older }
     var cache = isEmpty ? StateChanges() : self
     let bytesMax = isEmpty ? older.bytes : bytesMax
@@ -319,8 +328,11 @@ struct StateChanges: Sendable {
       older.arena.withMemory(at: pair.key) { stored in
         let key = StateKey(stored: stored, hash: pair.hash)
         older.arena.withBytes(at: pair.value) { value in
-          guard cache.bytes + stored.count + value.count + Self.pairBytes <= bytesMax, !hides(key)
-          else { return }
+          guard !hides(key) else { return }
+          guard cache.bytes + stored.count + value.count + Self.pairBytes <= bytesMax else {
+            if let overflow { overflow.add(value, for: key, asOf: overflow.edition) }
+            return
+          }
           // Nothing scans a cache, so it must never start to sort.
           cache.unordered.removeAll(keepingCapacity: true)
           cache.insert(value, for: key, isNew: false)

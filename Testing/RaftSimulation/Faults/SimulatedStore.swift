@@ -91,6 +91,7 @@ private final class SimulatedStates: StateHome, @unchecked Sendable {
 final class SimulatedDatabase: CachingDevice, LogDatabase, @unchecked Sendable {
   private let device: SimulatedDevice
   private let area: SimulatedDevice.Area
+  private var loads = 0
 
   init(_ device: SimulatedDevice, _ area: SimulatedDevice.Area) {
     self.device = device
@@ -115,14 +116,19 @@ final class SimulatedDatabase: CachingDevice, LogDatabase, @unchecked Sendable {
 
   func view() -> any OrderedView { area.live }
 
-  // The disk is slow, and its cache loses all that is fetched. So every key that the state lacks is fetched again.
+  // The disk is slow, the caches hold only a few records, and every seventh fetch is lost.
 
-  func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool { false }
+  var cacheShares: (written: Int, records: Int) { (0, 4 << 10) }
 
-  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) { get(key)?.withUnsafeBytes(body) }
-
-  func waits(during read: () -> Void) -> Bool {
-    read()
+  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    loads += 1
+    guard loads % 7 != 0 else { return false }
+    get(key)?.withUnsafeBytes(body)
     return true
+  }
+
+  func source(of read: () -> Void) -> ReadSource {
+    read()
+    return .slowFile
   }
 }

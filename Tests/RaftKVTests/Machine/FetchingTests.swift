@@ -6,6 +6,7 @@ import RaftTransport
 import Synchronization
 import Testing
 
+@testable import RaftKV
 @testable import RaftKVMachine
 @testable import RaftServer
 
@@ -13,7 +14,7 @@ import Testing
 private final class ColdDevice: CachingDevice {
   private let content = MemoryDevice()
   let cached = Mutex(Set<Bytes>())
-  /// The keys that the state itself has read from the disk.
+  /// The keys that were read from the disk.
   let misses = Mutex([Bytes]())
   let isSlow = Atomic(true)
   /// The action between reading a value and the end of its fetch.
@@ -21,35 +22,52 @@ private final class ColdDevice: CachingDevice {
 
   init(duringLoad: @escaping @Sendable () -> Void = {}) { self.duringLoad = duringLoad }
 
-  func get(_ key: Bytes) -> Bytes? {
+  var cacheShares: (written: Int, records: Int) { (0, 1 << 20) }
+
+  private func touch(_ key: Bytes) {
     if cached.withLock({ $0.insert(key).inserted }) { misses.withLock { $0.append(key) } }
+  }
+
+  func get(_ key: Bytes) -> Bytes? {
+    touch(key)
     return content.get(key)
   }
 
-  func peek(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    guard cached.withLock({ $0.contains(key) }) else { return false }
-    content.get(key)?.withUnsafeBytes(body)
+  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    let value = get(key)
+    duringLoad()
+    value?.withUnsafeBytes(body)
     return true
   }
 
-  func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) {
-    let value = content.get(key)
-    duringLoad()
-    cached.withLock { _ = $0.insert(key) }
-    value?.withUnsafeBytes(body)
-  }
-
-  func waits(during read: () -> Void) -> Bool {
+  func source(of read: () -> Void) -> ReadSource {
+    let before = misses.withLock { $0.count }
     read()
-    return isSlow.load(ordering: .relaxed)
+    guard misses.withLock({ $0.count }) > before else { return .memory }
+    return isSlow.load(ordering: .relaxed) ? .slowFile : .quickFile
   }
 
   func apply(_ batch: WriteBatch) { content.apply(batch) }
   func scan(from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool) {
-    content.scan(from: lower, to: upper, visit)
+    content.scan(from: lower, to: upper) { key, value in
+      touch(key)
+      return visit(key, value)
+    }
   }
   func flush() {}
-  func view() -> any OrderedView { content.view() }
+  func view() -> any OrderedView { self }
+}
+
+extension DeviceCache {
+  /// Fetches the missing records, and all that they lead to. Returns the number of fetches.
+  @discardableResult
+  fileprivate func fetchAll(_ wanted: [WantedRecord]) -> Int {
+    missing(wanted, above: nil).reduce(0) { count, record in
+      let fetched = fetch(record)
+      keep(fetched)
+      return count + 1 + fetchAll(fetched.further)
+    }
+  }
 }
 
 @Suite("Fetching records ahead", .realTime)
@@ -58,30 +76,72 @@ struct FetchingTests {
     (0..<count).map { WantedRecord(Bytes("\($0)".utf8)) }
   }
 
-  @Test(
-    "after its fetches, a command finds its records in the cache",
-    arguments: [
-      "mget a b", "set a 2", "hget h f", "hset h f 1 g 2", "sismember s f", "zscore z f", "lpop l", "rpop l",
-    ])
-  func forecast(line: String) throws {
-    let (device, long) = (ColdDevice(), String(repeating: "x", count: 10_000))
-    let state = MachineState(device, generation: 1)
-    let cache = try #require(state.cache)
+  /// Returns a machine whose data is only on a device, with an empty cache.
+  private func coldMachine(on device: ColdDevice) -> (MachineLog, MachineState) {
+    let (state, long) = (MachineState(device, generation: 1), String(repeating: "x", count: 10_000))
     var log = MachineLog()
     log.machine.keep(in: state)
     log.run([
       "set a 1", "hset h f \(long)", "sadd s f \(long)", "zadd z 1 f 2 \(long)", "rpush l a \(long) b",
+      "xadd x 1-1 f v", "xadd x 2-1 f v", "setbit bits 800000 1", "setbit bits 1 1",
+      "bf.reserve bloom 0.01 50000",
+      "bf.add bloom e",
     ])
     state.spill()
     device.cached.withLock { $0 = [] }
-    device.misses.withLock { $0 = [] }
+    return (log, state)
+  }
 
-    let wanted = RecordForecast(KeyValueCommand.run([MachineLog.call(line)])).records
-    for record in cache.missing(wanted, above: state) { cache.fetch(record) }
-    #expect(cache.missing(wanted, above: state).isEmpty)
+  @Test(
+    "after its fetches, a command finds its records in the cache",
+    arguments: [
+      "mget a b", "set a 2", "hget h f", "hset h f 1 g 2", "sismember s f", "zscore z f", "lpop l", "rpop l",
+      "hgetall h", "lrange l 0 -1", "zrange z 0 -1", "zrank z f", "zrem z f", "xrange x - +",
+      "xread streams x 1-1",
+      "xdel x 1-1", "get bits", "setbit bits 400000 1", "setrange bits 5000 x", "append bits x",
+      "bf.exists bloom e",
+    ])
+  func forecast(line: String) throws {
+    let device = ColdDevice()
+    var (log, state) = coldMachine(on: device)
+    try #require(state.cache).fetchAll(RecordForecast(KeyValueCommand.run([MachineLog.call(line)])).records)
+    device.misses.withLock { $0 = [] }
     log.run(line)
     let tables = device.misses.withLock { $0 }.map { StoredTable(of: Bytes($0.dropFirst())) }
     #expect(!tables.contains(.values) && !tables.contains(.members))
+  }
+
+  @Test("a read that stays in the cache is rarely rehearsed")
+  func hotRehearsal() throws {
+    let cache = try #require(coldMachine(on: ColdDevice()).1.cache)
+    let wanted = RecordForecast(KeyValueQuery.run([MachineLog.call("zrange z 0 0")])).records
+    let counts = (0..<80).map { _ in cache.fetchAll(wanted) }
+    #expect(counts[0] == 2 && counts.suffix(60).reduce(0, +) == 4)
+  }
+
+  @Test("keys that expire together are fetched together")
+  func expiry() {
+    var (log, state) = coldMachine(on: ColdDevice())
+    log.run((0..<5).map { "set e\($0) v ex 100" })
+    state.spill()
+    var counts: [Int] = []
+    state.fetcher = { records, _ in counts.append(records.count) }
+    var keyspace = Keyspace(backend: NodeBackend(in: state), time: 1 << 60)
+    #expect(keyspace.reclaimExpired(limit: 10) == 5)
+    #expect(counts == [5])
+  }
+
+  @Test("a client's reads start in order, whichever fetch ends first")
+  func order() {
+    let held = HeldReads()
+    var started: [Int] = []
+    let releases = (0..<3).map { number in held.add { started.append(number) } }
+    releases[1]()
+    #expect(started.isEmpty)
+    releases[0]()
+    #expect(started == [0, 1])
+    releases[2]()
+    #expect(started == [0, 1, 2] && held.isEmpty)
   }
 
   @Test("a disk counts as slow after several reads have waited, and until they no longer do")
@@ -96,7 +156,7 @@ struct FetchingTests {
     }
     #expect(cache.isDiskSlow)
     device.isSlow.store(false, ordering: .relaxed)
-    for record in records(64) { cache.fetch(record) }
+    cache.fetchAll(records(64))
     #expect(!cache.isDiskSlow)
   }
 
@@ -115,7 +175,7 @@ struct FetchingTests {
     state.put([2], for: [7])
     let wanted = [WantedRecord([3]), WantedRecord([5]), WantedRecord([7])]
     #expect(cache.missing(wanted, above: state).map(\.key) == [[5]])
-    cache.fetch(wanted[1])
+    cache.keep(cache.fetch(wanted[1]))
     #expect(cache.missing(wanted, above: state).isEmpty)
   }
 

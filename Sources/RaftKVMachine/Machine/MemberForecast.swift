@@ -1,0 +1,113 @@
+import RaftCore
+import RaftStore
+
+/// The way from the record of a key to those of its members or pages that a request will probably read.
+enum MemberForecast: Sendable {
+  case named([Bytes])
+  /// Members of a sorted set, and their present places in its order.
+  case moved([Bytes])
+  case firstElement, lastElement
+  /// The records that a read needs. Only running it shows which they are.
+  case rehearsed(Words)
+  /// All that a JSON client gets.
+  case shown
+
+  /// The maximum number of named members.
+  private static var membersMax: Int { 32 }
+  /// The budget of a rehearsal. It also bounds the memory of each thread.
+  private static var rehearsalUnits: Int { 2 << 20 }
+
+  /// Returns nil if the key's record is enough, or if there is no good guess.
+  init?(_ words: Words, _ info: CommandInfo) {
+    let count = words.count
+    // It makes copies, because a slice would keep its whole request in memory.
+    func copies(from first: Int, to end: Int, by step: Int = 1) -> [Bytes] {
+      stride(from: first, to: end, by: step).prefix(Self.membersMax).map {
+        Bytes(words.slice($0).prefix(RecordForecast.nameBytesMax))
+      }
+    }
+    func read(_ name: String, upTo end: Int, _ rest: String...) -> Self {
+      let given = copies(from: 1, to: min(end, count))
+      return .rehearsed(Words([Bytes(name.utf8)] + given + rest.map { Bytes($0.utf8) }))
+    }
+    switch info.name {
+    case "lpop", "blpop": self = .firstElement
+    case "rpop", "brpop", "rpoplpush", "brpoplpush": self = .lastElement
+    case "hget", "hmget", "hexists", "hstrlen", "hdel", "sadd", "srem", "sismember", "smismember", "zscore",
+      "zmscore":
+      self = .named(copies(from: 2, to: count))
+    case "hset", "hmset", "hsetnx", "hincrby", "hincrbyfloat":
+      self = .named(copies(from: 2, to: count, by: 2))
+    case "zrem": self = .moved(copies(from: 2, to: count))
+    // Options come first, so the members are counted from the end.
+    case "zadd", "zincrby": self = .moved(copies(from: count - 1, to: 2, by: -2))
+    // A write never runs outside the log, so a read of the same records stands in for it.
+    case "zpopmin", "bzpopmin": self = read("zrange", upTo: 2, "0", "0")
+    case "zpopmax", "bzpopmax": self = read("zrange", upTo: 2, "-1", "-1")
+    case "zremrangebyscore": self = read("zrangebyscore", upTo: 4)
+    case "zremrangebyrank": self = read("zrange", upTo: 4)
+    case "lset": self = read("lindex", upTo: 3)
+    case "xdel": self = read("xrange", upTo: 3, "+", "count", "1")
+    case "xtrim": self = read("xrange", upTo: 2, "-", "+", "count", "1")
+    case "xack": self = read("xpending", upTo: 4, "+", "1")
+    case "setbit": self = read("getbit", upTo: 3)
+    case "append": self = read("getrange", upTo: 2, "-1", "-1")
+    case "setrange" where count > 2:
+      self = read("getrange", upTo: 3, String(decoding: words.slice(2).prefix(20), as: UTF8.self))
+    case "bf.add", "bf.madd": self = read("bf.mexists", upTo: count)
+    case "hlen", "llen", "scard", "zcard", "xlen", "strlen": return nil
+    default:
+      guard !info.isWrite, !info.isScript, !info.isConnection, !info.isInspecting else { return nil }
+      self = .rehearsed(Words(copies(from: 0, to: count)))
+    }
+  }
+
+  /// Returns the records that the record of a key leads to.
+  func records(behind record: Bytes, of key: Bytes, in namespace: Bytes) -> [WantedRecord] {
+    guard let header = StoredValue.Header(record) else { return [] }
+    guard header.kind.isCollection else { return header.isPaged ? rehearsal(for: key, in: namespace) : [] }
+    var head = StoredCollection(header.kind, id: 0, namespace: namespace, key: key)
+    guard record.lend({ head.read($0.part(from: header.length), expiry: nil) }), !head.isPacked else {
+      return []
+    }
+    switch self {
+    case .named(let names): return names.map { WantedRecord(head.stored(member: $0).array) }
+    case .moved(let names): return names.map { Self.member($0, withPlaceIn: head) }
+    case .firstElement: return [WantedRecord(head.stored(position: head.first).array)]
+    case .lastElement:
+      return [WantedRecord(head.stored(position: head.first &+ Int64(head.count) &- 1).array)]
+    case .rehearsed, .shown: return rehearsal(for: key, in: namespace)
+    }
+  }
+
+  private static func member(_ name: Bytes, withPlaceIn set: StoredCollection) -> WantedRecord {
+    WantedRecord(set.stored(member: name).array) { value in
+      guard value.count == 8 else { return [] }
+      let member = ScoredMember(name, Double(bitPattern: value.littleEndian(at: 0)))
+      return [WantedRecord(set.stored(.order, member.place).array)]
+    }
+  }
+
+  private func rehearsal(for key: Bytes, in namespace: Bytes) -> [WantedRecord] {
+    let words: Words?
+    switch self {
+    case .rehearsed(let read): words = read
+    case .shown: words = nil
+    default: return []
+    }
+    let name: Bytes = words?.first ?? []
+    let details: Bytes = words.map { Bytes($0.joined()) } ?? []
+    let topic = name + KeyLayout.storedKey(namespace: namespace, key: key)
+    let wanted = WantedRecord(topic: topic, details: details) { view in
+      var keyspace = Keyspace(backend: NodeBackend(view))
+      keyspace.meter = WorkMeter()
+      keyspace.meter.leave(Self.rehearsalUnits)
+      if let words {
+        _ = CommandInterpreter.execute(words, namespace: namespace, on: &keyspace)
+      } else {
+        _ = JSONView.value(of: key, in: namespace, &keyspace)
+      }
+    }
+    return [wanted]
+  }
+}

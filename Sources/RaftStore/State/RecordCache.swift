@@ -1,0 +1,88 @@
+import RaftCore
+import RaftSystem
+import Synchronization
+
+/// Copies of single records of a device, found by hash. Any thread may use it.
+///
+/// A copy is out of date only between a write to the device and the end of ``didWrite(_:)``. During that time, the state
+/// finds the key among its changes, and doesn't look here.
+final class RecordCache: Sendable {
+  private final class Part: Sendable {
+    let shard: Mutex<RecordShard>
+
+    init(bytesMax: Int) { shard = Mutex(RecordShard(bytesMax: bytesMax)) }
+  }
+
+  private static var shardBytes: Int { 2 << 20 }
+  /// The number of writes with removed ranges during which each shard is swept once. Counter-example to sweeping all
+  /// each time: keys expire, so every flush removes a range, and has to look at gigabytes.
+  private static var sweepInterval: Int { 8 }
+
+  private let parts: [Part]
+  private let writes = Atomic(0)
+  private let removals = Atomic(0)
+  /// Whether anything was ever added. Until then, lookups and writes skip the shards.
+  private let isUsed = Atomic(false)
+
+  init(bytesMax: Int) {
+    let count = min(max(bytesMax / Self.shardBytes, 1), 16_384)
+    parts = (0..<count).map { _ in Part(bytesMax: bytesMax / count) }
+  }
+
+  deinit {
+    // A snapshot replaces the state on the loop, which must not wait until gigabytes are freed.
+    if parts.count > 32 { SystemMemory.releaseLater(parts) }
+  }
+
+  /// A number that changes after each write to the device. Take it before reading from there.
+  var edition: Int { writes.load(ordering: .sequentiallyConsistent) }
+
+  /// Chooses by the high bits, because a shard's index uses the low ones.
+  @inline(__always)
+  private func part(_ hash: UInt32) -> Part { parts[(Int(hash) &* parts.count) >> 32] }
+
+  /// Lends the value of a key to `body`, which must not use the cache. Returns false if the device lacks the key, and nil
+  /// if that isn't known.
+  func lendValue(of key: StateKey, to body: (UnsafeRawBufferPointer) -> Void) -> Bool? {
+    guard isUsed.load(ordering: .relaxed) else { return nil }
+    return part(key.hash).shard.withLock { $0.lendValue(of: key, to: body) }
+  }
+
+  /// Brings the records of some hashes into the processor's cache; see ``StateChanges/warm(_:)``.
+  func warm(_ hashes: [UInt32]) {
+    guard isUsed.load(ordering: .relaxed) else { return }
+    for step in 0..<3 {
+      for hash in hashes { part(hash).shard.withLock { $0.warm(hash, step: step) } }
+    }
+  }
+
+  /// Adds what a read of the device has found, unless the device has changed since an ``edition``.
+  ///
+  /// Counter-example to adding it anyway: a write and its flush overtake a fetch, and the former value comes back.
+  func add(_ value: LentBytes?, for key: StateKey, asOf seen: Int) {
+    if !isUsed.load(ordering: .sequentiallyConsistent) {
+      isUsed.store(true, ordering: .sequentiallyConsistent)
+    }
+    part(key.hash).shard.withLock { if seen == edition { $0.add(value, for: key) } }
+  }
+
+  /// Follows changes that the device has just applied.
+  func didWrite(_ changes: StateChanges) {
+    // This comes first, so that a former value is either rejected, or already in its shard.
+    writes.add(1, ordering: .sequentiallyConsistent)
+    guard isUsed.load(ordering: .sequentiallyConsistent) else { return }
+    if !changes.removed.isEmpty {
+      let turn = removals.add(1, ordering: .relaxed).newValue
+      for (number, part) in parts.enumerated() {
+        part.shard.withLock { shard in
+          shard.remove(changes.removed)
+          if (turn + number) % Self.sweepInterval == 0 { shard.sweep() }
+        }
+      }
+    }
+    changes.forEachChange { key, value in part(key.hash).shard.withLock { $0.change(key, to: value) } }
+  }
+
+  /// Frees the records of all removed ranges now.
+  func sweep() { for part in parts { part.shard.withLock { $0.sweep() } } }
+}
