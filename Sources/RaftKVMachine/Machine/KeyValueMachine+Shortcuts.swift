@@ -118,6 +118,7 @@ extension KeyValueMachine: MachineWithShortcuts {
     copy.keyspace.backend.longQuery = long
     // While the copy shared them, the next write would have to copy them.
     (copy.keyspace.history, copy.keyspace.messages) = (ChangeHistory(), ChangeHistory())
+    copy.keyspace.formerPages = FormerPages()
     return copy
   }
 }
