@@ -27,20 +27,22 @@ public struct TransportOptions: Hashable, Sendable {
   /// ``reconnectMillisecondsMin`` and at most 3,600,000.
   public var reconnectMillisecondsMax: UInt64 = 1_000
   /// The timeout of one attempt to connect, from 10 to 600,000 milliseconds. The next attempt follows at
-  /// once, so this is also how soon a node is reached again after its network was cut.
+  /// once, so this is also how soon a node is reached again after its network was cut. After three timeouts, one
+  /// attempt gets four times as long, for connecting and for its handshake.
   public var connectMillisecondsMax: UInt64 = 500
   /// The timeout of a handshake, from 10 to 600,000 milliseconds.
   public var handshakeMillisecondsMax: UInt64 = 2_000
   /// The timeout of the handshake for an encrypted connection, from 10 to 600,000 milliseconds. It is longer
   /// than for peers, because clients may be far away.
   public var encryptionMillisecondsMax: UInt64 = 10_000
-  /// The maximum time for a complete frame to arrive, from 10 to 3,600,000 milliseconds.
+  /// The maximum time for a frame, or its next 64 KiB, to arrive, from 10 to 3,600,000 milliseconds.
   public var frameMillisecondsMax: UInt64 = 30_000
   /// The maximum time that sent bytes may stay unacknowledged before a link of the class `bulk` is dropped,
   /// from 100 to 600,000 milliseconds.
   public var unacknowledgedMillisecondsMax: UInt64 = 5_000
   /// The same limit for the class `consensus`. It is shorter because consensus messages are repeated anyway,
-  /// and establishing a new link is faster than waiting for an old one to recover.
+  /// and establishing a new link is faster than waiting for an old one to recover. If a link exceeds its limit within
+  /// its first minute, the next one gets twice as long, up to eight times the limit.
   public var consensusUnacknowledgedMillisecondsMax: UInt64 = 1_000
   /// The idle time after which the system checks whether the other end of a connection still exists, from 1
   /// to 32,767 seconds.

@@ -99,6 +99,8 @@ struct NodeSettings: Settings, Hashable {
     }
     replica.flushes.savesWrites = store == .durable
     replica.joiningNeedsPermission = admission == .ask
+    // A node that restarts without the option gives up its priority.
+    replica.priority = replica.priority ?? 0
     replica.checks = verification == .on ? checks : nil
     if store == .memory, replica.dataBytesMax == nil { replica.dataBytesMax = MemoryLimit().dataShare }
     replica.transport.unreadMillisecondsMax = replica.requestMilliseconds

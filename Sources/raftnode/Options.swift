@@ -140,6 +140,12 @@ struct Options: ParsableArguments {
   )
   var electionTimeout: Setting?
 
+  @Option(
+    \.replica.priority, .rank, default: "0",
+    "This node's priority as leader. A leader hands over to a voter with a higher one, such as one near the clients."
+  )
+  var priority: Setting?
+
   @Flag(
     help:
       "When bootstrapping a cluster, enable lease reads. They need clocks that run at the same rate on all nodes."

@@ -109,17 +109,18 @@ struct OutboundLinkTests {
   @Test("a connection that is not established by its deadline is abandoned, and dialed again at once")
   mutating func connectDeadline() {
     var now: UInt64 = 1_000
-    for _ in 0..<20 {
+    for attempt in 1...20 {
+      let limit: UInt64 = attempt % 4 == 0 ? 1_200 : 300
       link.advance(to: now, into: &effects)
       #expect(take() == [.connect])
       link.dialed(at: now)
-      #expect(link.nextDeadline == now + 300)
-      link.advance(to: now + 300, into: &effects)
-      #expect(take() == [.failed(reason: "no connection within 300 ms"), .close])
-      link.closed("late news", at: now + 301, into: &effects)
+      #expect(link.nextDeadline == now + limit)
+      link.advance(to: now + limit, into: &effects)
+      #expect(take() == [.failed(reason: "no connection within \(limit) ms"), .close])
+      link.closed("late news", at: now + limit + 1, into: &effects)
       #expect(take() == [])
-      #expect(link.nextDeadline == now + 320)
-      now += 320
+      #expect(link.nextDeadline == now + limit + 20)
+      now += limit + 20
     }
   }
 

@@ -46,11 +46,12 @@ extension Consensus {
   private mutating func redrawElectionDeadline() {
     electionTimeout = Int.random(
       in: options.electionTimeoutTicksMin...options.electionTimeoutTicksMax, using: &randomSource)
-    electionDeadline = now + electionTimeout
+    let start = max(now + pace.roundTrip, grace.end)
+    electionDeadline = start + electionTimeout
     if hastyCampaignsLeft > 0 {
       hastyCampaignsLeft -= 1
       electionDeadline =
-        now + options.heartbeatTicks
+        start + options.heartbeatTicks
         + Int.random(in: 0...options.leaderLostStaggerTicks, using: &randomSource)
     }
   }
@@ -119,7 +120,7 @@ extension Consensus {
       hardState.votedFor = candidate
       writes.hardStateChanged()
     }
-    electionDeadline = now + electionTimeout
+    electionDeadline = max(now, grace.end) + electionTimeout
   }
 
   /// Yields if the other node has the newer log, or the same log and the higher ID. If two nodes campaigned
@@ -191,6 +192,8 @@ extension Consensus {
 
   private mutating func enter(_ term: Term, votedFor: NodeID?) {
     precondition(term > hardState.term, "terms only grow")
+    grace.begin(
+      at: now, afterFailure: log.term(at: commitIndex) != hardState.term, pace: pace, options: options)
     hardState = HardState(term: term, votedFor: votedFor)
     writes.hardStateChanged()
     writes.dropHeld(before: term)
@@ -211,6 +214,7 @@ extension Consensus {
     case .follower(leader: _?): break
     case .follower(leader: nil), .preCandidate, .candidate:
       hastyCampaignsLeft = 0
+      grace.didElect()
       becomeFollower(in: hardState.term, leader: leader, because: .higherTerm, into: &outputs)
     }
     hastyCampaignsLeft = 0
@@ -224,6 +228,7 @@ extension Consensus {
   /// (thesis §3.6.2, §6.4).
   private mutating func becomeLeader(into outputs: inout Outputs) {
     role = .leader
+    grace.didElect()
     votes.removeAll()
     hastyCampaignsLeft = 0
     outputs.trace(.becameLeader(term: hardState.term))

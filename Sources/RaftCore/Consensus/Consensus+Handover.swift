@@ -31,7 +31,7 @@ extension Consensus {
     guard target != id, configuration.voters.contains(target) else { throw .notAVoter }
     guard transfer == nil else { throw .alreadyTransferring }
     beginTransfer(
-      Transfer(target: target, deadline: now + options.electionTimeoutTicksMin), into: &outputs)
+      Transfer(target: target, deadline: transferDeadline), into: &outputs)
   }
 
   mutating func beginTransfer(_ handover: Transfer, into outputs: inout Outputs) {
@@ -89,7 +89,7 @@ extension Consensus {
     let heard = Quorum.agreed(configuration, scratch: &scratch) { voter in
       voter == id ? now.rawValue : progress[voter]?.lastHeard.rawValue ?? 0
     }
-    return Ticks(heard) + (options.electionTimeoutTicksMin + restTicks) > now
+    return Ticks(heard) + (options.electionTimeoutTicksMin + restTicks + pace.silence) > now
   }
 
   /// Steps down at the driver's request, after transferring leadership if a voter can take over.
@@ -98,7 +98,7 @@ extension Consensus {
     if transfer != nil {
       transfer?.endsLeadership = true
     } else if let target = bestTransferTarget {
-      var handover = Transfer(target: target, deadline: now + options.electionTimeoutTicksMin)
+      var handover = Transfer(target: target, deadline: transferDeadline)
       handover.endsLeadership = true
       beginTransfer(handover, into: &outputs)
     } else {
@@ -189,7 +189,8 @@ extension Consensus {
     var best: (priority: UInt8, match: LogIndex, id: NodeID)?
     for peer in progress.peers where configuration.voters.contains(peer.id) {
       let preference = configuration.member(peer.id)?.priority ?? 0
-      guard preference > own, peer.match >= commitIndex,
+      // While clients write, a distant voter always lacks the latest commit.
+      guard preference > own, peer.match >= commitIndex || pace.acknowledgement > 0 && isCaughtUp(peer.id),
         peer.lastHeard + options.electionTimeoutTicksMin > now
       else { continue }
       let candidate = (preference, peer.match, peer.id)
@@ -197,7 +198,7 @@ extension Consensus {
       best = candidate
     }
     guard let best else { return }
-    var handover = Transfer(target: best.id, deadline: now + options.electionTimeoutTicksMin)
+    var handover = Transfer(target: best.id, deadline: transferDeadline)
     handover.isByPriority = true
     beginTransfer(handover, into: &outputs)
   }
@@ -205,8 +206,10 @@ extension Consensus {
   // MARK: - Overdue writes
 
   /// Whether a change has been waiting to become durable for longer than ``RaftOptions/writeOverdueTicks``.
+  ///
+  /// The usual syncs of a majority don't count. Counter-example: all disks take a second, so each leader resigns in turn.
   var isWriteOverdue: Bool {
-    writes.oldestWaiting.map { now >= $0 + options.writeOverdueTicks } ?? false
+    writes.oldestWaiting.map { now >= $0 + (options.writeOverdueTicks + 3 * pace.sync) } ?? false
   }
 
   /// Resigns if only this leader's disk hangs, because it then can't apply entries or answer its clients.
@@ -281,7 +284,7 @@ extension Consensus {
     if applying.offered.isEmpty { outputs.trace(.applyingOverdue(term: hardState.term)) }
     applying.offer(to: target)
     beginTransfer(
-      Transfer(target: target, deadline: now + options.electionTimeoutTicksMin), into: &outputs)
+      Transfer(target: target, deadline: transferDeadline), into: &outputs)
   }
 }
 

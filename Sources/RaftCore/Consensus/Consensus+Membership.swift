@@ -69,7 +69,7 @@ extension Consensus {
     outputs.trace(.configurationChanged(at: log.lastIndex))
     progress.update(
       for: next, own: id, next: behind, now: now, departed: log.lastIndex,
-      farewellDeadline: now + 4 * options.electionTimeoutTicksMax)
+      farewellDeadline: now + 4 * options.electionTimeoutTicksMax + pace.election)
     if let handover = transfer, !next.voters.contains(handover.target) {
       endTransfer(handover, into: &outputs)
     }
@@ -107,11 +107,11 @@ extension Consensus {
 
   /// Returns whether `learner` wouldn't hold up commitment as a voter. Its last catch-up round must have
   /// taken less than a minimum election timeout, and so must the current round and the time since it was last
-  /// heard from.
+  /// heard from. A round may also take what the voters need for an acknowledgement.
   func isCaughtUp(_ learner: NodeID) -> Bool {
     guard let peer = progress[learner] else { return false }
     let limit = options.electionTimeoutTicksMin
-    return peer.isCaughtUp(limit: limit, now: now) && peer.lastHeard + limit > now
+    return peer.isCaughtUp(limit: limit + pace.acknowledgement, now: now) && peer.lastHeard + limit > now
   }
 
   // MARK: - Farewell

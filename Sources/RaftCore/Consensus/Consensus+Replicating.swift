@@ -240,7 +240,7 @@ extension Consensus {
   /// Asks a lagging peer whether it holds the entries sent so far, even if its window is full.
   private mutating func sendProbe(to position: Int, into outputs: inout Outputs) {
     let peer = progress.peers[position]
-    guard peer.state == .pipeline else {
+    guard peer.state == .pipeline || peer.state == .probe(isPaused: true) else {
       return sendAppends(to: position, evenIfEmpty: true, into: &outputs)
     }
     guard let term = log.term(at: peer.next.previous) else {

@@ -112,7 +112,9 @@ extension Consensus {
     // connection, and the snapshot would never arrive.
     let patience =
       options.snapshotRetryTicks << min(snapshotsUnderWay[sending].retries, Self.retryDoublingsMax)
-    guard now >= snapshotsUnderWay[sending].lastProgress + patience else { return }
+    guard now >= snapshotsUnderWay[sending].lastProgress + (patience + 2 * pace.acknowledgement) else {
+      return
+    }
     // While the peer was away, the log may have been compacted beyond the snapshot.
     if snapshotsUnderWay[sending].snapshot.last.index < log.base.index {
       startSnapshot(to: position, into: &outputs)

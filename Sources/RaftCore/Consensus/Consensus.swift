@@ -50,6 +50,8 @@ struct Consensus: Sendable {
   var hastyCampaignsLeft = 0
   /// Whether the node lets all others campaign first. See `RaftNode.isReluctant`.
   var isReluctant = false
+  var pace = Pace()
+  var grace = ElectionGrace()
 
   // Volatile state of candidates and leaders.
   var votes = VoteTally()
@@ -300,7 +302,9 @@ struct Consensus: Sendable {
   /// configuration is committed. A learner that is merely cut off isn't disruptive either, because voters
   /// that hear from their leader ignore its pre-votes.
   private var campaignDeadline: Ticks? {
-    let deadline = electionDeadline + leaseDelay + (isReluctant ? 2 * options.electionTimeoutTicksMax : 0)
+    let deadline =
+      electionDeadline + (leaseDelay &+ pace.silence)
+      + (isReluctant ? 2 * options.electionTimeoutTicksMax : 0)
     if configurations.isVoter(id, since: commitIndex) { return deadline }
     return configuration.member(id).map { _ in deadline + options.electionTimeoutTicksMax }
   }

@@ -20,6 +20,8 @@ struct Progress: Sendable {
   /// The index of the next entry to send.
   var next: LogIndex
   var state = State.probe(isPaused: false)
+  /// Whether the last probe carried too many bytes to repeat them on suspicion.
+  private var wasProbeLarge = false
   /// The highest commit index sent to the peer.
   var toldCommit = LogIndex.zero
   /// The time of the last message from the peer in this term.
@@ -83,6 +85,7 @@ struct Progress: Sendable {
     case .probe:
       state = .probe(isPaused: true)
       lastProbe = now
+      wasProbeLarge = bytes > 16 << 10
     case .pipeline:
       next = last.next
       inflights.add(last: last, bytes: bytes)
@@ -160,10 +163,13 @@ struct Progress: Sendable {
 
   /// Records a heartbeat reply. Returns whether to ask the peer again what it holds. This doesn't happen on
   /// every reply, because reads can trigger rounds continuously, and a probe may carry a megabyte.
+  ///
+  /// After a large probe, the question has no entries. Counter-example: the peer's sync takes eight heartbeats, and
+  /// eight copies then block a narrow link.
   mutating func resumeProbe(now: Ticks, interval: Int) -> Bool {
     guard now >= lastProbe + interval else { return false }
     lastProbe = now
-    if case .probe = state { state = .probe(isPaused: false) }
+    if case .probe = state, !wasProbeLarge { state = .probe(isPaused: false) }
     return true
   }
 

@@ -59,7 +59,7 @@ struct ClientWrites: Sendable {
   /// An empty list with the storage of an earlier batch.
   private var spareOperations: [Batch.Operation] = []
   private var sentCount = 0
-  private var sentBytes = 0
+  private(set) var sentBytes = 0
   private var lastNumber: UInt64 = 0
   private var lastSent = Ticks.zero
   /// The number of pending writes.

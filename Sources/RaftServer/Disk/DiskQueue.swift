@@ -34,6 +34,7 @@ final class DiskQueue: @unchecked Sendable {
   private var whenIdle: (() -> Void)?
   /// The time that it took to make entries durable.
   let syncDurations = Mutex(DurationHistogram())
+  private(set) var syncs = RecentSyncs()
   /// A moving average of the time from the beginning of a short write to its end. The disk counts as slow at first.
   private var usualNanoseconds = 2 * DiskQueue.brief.nanoseconds
 
@@ -64,7 +65,8 @@ final class DiskQueue: @unchecked Sendable {
     then handler: @escaping @Sendable (consuming Result<DiskResult, StoreError>) -> Void
   ) {
     let isSync = isLogSynced && task.onlyPersists
-    let isShort = task.onlyPersists && task.entries.reduce(0) { $0 + Int($1.bytes) } <= Self.brief.bytes
+    let bytes = task.onlyPersists ? task.entries.reduce(0) { $0 + Int($1.bytes) } : Int.max
+    let isShort = bytes <= Self.brief.bytes
     let (task, begin) = (Parcel(task), loop.nanoseconds)
     pendingCount += 1
     loop.offload(to: queue, isBrief: isShort && usualNanoseconds < Self.brief.nanoseconds) { [self] in
@@ -74,6 +76,7 @@ final class DiskQueue: @unchecked Sendable {
       loop.async { [self] in
         // One long pause, as for a new segment, says little about the next write.
         if isShort { usualNanoseconds = (7 * usualNanoseconds + min(taken, 4 * Self.brief.nanoseconds)) / 8 }
+        if bytes < .max { syncs.record(taken, bytes: bytes) }
         if let result = parcel.open() { handler(result) }
         didHandleTask()
       }

@@ -152,7 +152,7 @@ extension DriverCore {
 
   private mutating func suspectLoss() {
     guard writes.hasSent else { return resend.didProgress(at: now.ticks) }
-    if resend.suspectsLoss(at: now.ticks) { didLoseFrames(isFull: false) }
+    if resend.suspectsLoss(of: writes.sentBytes, at: now.ticks) { didLoseFrames(isFull: false) }
   }
 
   // MARK: - On the leader

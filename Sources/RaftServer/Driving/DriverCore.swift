@@ -172,6 +172,7 @@ struct DriverCore: Sendable {
         var reader = frame.bodyReader()
         try receive(try HandedBatch(from: &reader), from: peer)
       case .beat: beat(from: peer)
+      case .receipt: receive(try decode(Receipt.self, from: frame), from: peer)
       case .clock:
         let ahead = time.receive(try decode(ClockReading.self, from: frame), from: peer, on: node)
         if let ahead { effects.report(.clockDiffers(address: name(of: peer), milliseconds: ahead)) }

@@ -48,7 +48,8 @@ struct ReadBatches: Sendable {
   /// reads gathered since the last request.
   mutating func ask(now: Ticks) -> ReadID? {
     if let overdue = asked.firstIndex(where: { $0.askedAt + Self.answerTicks <= now }) {
-      if asked[overdue].ids.count == Self.idsMax { asked[overdue].ids.removeFirst() }
+      // The first request stays valid, however long its response waits behind entries.
+      if asked[overdue].ids.count == Self.idsMax { asked[overdue].ids.remove(at: 1) }
       asked[overdue].askedAt = now
       asked[overdue].ids.append(nextID())
       return asked[overdue].ids.last

@@ -5,6 +5,7 @@ struct ResendTimer: Sendable {
   private static var fullQueueTicks: Int { 10 }
   private static var patienceMin: Int { 20 }
   private static var patienceMax: Int { 1_000 }
+  private static var bytesPerTick: Int { 4 << 10 }
 
   /// The time to resend; nil if there is no need.
   private(set) var due: Ticks?
@@ -20,12 +21,19 @@ struct ResendTimer: Sendable {
 
   mutating func didProgress(at now: Ticks) { (waitingSince, patience) = (now, Self.patienceMin) }
 
+  /// Starts the wait anew, because the batches or their entries are known to be on their way.
+  mutating func postpone(at now: Ticks) { waitingSince = now }
+
   /// Returns whether no batch has been applied for a long time. The next wait is then longer.
   /// Counter-example to relying on connection events: the leader's host closes a connection before it has
   /// read everything. The batch is lost, the next connection is reported before the end of this one, and
   /// clients wait until there is another leader.
-  mutating func suspectsLoss(at now: Ticks) -> Bool {
-    guard now >= waitingSince + patience else { return false }
+  ///
+  /// Many bytes get more time, because needless copies of them would block a narrow link.
+  mutating func suspectsLoss(of bytes: Int, at now: Ticks) -> Bool {
+    guard now >= waitingSince + patience,
+      now >= waitingSince + (patience + min(bytes / Self.bytesPerTick, Self.patienceMax / 4))
+    else { return false }
     (waitingSince, patience) = (now, min(2 * patience, Self.patienceMax))
     return true
   }

@@ -10,6 +10,7 @@ extension ReplicaHost {
     var problems = status.problems
     problems += strangers.problems(of: status, now: loop.milliseconds)
     problems += measurements.board.own(at: loop.milliseconds)
+    if running != nil, !measurements.problemsOfPace.isEmpty { problems.merge(measurements.problemsOfPace) }
     return problems
   }
 

@@ -61,7 +61,9 @@ extension ReplicaHost {
   /// a moment before it hears from the leader again.
   var isCutOff: Bool {
     let patience = max(4_000, 4 * electionMillisecondsMax, options.requestMilliseconds / 5 * 2)
-    return readiness.leaderlessBeats > patience / LinkTable.beatMilliseconds && leaderlessReason != nil
+    guard readiness.leaderlessBeats > patience / LinkTable.beatMilliseconds, let running else { return false }
+    let election = UInt64(running.driver.core.node.pace.election * options.tickMilliseconds)
+    return readiness.leaderlessBeats > 2 * election / LinkTable.beatMilliseconds && leaderlessReason != nil
   }
 
   func countLeaderlessBeat() {

@@ -55,6 +55,7 @@ extension ReplicaHost {
     measurements.harm.look(
       at: status, refused: transport.refusals.limit, now: loop.milliseconds, on: &measurements.board)
     share(status.problems + status.problemsOfStorage)
+    keepPace(status)
     recordActivity(status)
   }
 

@@ -134,6 +134,7 @@ final class ReplicaHost: @unchecked Sendable {
     self.accept = accept
     if options.servesOperators, !machine.hasShortcuts { measureCalls() }
     transport.delegate = self
+    transport.whileArriving = { [weak self] in self?.note($0) }
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
     if let security { transport.protect(by: security) }
@@ -420,6 +421,7 @@ extension ReplicaHost: TransportDelegate {
     case .vitals: receiveVitals(frame, from: peer)
     case .problems: receiveProblems(frame, from: peer)
     case .load, .author: receiveActivity(frame, from: peer)
+    case .placement: receivePlacement(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }

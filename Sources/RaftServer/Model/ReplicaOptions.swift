@@ -108,6 +108,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// Whether a ``CodableStateMachine`` is checked every hour although ``checks`` is nil. Such a check reports a
   /// difference, and stops no replica. Default true.
   public var checksCodableMachine = true
+  /// The `Member.priority` that this node asks its leader for, 0 to 255; nil leaves it to the program.
+  package var priority: Int?
   /// The program version to show in the status.
   public var version = ""
   /// Whether a cluster that this node bootstraps starts with lease reads. The leader then answers reads

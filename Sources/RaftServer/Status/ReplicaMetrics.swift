@@ -61,6 +61,8 @@ final class Measurements {
   var harm = HarmWatch()
   /// Returns whether clients must log in; nil without a server that has users.
   var needsLogin: (() -> Bool?)?
+  /// The slow disks and links that the last second showed.
+  var problemsOfPace: [Problem] = []
   var vitals = VitalsTable()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?

@@ -6,7 +6,7 @@ extension FrameKind {
   static let vitals = FrameKind(rawValue: 27)
 }
 
-/// A node's condition, for operators who look at another node. The protocol doesn't depend on it.
+/// A node's condition, for operators who look at another node. It also measures round trips.
 struct Vitals: ByteCodable, Hashable, Sendable {
   /// A member's lag, as known to the leader.
   struct Lag: Hashable, Sendable {
@@ -86,13 +86,19 @@ struct VitalsTable {
     var roundTrips = DurationHistogram()
     /// The last round trip, in nanoseconds.
     var roundTrip: UInt64?
+    var recent = RecentRoundTrips()
     var load: ProcessLoad?
+    /// The member's placement and its arrival time; nil if it has none to tell.
+    var placement: (value: Placement, receivedAt: UInt64)?
   }
 
   private(set) var peers: [Peer] = []
 
   /// The age in nanoseconds from which vitals count as outdated.
   static let ageMax: UInt64 = 5_000_000_000
+
+  /// Whether any member is slow or far enough to matter.
+  var hasDelays: Bool { peers.contains { $0.placement != nil || $0.recent.current >= 10 } }
 
   func peer(_ id: NodeID) -> Peer? { peers.first { $0.id == id } }
 
@@ -108,15 +114,26 @@ struct VitalsTable {
     if position == peers.count { peers.append(Peer(id: id)) }
     peers[position].latest = vitals
     peers[position].receivedAt = now
+    if let told = peers[position].placement, now &- told.receivedAt > Self.ageMax / 2 {
+      peers[position].placement = nil
+    }
     // A duplicate, or a message that isn't a response, yields no meaningful round-trip time.
     let (sum, isTooFar) = vitals.echo.addingReportingOverflow(vitals.heldNanoseconds)
-    guard vitals.echo > 0, !isTooFar, sum <= now, now - sum < Self.ageMax else { return }
+    guard vitals.echo > 0, !isTooFar, sum <= now else { return }
+    peers[position].recent.record((now - sum) / 1_000_000)
+    guard now - sum < Self.ageMax else { return }
     peers[position].roundTrip = now - sum
     peers[position].roundTrips.record(now - sum)
   }
 
   mutating func take(_ load: ProcessLoad, from id: NodeID) {
     if let position = peers.firstIndex(where: { $0.id == id }) { peers[position].load = load }
+  }
+
+  mutating func take(_ placement: Placement, from id: NodeID, now: UInt64) {
+    if let position = peers.firstIndex(where: { $0.id == id }) {
+      peers[position].placement = (placement, now)
+    }
   }
 
   /// Removes nodes that are no longer members.

@@ -44,6 +44,8 @@ public struct InboundLink: Sendable {
   private let frameMillisecondsMax: UInt64
   private let frameBytesMax: Int
   private var phase: Phase
+  /// The time at which the incomplete frame began, and the size at which it earns a new deadline.
+  private var incomplete: (began: UInt64, bytes: Int) = (0, 0)
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// The other side's proof of identity.
@@ -62,7 +64,7 @@ public struct InboundLink: Sendable {
   ///   - identity: The accepting node.
   ///   - frameBytesMax: The maximum size of a frame after the handshake, in bytes.
   ///   - deadline: The deadline for the hello, in milliseconds.
-  ///   - frameMillisecondsMax: The maximum time for a complete frame to arrive.
+  ///   - frameMillisecondsMax: The maximum time for a frame, or its next 64 KiB, to arrive.
   ///   - isStopping: Whether to reject every hello, because the node is about to stop.
   ///   - proof: The dialer's proof of identity.
   package init(
@@ -123,8 +125,16 @@ public struct InboundLink: Sendable {
     }
   }
 
+  /// The time at which the incomplete frame began to arrive; nil between frames.
+  var frameBegan: UInt64? { if case .established(_?) = phase { incomplete.began } else { nil } }
+
+  /// Counter-example to one deadline for the whole frame: a link needs 31 seconds for an entry. The leader sends it again
+  /// and again, and nothing after it is ever committed.
   private mutating func limitFrame(at now: UInt64) {
-    guard case .established(nil) = phase, decoder.bufferedBytes > 0 else { return }
+    guard decoder.bufferedBytes > 0, case .established(let deadline) = phase,
+      deadline == nil || decoder.bufferedBytes >= incomplete.bytes
+    else { return }
+    incomplete = (deadline == nil ? now : incomplete.began, decoder.bufferedBytes + 64 << 10)
     phase = .established(deadline: now + frameMillisecondsMax)
   }
 

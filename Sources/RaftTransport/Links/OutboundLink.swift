@@ -63,6 +63,8 @@ public struct OutboundLink: Sendable {
   private let timing: LinkTiming
   private var phase: Phase
   private var backoff: Backoff
+  /// The number of attempts that have timed out since the link was last established.
+  private var timeouts = 0
   private var decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
 
   /// Creates a link that dials as soon as it is advanced to `now`, in milliseconds.
@@ -96,6 +98,10 @@ public struct OutboundLink: Sendable {
   /// Whether frames may be sent.
   public var isEstablished: Bool { welcome != nil }
 
+  /// The factor on the timeouts of this attempt. Most are short, to find a mended network soon. Counter-example to only
+  /// short ones: a node behind a satellite is never reached.
+  private var patience: UInt64 { timeouts % 4 == 3 ? 4 : 1 }
+
   /// Advances the time to `now`.
   public mutating func advance(to now: UInt64, into effects: inout [Effect]) {
     guard let nextDeadline, now >= nextDeadline else { return }
@@ -106,12 +112,14 @@ public struct OutboundLink: Sendable {
     case .resolving:
       end("no address within \(timing.handshakeMax) ms", mustClose: true, at: now, into: &effects)
     case .connecting:
-      end("no connection within \(timing.connectMax) ms", mustClose: true, at: now, into: &effects)
+      end("no connection within \(patience * timing.connectMax) ms", mustClose: true, at: now, into: &effects)
+      timeouts += 1
       // The timeout already served as a delay. Counter-example to a longer delay: the network recovers right
       // after an attempt was abandoned, and both sides wait for another second.
       phase = .backingOff(until: now + timing.reconnectMin)
     case .handshaking:
-      let reason = "no answer to the handshake within \(timing.handshakeMax) ms"
+      let reason = "no answer to the handshake within \(patience * timing.handshakeMax) ms"
+      timeouts += 1
       end(reason, mustClose: true, at: now, into: &effects)
     case .established:
       break
@@ -131,13 +139,13 @@ public struct OutboundLink: Sendable {
   /// Records that the address is resolved and the connection is being made.
   package mutating func dialed(at now: UInt64) {
     guard case .resolving = phase else { return }
-    phase = .connecting(deadline: now + timing.connectMax)
+    phase = .connecting(deadline: now + patience * timing.connectMax)
   }
 
   /// Records that the connection is established.
   public mutating func connected(at now: UInt64, into effects: inout [Effect]) {
     guard isConnecting else { return }
-    phase = .handshaking(deadline: now + timing.handshakeMax)
+    phase = .handshaking(deadline: now + patience * timing.handshakeMax)
     decoder = FrameDecoder(frameBytesMax: HandshakeLimits.frameBytesMax)
     var writer = ByteWriter(capacity: 256)
     hello.writeFrame(into: &writer)
@@ -166,7 +174,7 @@ public struct OutboundLink: Sendable {
         if let refusal = hello.identity.judge(answer, target: hello.target) {
           return refused(refusal, at: now, into: &effects)
         }
-        welcome = answer
+        (welcome, timeouts) = (answer, 0)
         phase = .established(since: now)
         effects.append(.established(answer))
       }

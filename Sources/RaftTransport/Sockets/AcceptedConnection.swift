@@ -24,6 +24,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   /// An empty list, kept for its memory.
   private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
+  private var arrivals = ArrivalWatch()
   private var isOver = false
   /// Whether a TLS handshake is in progress.
   private var isShakingHands = false
@@ -212,6 +213,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     spareEffects = effects
     timer.take()?.cancel()
     guard !isOver, let deadline else { return }
+    noteArrival()
     timer = loop.schedule(at: deadline) { [weak self] in
       guard let self else { return }
       perform {
@@ -219,6 +221,14 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
         return self.link?.nextDeadline
       }
     }
+  }
+
+  /// Reports that bytes have arrived which complete no frame, or no record of TLS.
+  func noteArrival() {
+    let now = loop.milliseconds
+    guard arrivals.isDue(at: now), let peer, let trafficClass else { return }
+    let milliseconds = arrivals.report(at: now, frameBegan: link?.frameBegan ?? now)
+    owner?.whileArriving?(Arrival(peer: peer.node, trafficClass: trafficClass, milliseconds: milliseconds))
   }
 
   private func perform(_ effect: InboundLink.Effect) {

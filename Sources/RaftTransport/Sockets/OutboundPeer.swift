@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// A link that this node dials, made of an ``OutboundLink``, its connection and its timer.
 ///
@@ -21,6 +22,10 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
   private(set) var sentBytes: UInt64 = 0
   private let queueBytesMax: Int
   private let unacknowledgedMilliseconds: UInt64
+  /// The factor on that limit. Counter-example to a fixed one: a large entry fills a router's queue for longer, so each
+  /// connection breaks before the entry has arrived.
+  private var patience: UInt64 = 1
+  private var connectedAt: UInt64 = 0
 
   init(
     endpoint: Endpoint, address: String, hello: Hello, owner: DispatchTransport, dialer: StreamDialer,
@@ -111,7 +116,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
     attempt += 1
     let number = attempt
     dialer.dial(
-      endpoint, attempt: number - 1, unacknowledgedMilliseconds: unacknowledgedMilliseconds
+      endpoint, attempt: number - 1, unacknowledgedMilliseconds: patience * unacknowledgedMilliseconds
     ) { [weak self] result in
       self?.dialed(result, attempt: number)
     }
@@ -141,6 +146,7 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
   // MARK: - StreamHandler
 
   func connected(_ connection: StreamConnection) {
+    connectedAt = loop.milliseconds
     perform { $0.connected(at: $1, into: &$2) }
   }
 
@@ -159,6 +165,10 @@ final class OutboundPeer: StreamHandler, @unchecked Sendable {
 
   func closed(_ connection: StreamConnection, reason: String) {
     guard connection === self.connection else { return }
+    if node != nil {
+      let wasTooShort = reason == systemReason(ETIMEDOUT) && loop.milliseconds < connectedAt + 60_000
+      patience = wasTooShort ? min(2 * patience, 8) : 1
+    }
     detach()
     perform { $0.closed(reason, at: $1, into: &$2) }
   }

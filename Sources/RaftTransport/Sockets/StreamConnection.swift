@@ -385,6 +385,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     guard isEncrypted else { return shakeHands(with: Bytes(bytes), handshakeUrgency) }
     let plain = session.read(bytes)
     send(session.takeOutput())
+    if plain.isEmpty, !isClient { (handler as? AcceptedConnection)?.noteArrival() }
     received(plain)
     if let failure = session.failure { return end(failure) }
     if session.hasInputEnded, !hasInputEnded { inputEnded() }

@@ -184,6 +184,9 @@ package struct OptionRange: CustomStringConvertible, Sendable {
     Self(values: values, unit: unit, valueName: "count")
   }
 
+  /// The range of a priority.
+  package static let rank = Self(values: 0...255, unit: "(a priority)", valueName: "number")
+
   /// The range of a feature level.
   package static let level = Self(values: 1...255, unit: "(a feature level)", valueName: "level")
 

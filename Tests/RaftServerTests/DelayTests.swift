@@ -1,0 +1,44 @@
+import RaftCore
+import Testing
+
+@testable import RaftServer
+
+@Suite("Measured delays")
+struct DelayTests {
+  private func check<Value: ByteCodable & Equatable>(_ value: Value) throws {
+    let bytes = value.encoded()
+    #expect(try Value(decoding: bytes) == value)
+    for count in bytes.indices { #expect((try? Value(decoding: Bytes(bytes[..<count]))) == nil) }
+  }
+
+  @Test("receipts and placements are read back whole, or not at all")
+  func codecs() throws {
+    try check(Receipt(term: Term(7), isBulk: true))
+    try check(Placement(syncMilliseconds: 400, majorityMilliseconds: 100))
+    try check(Placement(priority: 0))
+  }
+
+  @Test("one stall changes no timeout")
+  func stall() {
+    var (syncs, roundTrips) = (RecentSyncs(), RecentRoundTrips())
+    for milliseconds: UInt64 in [2, 9_000] {
+      syncs.record(milliseconds * 1_000_000, bytes: 100)
+      roundTrips.record(milliseconds)
+    }
+    #expect(syncs.milliseconds == 2 && !syncs.areSlow && roundTrips.current == 2)
+  }
+
+  @Test("a long round trip is reported until the election timeout fits it")
+  func shortTimeout() {
+    let leader = Member(id: NodeID(2), address: "b:1", store: .durable)
+    func advice(timeout: UInt64) -> [String] {
+      Surroundings(
+        own: NodeID(1), leaderID: leader.id,
+        voters: [.init(member: leader, placement: Placement(), roundTrip: 280, lastingRoundTrip: 280)],
+        majority: 2, electionTimeout: timeout
+      ).problems(at: "a:1").map(\.advice)
+    }
+    #expect(advice(timeout: 300).map { $0.contains("--election-timeout 3.") } == [true])
+    #expect(advice(timeout: 3_000) == [])
+  }
+}
