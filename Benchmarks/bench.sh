@@ -32,6 +32,11 @@ case $name in
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
     Scripts/python.sh -m Benchmarks.sizes "$@"
     ;;
+  distance)
+    Scripts/prerequisites.sh python3
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    Scripts/python.sh Benchmarks/compare/distance.py "$@"
+    ;;
   core)
     Scripts/prerequisites.sh
     Scripts/build.sh --package-path Benchmarks --configuration release --product bench-core
@@ -62,7 +67,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, sizes, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, sizes, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
     exit 64
     ;;
 esac
