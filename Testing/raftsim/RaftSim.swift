@@ -12,7 +12,9 @@ struct RaftSim: AsyncParsableCommand {
       Each seed decides everything that happens in its run: the same seed is the same run, on every machine and in \
       every build of the same version.
       """,
-    subcommands: [Run.self, Replay.self, Nodes.self, Pipelines.self, Explore.self, Trace.self],
+    subcommands: [
+      Run.self, Replay.self, Nodes.self, Conditions.self, Pipelines.self, Explore.self, Trace.self,
+    ],
     defaultSubcommand: Run.self)
 }
 

@@ -71,6 +71,8 @@ final class SimulatedProcess: @unchecked Sendable {
     case .roleChanged(.leader, _): timeline.count(.election)
     case .snapshotInstalled: timeline.count(.snapshot)
     case .violation where !system.network.plan.hasOneHistory: break
+    case .storeFailed(let reason) where !system.network.plan.hasOneHistory && reason.contains("is a copy"):
+      stop()
     case .removed where !system.network.plan.hasOneHistory: stop()
     case .violation, .storeFailed, .tooOld: timeline.fail("a node reports a fault: \(event)")
     default: break

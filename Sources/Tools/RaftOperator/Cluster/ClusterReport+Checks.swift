@@ -31,7 +31,7 @@ extension ClusterReport {
   // MARK: - Logs
 
   /// The followers that had not applied everything at the first query. Most of them have a moment later.
-  var lagging: [NodeStatus] {
+  package var lagging: [NodeStatus] {
     guard let leader else { return [] }
     return views.filter { view in
       let silence = leader.member(at: view.address)?.silenceMilliseconds

@@ -1,0 +1,68 @@
+import RaftNodeSimulation
+import RaftTestSupport
+import Testing
+
+@Suite("Whole nodes and their status under lasting conditions", .long)
+struct ConditionTests {
+  /// Runs a scene that must break no rule. Returns the codes of the advice that the operator has followed.
+  private func play(_ mishaps: Mishap..., under conditions: (inout ConditionPlan) -> Void = { _ in }) -> Set<
+    String
+  > {
+    var plan = ConditionPlan(mishaps)
+    conditions(&plan)
+    let report = ConditionSimulation.run(plan)
+    #expect(report.violations == [], "\(plan)")
+    return Set(report.followed)
+  }
+
+  @Test("with syncs of 400 ms, a new leader follows a crashed one, and the disks are reported")
+  func slowDisks() { #expect(play(.leaderCrash) { $0.sync = 400 } == ["no_answer", "slow_syncs"]) }
+
+  @Test("at 10 Mbit/s and 50 ms, a value of 1.5 MB causes no election")
+  func narrowLinks() {
+    #expect(play(.longValue) { ($0.roundTrip, $0.bitsPerSecond) = (50, 10_000_000) } == [])
+  }
+
+  @Test("nodes that are 300 ms apart keep a leader")
+  func longLinks() { #expect(play { $0.roundTrip = 300 } == []) }
+
+  @Test("a leader at the far site is reported, and priorities bring it back")
+  func farLeader() { #expect(play { ($0.hosts, $0.farRoundTrip) = (5, 100) } == ["far_leader"]) }
+
+  @Test("the time of clocks that were two hours ahead is reported, and one command corrects it")
+  func wrongClocks() { #expect(play(.wrongClocksAtBoot).contains("cluster_time")) }
+
+  @Test("months that pass need no operator")
+  func months() { #expect(play(.monthsOff, .monthsSuspended) == []) }
+
+  @Test("machines that were each tried alone are reported, and become one cluster")
+  func triedAlone() { #expect(play(.triedAlone).contains("second_cluster")) }
+
+  @Test("a history that a rolled-back and a lagging member have replaced is reported")
+  func secondHistory() { #expect(play(.rolledBackMajority).contains("conflicting_history")) }
+
+  @Test("the advice mends wrong peers and volumes", arguments: [Mishap.missingPeer, .copiedVolume])
+  func mistakes(_ mishap: Mishap) { #expect(play(mishap) != []) }
+
+  @Test(
+    "a planted blind spot of status is found",
+    arguments: [
+      ("cluster_time", Mishap.wrongClocksAtBoot), ("second_cluster", .triedAlone),
+      ("conflicting_history", .rolledBackMajority), ("no_answer", .leaderCrash), ("clock", .wrongClock),
+    ])
+  func blindSpots(code: String, mishap: Mishap) throws {
+    var plan = ConditionPlan([mishap])
+    plan.blindSpots = [code]
+    let violation = try #require(ConditionSimulation.run(plan).violations.first)
+    #expect(violation.hasPrefix("status doesn't report a harm"))
+  }
+
+  @Test("a run repeats exactly")
+  func repeating() {
+    var traces: [[String]] = [[], []]
+    for run in traces.indices {
+      _ = ConditionSimulation.run(ConditionPlan([.rolledBack])) { traces[run].append($0) }
+    }
+    #expect(!traces[0].isEmpty && zip(traces[0], traces[1]).first { $0 != $1 } == nil)
+  }
+}
