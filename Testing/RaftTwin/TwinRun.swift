@@ -57,7 +57,7 @@ package struct TwinRun {
       maker.level += 1
       if let limits = maker.limits() { try apply(limits) }
     }
-    if maker.random.isOne(in: 25) { try twins.warm.flush() }
+    if maker.random.isOne(in: 25) { try twins.flush() }
     if maker.random.isOne(in: 40) { try twins.transferSnapshot() }
     if twins.snapshot.count > Self.stateBytesMax, maker.random.isOne(in: 3) {
       try apply(.run([KeyValueCall(namespace: [], arguments: [Bytes("flushall".utf8)])]))

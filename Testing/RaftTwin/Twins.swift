@@ -70,6 +70,9 @@ struct Twins {
     return answer
   }
 
+  /// Flushes the warm replica.
+  mutating func flush() throws(FuzzFailure) { try warm.flush() }
+
   /// Replaces the cold replica by one that starts from a snapshot of the warm one.
   mutating func transferSnapshot() throws(FuzzFailure) {
     if isAlone { snapshot = warm.machine.snapshotBytes() }
