@@ -46,9 +46,9 @@ struct LongReadTests {
     _ = machine.apply(.run([call("FLUSHALL")]), at: ApplyContext(revision: 21, time: 2))
     #expect(replies(copy.read(.run([long, short]))) == whole)
     let pauseCount = pauses.load(ordering: .relaxed)
+    #expect(pauseCount == 10_000 / 64)
     #expect(copy.read(.position) == .position(20) && summary(.position) == .position(20))
     #expect(summary(.users) == machine.read(.users) && summary(.clock) == nil)
-    #expect(pauseCount == 10_000 / 64)
   }
 
   @Test(
@@ -59,7 +59,7 @@ struct LongReadTests {
       KeyValueCall(namespace: Databases.first, arguments: line.split(separator: " ").map { Bytes($0.utf8) })
     }
     var machine = KeyValueMachine()
-    let numbers = (0..<600).map { "\($0)" }.joined(separator: " ")
+    let numbers = (0..<600).map { "\(1 << 60 + $0)" }.joined(separator: " ")
     let calls = ["MSET", "SADD set", "RPUSH list"].map { parsed("\($0) \(numbers)") }
     _ = machine.apply(.run(calls), at: ApplyContext(revision: 1, time: 1))
     let query = LongQuery { Issue.record("the scan goes on") }

@@ -55,8 +55,8 @@ def test_the_limit_of_watches_is_raised_named_and_reported_by_all(raftnode: Path
 def searched(raftnode: Path) -> Iterator[Node]:
     """A node on which a search for SLOW_PATTERN takes most of a minute."""
     with Cluster(raftnode, 1, store="memory", arguments=["--browse-keys"]) as cluster:
-        with cluster.nodes[0].redis() as client:
-            client.insist("CONFIG", "SET", "work-limit", "60s")
+        with cluster.nodes[0].json() as operator, cluster.nodes[0].redis() as client:
+            operator.insist({"type": "config", "name": "work-limit", "value": "60s"})
             client.pipeline([["SET", "a" * 4000 + str(number), 1] for number in range(3000)])
         yield cluster.nodes[0]
 

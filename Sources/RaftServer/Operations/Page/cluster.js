@@ -2,7 +2,7 @@
 function tell(isGood, text, problems, spare) {
   find("state").className = isGood ? "good" : "bad";
   say("state", text);
-  fill(find("problems"), problems.map(problem => make("li",
+  fill(find("problems"), problems.map(problem => make("p",
     [make("b", problem.what), ` ${problem.do}`, ...problem.commands.map(command => make("code", command))])));
   say("spare", spare);
 }
