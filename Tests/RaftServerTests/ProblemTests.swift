@@ -1,5 +1,6 @@
 import Foundation
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftServer
@@ -31,6 +32,22 @@ struct ProblemTests {
         metrics.text.contains(
           #"raftnode_problem{code="\#(signal.rawValue)",\#(severity)} \#(problems.count)"#))
     }
+  }
+
+  @Test(
+    "a replica of any machine shows a raised problem in its status, verdict and metrics until it is cleared",
+    .realTime)
+  func embedded() async throws {
+    let replica = try await Replica.start(Register(), at: reservedAddress())
+    try await replica.ready()
+    let problem = Problem(.clock, at: nil, "It is late.", advice: "Set it.")
+    for expected in [[problem], []] {
+      if expected.isEmpty { replica.clear(.clock) } else { replica.raise(problem) }
+      let (verdict, metrics) = replica.onLoop { (replica.verdict, replica.metricsText().text) }
+      #expect(replica.currentStatus.problems == expected && verdict.problems == expected)
+      #expect(metrics.contains(#"raftnode_problem{code="clock",severity="warning"} \#(expected.count)"#))
+    }
+    await replica.stop()
   }
 
   /// Returns the seconds at which a node reports a problem, if `change` runs before each of its looks.

@@ -110,6 +110,8 @@ struct ReplicaServiceTests {
       try await Task.sleep(for: .milliseconds(50))
     }
     #expect(try metrics.expectGauge("raftnode_is_leader", dimensions).lastValue == 1)
+    let problem = dimensions + [("code", "no_quorum"), ("severity", "critical")]
+    #expect(try metrics.expectGauge("raftnode_problem", problem).lastValue == 0)
     _ = try metrics.expectGauge("raftnode_committed_index", dimensions)
     _ = try metrics.expectCounter("raftnode_commit_duration_seconds_bucket", dimensions + [("le", "+Inf")])
     await replica.stop()

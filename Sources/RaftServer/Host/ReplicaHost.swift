@@ -420,7 +420,7 @@ extension ReplicaHost: TransportDelegate {
     switch frame.header.kind {
     case .vitals: receiveVitals(frame, from: peer)
     case .problems: receiveProblems(frame, from: peer)
-    case .load, .author: receiveActivity(frame, from: peer)
+    case .processLoad, .author: receiveActivity(frame, from: peer)
     case .placement: receivePlacement(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }

@@ -17,7 +17,7 @@ struct HarmWatch {
   /// The time in which a node must have applied what was committed, or come closer to the leader.
   private static let lagSecondsMax = 5
 
-  /// The time at which an operator last asked this node to hand over, in milliseconds.
+  /// The time at which an operator last asked this node to transfer leadership, in milliseconds.
   var transferredAt: UInt64?
   /// Whether a write has timed out or was rejected as `busy` since the last look.
   var hasWriteFailed = false

@@ -4,7 +4,7 @@ import RaftTransport
 
 extension FrameKind {
   /// The ``ProcessLoad`` of a node.
-  static let load = FrameKind(rawValue: 30)
+  static let processLoad = FrameKind(rawValue: 30)
 }
 
 /// The processor time and the memory that a node's process uses.

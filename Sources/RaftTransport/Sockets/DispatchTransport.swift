@@ -34,6 +34,10 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   public var certificate: Certificate? { security?.context.certificate }
   /// The earliest expiry of a trusted authority, in seconds since 1970, or nil without encryption.
   public var authorityExpirySeconds: Int64? { security?.context.authorityExpirySeconds }
+  /// The node's certificate and its authorities, each with the seconds since 1970 in which its renewal is overdue.
+  package var certificateEndings: [(certificate: Certificate, seconds: Range<Int64>)] {
+    security?.context.endings ?? []
+  }
   /// The queue that runs handshakes for encrypted connections.
   private(set) lazy var handshakes = HandshakeQueue(loop: loop)
 

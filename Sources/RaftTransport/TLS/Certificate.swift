@@ -47,9 +47,20 @@ public final class Certificate: @unchecked Sendable, CustomStringConvertible {
   }
 
   /// The expiry time in seconds since 1970.
-  public var expirySeconds: Int64? {
+  public var expirySeconds: Int64? { Self.seconds(X509_get0_notAfter(pointer)) }
+
+  /// The seconds since 1970 in which its renewal is overdue: its last two weeks, but at most the last quarter of its life.
+  /// Otherwise, a certificate that is renewed every day would always be overdue.
+  var finalSeconds: Range<Int64>? {
+    guard let start = Self.seconds(X509_get0_notBefore(pointer)), let end = expirySeconds, start < end else {
+      return nil
+    }
+    return end - min(14 * 86_400, (end - start) / 4)..<end
+  }
+
+  private static func seconds(_ field: UnsafePointer<ASN1_TIME>?) -> Int64? {
     var time = tm()
-    guard ASN1_TIME_to_tm(X509_get0_notAfter(pointer), &time) == 1 else { return nil }
+    guard ASN1_TIME_to_tm(field, &time) == 1 else { return nil }
     return Int64(timegm(&time))
   }
 

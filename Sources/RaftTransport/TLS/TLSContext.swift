@@ -33,6 +33,8 @@ public final class TLSContext: @unchecked Sendable {
   public let certificate: Certificate?
   /// The earliest expiry of a trusted authority, in seconds since 1970.
   let authorityExpirySeconds: Int64?
+  /// The certificate and the authorities, each with the time in which its renewal is overdue.
+  private(set) var endings: [(certificate: Certificate, seconds: Range<Int64>)] = []
 
   private init(
     _ certificate: Certificate?, trusting authorities: [Certificate], revoked: RevokedCertificates
@@ -43,6 +45,9 @@ public final class TLSContext: @unchecked Sendable {
     self.revoked = revoked
     self.certificate = certificate
     authorityExpirySeconds = authorities.compactMap(\.expirySeconds).min()
+    for case let each? in [certificate] + authorities {
+      if let seconds = each.finalSeconds { endings.append((each, seconds)) }
+    }
     raftnode_restrict(pointer)
     // An intermediate authority is trusted by itself. Adding its root instead would admit its siblings too.
     X509_STORE_set_flags(SSL_CTX_get_cert_store(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
