@@ -123,9 +123,10 @@ class Trial:
 
     def snapshots(self) -> None:
         """A node of each version falls behind the log of a leader of the other version."""
-        for sender, receiver in (self.old, self.new), (self.new, self.old):
+        nodes = self.cluster.nodes
+        for sender, receiver, absent in (self.old, self.new, nodes[0]), (self.new, self.old, nodes[1]):
             self.cluster.kill()
-            absent, *others = self.cluster.nodes
+            others = [node for node in nodes if node is not absent]
             limits = ["--log-bytes-max", str(8 << 20), "--write-buffer-bytes", str(1 << 20)]
             for node in others:
                 node.start(sender, limits + (self.release.hold if sender == self.new else []))
@@ -214,6 +215,8 @@ def main() -> None:
             pool.submit(run, RELEASES[version], old, new, f"from {version}, {name}", store, steps)
             for version, old in olds.items()
             for name, store, steps in trials
+            # Earlier releases can't be given so short a log.
+            if steps is not Trial.snapshots or RELEASES[version].level >= 7
         ]
         results = [started.result() for started in runs]
     finally:
