@@ -117,6 +117,23 @@ struct SecondHistoryTests {
     #expect(isHealthy(cluster))
   }
 
+  @Test("a node that replays the members of long ago names its leader by address")
+  func leaderOfLaterDays() throws {
+    let cluster = SimulatedCluster(hosts: 4)
+    for machine in cluster.machines { machine.peers = [0] }
+    cluster.isolate([3])
+    try #require(cluster.wait(atMost: 20_000) { cluster.status(of: 1)?.members.filter(\.isVoter).count == 3 })
+    write(1, at: 1, in: cluster)
+    cluster.crash([0, 3])
+    write(1, at: 1, in: cluster)
+    cluster.machines[3].peers = [1, 2]
+    cluster.isolate([])
+    cluster.link([3], roundTrip: 200)
+    cluster.start([3])
+    try #require(cluster.wait(atMost: 20_000) { cluster.status(of: 3)?.members.count == 1 })
+    #expect(cluster.status(of: 3)?.leaderAddress == cluster.leader.map(cluster.address))
+  }
+
   @Test("machines that were tried alone all report it, and the advice leads to one cluster")
   func triedAlone() throws {
     let cluster = SimulatedCluster()
