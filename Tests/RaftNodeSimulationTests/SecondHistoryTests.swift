@@ -162,9 +162,14 @@ struct SecondHistoryTests {
     write(1, at: 0, in: cluster)
     cluster.crash(isOriginalFirst ? [3] : [0, 3])
     cluster.machines[3].disk = cluster.machines[0].disk?.copy()
+    // The others meet the copy before its original does.
+    cluster.link([0], [3], roundTrip: 200)
     cluster.start([3])
     if isOriginalFirst {
-      #expect(reports(.duplicateIdentity, on: [0], at: 3, in: cluster) && cluster.running == [0, 1, 2])
+      #expect(reports(.duplicateIdentity, on: [0], at: 3, in: cluster))
+      cluster.pass(3_000)
+      #expect(cluster.running == [0, 1, 2])
+      #expect(cluster.status(of: 1)?.members.map(\.isReachable) == [true, true, true])
     } else {
       try #require(
         cluster.wait(atMost: 10_000) {

@@ -402,7 +402,12 @@ extension ReplicaHost: TransportDelegate {
   }
 
   func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {
-    if let node { _ = withDriver { $0.linkDown(node, trafficClass) } }
+    // Counter-example to counting any link: a copy of a member ends, and the member counts as unreachable for good.
+    if let node, !transport.hasLink(to: node, class: trafficClass) {
+      _ = withDriver { $0.linkDown(node, trafficClass) }
+    } else if trafficClass == .bulk {
+      _ = withDriver { $0.core.didLoseFrames(isFull: false) }
+    }
     if trafficClass == .consensus { withCluster { $0.disconnected(from: address) } }
   }
 

@@ -348,6 +348,11 @@ extension DispatchTransport {
     for link in outbound where link.address == address { link.heardFrom() }
   }
 
+  /// Whether a link of that class to a node is established, at any address.
+  package func hasLink(to node: NodeID, class trafficClass: TrafficClass) -> Bool {
+    outbound.contains { $0.trafficClass == trafficClass && $0.node == node }
+  }
+
   /// Whether a node also sends to this one over another connection of that class.
   func hasLink(from node: NodeID, class trafficClass: TrafficClass, besides lost: AcceptedConnection) -> Bool
   {
