@@ -42,6 +42,9 @@ struct BackupNameTests {
     #expect(BackupName.surplus(of: names, after: newest, keeping: 0).count == 6)
     #expect(BackupName.surplus(of: Array(names[6...]), after: newest, keeping: 1).isEmpty)
     // A clock that was ahead left names that look newer.
+    let ahead = "c1/20300101T000000Z-0.snapshot"
+    #expect(BackupName.surplus(of: names + [ahead], after: newest, keeping: 9).map(\.description) == [ahead])
+    // A slow upload ends after later ones.
     let early = try #require(BackupName(names[0]))
     #expect(BackupName.surplus(of: names, after: early, keeping: 3).isEmpty)
   }

@@ -34,6 +34,6 @@ extension KeyValueStore {
     }
 
     /// Uses a context of your own, for example one with revoked certificates.
-    public static func context(_ context: TLSContext) -> Security { Security { context } }
+    public static func context(_ context: TLSContext) -> Security { Security { context.fresh } }
   }
 }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftServer
 import RaftStore
 
 /// Turns a snapshot into a file that Redis loads.
@@ -36,7 +37,10 @@ package struct RDBExport {
     }
     writer.isForLaterServers = isForLaterServers
     var (time, selected) = (UInt64(0), Int?.none)
-    try records.scan(StoredTable.time.prefix) { time = try UInt64(decoding: $1) }
+    var offset = TimeOffset.zero
+    try records.scan(StoredTable.time.prefix) {
+      if $0.isEmpty { time = try UInt64(decoding: $1) } else { offset = try TimeOffset(decoding: $1) }
+    }
     try records.scan(StoredTable.libraries.prefix) { _, text in
       writer.write(library: text)
       libraries += 1
@@ -61,8 +65,8 @@ package struct RDBExport {
       }
       if database != selected { writer.select(database: database) }
       selected = database
-      writer.begin(kind, key: key, expiry: value.expiry)
-      try Self.write(value, in: namespace, at: time, from: records, to: writer)
+      writer.begin(kind, key: key, expiry: value.expiry.map(offset.date))
+      try Self.write(value, in: namespace, at: time, offset, from: records, to: writer)
       keys += 1
       if writer.hasDisputedLength, disputedStream == nil {
         disputedStream = RDBKey(key, in: UInt64(database))
@@ -82,11 +86,12 @@ package struct RDBExport {
   }
 
   private static func write(
-    _ value: StoredValue, in namespace: Bytes, at time: UInt64, from records: SnapshotRecords,
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset,
+    from records: SnapshotRecords,
     to writer: RDBWriter
   ) throws(VolumeRefusal) {
     do throws(CommandError) {
-      try RedisEncoder.write(value, in: namespace, at: time, to: writer) {
+      try RedisEncoder.write(value, in: namespace, at: time, offset, to: writer) {
         prefix, visit throws(CommandError) in
         do { try records.scan(prefix, visit) } catch { throw CommandError("\(error)") }
       }

@@ -59,7 +59,8 @@ extension HTTPClientHandler {
         context.statistics.denials.note(
           .init(
             reason: "auth", context: "toplevel", object: "login", user: credentials.user,
-            client: "addr=\(connection.remoteAddress) cmd=http", time: replica.proposalTime &* 1_000))
+            client: "addr=\(connection.remoteAddress) cmd=http", time: replica.loop.wallMilliseconds &* 1_000)
+        )
       }
       switch result {
       case .success(let login): body(login)

@@ -90,7 +90,7 @@ extension JSONHandler {
     context.statistics.denials.note(
       .init(
         reason: reason, context: "toplevel", object: object, user: user,
-        client: "addr=\(connection.remoteAddress) cmd=json", time: replica.proposalTime &* 1_000))
+        client: "addr=\(connection.remoteAddress) cmd=json", time: replica.loop.wallMilliseconds &* 1_000))
   }
 
   /// Lists or changes users.

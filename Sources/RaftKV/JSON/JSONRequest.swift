@@ -83,6 +83,7 @@ struct JSONRequest: Hashable, Sendable {
     case backup
     case verify
     case repair
+    case clock
     case config
   }
 
@@ -109,7 +110,7 @@ struct JSONRequest: Hashable, Sendable {
         .unknownType,
         "there is no such request; the types are put, get, delete, peers, ping, status, member, "
           + "transfer, session, snapshot, incr, batch, scan, namespaces, watch, unwatch, lease, login, user, backup, "
-          + "config, verify and repair"
+          + "config, clock, verify and repair"
       )
     }
     operation = try fields.authenticated(try fields.stamped(try fields.operation(of: kind)))
@@ -176,6 +177,7 @@ struct FieldReader: RequestFields {
     case .config: return try configOperation()
     case .member:
       return .administer(try administration())
+    case .clock: return .administer(try clockCorrection())
     case .transfer:
       return .administer(try transfer())
     case .session:

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 import RaftStore
 
 import struct RaftSystem.ByteBuffer
@@ -17,6 +18,8 @@ package struct Keyspace: Sendable {
   package var backend: NodeBackend
   /// The time of the log, in milliseconds since 1970.
   package var time: UInt64
+  /// The conversion between ``time``, in which everything is stored, and the dates that clients send and get.
+  var timeOffset = TimeOffset.zero
   /// The revision of the current command, which is the version of the values that it stores.
   package var revision: UInt64
   /// The rules of the current log entry.

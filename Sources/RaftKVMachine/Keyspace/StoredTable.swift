@@ -14,7 +14,8 @@ package enum StoredTable: UInt8, CaseIterable, Sendable {
   case expiries = 2
   /// The number of keys in each namespace. See ``NamespaceCounts``.
   case keyCounts = 3
-  /// One record with the time of the log in milliseconds since 1970 (8 bytes, little-endian).
+  /// One record with the time of the log in milliseconds since 1970 (8 bytes, little-endian). After a correction, a
+  /// second one has its offset.
   case time = 4
   /// Each ``User`` by name.
   case users = 5

@@ -17,7 +17,7 @@ extension KeyValueMachine {
     if notable.count == Self.notableMax { notable.removeFirst() }
     notable.append(
       NotableChange(
-        kind, "\(text): user \(login.user.quotedName)", revision: keyspace.revision, time: keyspace.time,
+        kind, "\(text): user \(login.user.quotedName)", revision: keyspace.revision, time: keyspace.date,
         keys: deeds.kept.map(\.keys).max() ?? 0))
   }
 }

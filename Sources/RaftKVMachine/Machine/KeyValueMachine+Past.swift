@@ -13,7 +13,8 @@ package struct SavedKey {
   /// The argument for RESTORE.
   package let dump: Bytes
 
-  package var expiry: UInt64? { header?.expiry }
+  /// The time of day at which the key expires.
+  package let expiry: UInt64?
   /// Whether ordinary commands of Redis can create the value.
   package var isDivisible: Bool { header?.kind != .json && header?.kind != .bloomFilter }
 
@@ -51,7 +52,9 @@ extension KeyValueMachine {
         guard let (namespace, key) = KeyLayout.split(stored), pattern?.matches(key) ?? true else { continue }
         view.meter = .offline
         switch CommandInterpreter.execute([Bytes("DUMP".utf8), key], namespace: namespace, on: &view) {
-        case .bulk(let dump): try visit(SavedKey(namespace: namespace, name: key, header: header, dump: dump))
+        case .bulk(let dump):
+          let expiry = header?.expiry.map(keyspace.timeOffset.date)
+          try visit(SavedKey(namespace: namespace, name: key, header: header, dump: dump, expiry: expiry))
         case .null: break
         case let reply: throw CommandError("\(RDBKey(key, in: 0).quoted) cannot be read: \(reply)")
         }

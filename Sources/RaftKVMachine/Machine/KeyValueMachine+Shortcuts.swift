@@ -87,6 +87,10 @@ package final class KeyValueShortcuts: MachineShortcuts {
     machine.detached(in: view, for: long)
   }
 
+  package func correctTime(of machine: inout KeyValueMachine, to offset: TimeOffset) {
+    machine.keyspace.correctTime(to: offset)
+  }
+
   package func resume(_ machine: inout KeyValueMachine, at level: UInt8) {
     machine.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level))
   }

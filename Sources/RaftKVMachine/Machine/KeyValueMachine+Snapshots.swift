@@ -25,7 +25,7 @@ extension KeyValueMachine {
       keyspace.counts.count(restored: key, value)
     }
     pairs.end(in: &keyspace.backend)
-    keyspace.time = keyspace.storedTime
+    keyspace.loadTime()
     users = UserTable(in: keyspace.backend)
     settings = StoredSettings.read(from: keyspace.backend)
     keyspace.backend.store.keep(keyspace.counts, at: keyspace.time)
@@ -53,6 +53,7 @@ private struct RestoredPairs {
     switch StoredTable(of: key) {
     case .values: isKnown = try index(key, value, in: &backend)
     case .expiries, .keyCounts: return
+    case .time where key == Keyspace.timeOffsetKey: isKnown = value.count == 8
     case .time: isKnown = key == StoredTable.time.prefix && Self.isNumber(value, upTo: Keyspace.latestTime)
     case .users:
       userBytes += value.count

@@ -53,7 +53,7 @@ public struct KeyValueMachine: StateMachine {
     settings = StoredSettings.read(from: backend)
     readContext = logContext.forReads()
     keyspace.history = history
-    keyspace.time = keyspace.storedTime
+    keyspace.loadTime()
   }
 
   /// Applies a command to the store.

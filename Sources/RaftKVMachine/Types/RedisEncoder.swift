@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftServer
 
 /// Writes a value in the format of Redis, for DUMP and for exports.
 package enum RedisEncoder {
@@ -30,14 +31,15 @@ package enum RedisEncoder {
 
   /// Writes what follows the type and the key. It leaves out the fields that have expired by `time`.
   package static func write(
-    _ value: StoredValue, in namespace: Bytes, at time: UInt64, to writer: RDBWriter, scan: Scan
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
+    scan: Scan
   )
     throws(CommandError)
   {
     guard let record = StoredCollection(value, namespace: namespace, key: Bytes()) else {
       return writer.write(value.payload)
     }
-    guard record.kind != .stream else { return try write(stream: record, to: writer, scan: scan) }
+    guard record.kind != .stream else { return try write(stream: record, offset, to: writer, scan: scan) }
     func put(_ member: Bytes, _ value: Bytes) {
       if record.kind != .list { writer.write(member) }
       if record.kind == .list || record.kind == .hash { writer.write(value) }
@@ -67,7 +69,9 @@ package enum RedisEncoder {
     }
   }
 
-  private static func write(stream record: StoredCollection, to writer: RDBWriter, scan: Scan)
+  private static func write(
+    stream record: StoredCollection, _ offset: TimeOffset, to writer: RDBWriter, scan: Scan
+  )
     throws(CommandError)
   {
     var stream = RDBStreamWriter(writer)
@@ -82,8 +86,10 @@ package enum RedisEncoder {
       try scan(record.stored(.pending, group.prefix).array) { pending.append(PendingEntry(Bytes($0), $1)) }
       let owned = PendingEntry.byConsumer(pending)
       try scan(record.stored(.consumers, group.prefix).array) { name, seen in
-        let own = (owned[Bytes(name)] ?? []).map { (id: $0.id.inRedis, time: $0.time, count: $0.count) }
-        consumers.append((Bytes(name), seen.count == 8 ? seen.littleEndian(at: 0) : 0, own))
+        let own = (owned[Bytes(name)] ?? []).map {
+          (id: $0.id.inRedis, time: offset.date(of: $0.time), count: $0.count)
+        }
+        consumers.append((Bytes(name), seen.count == 8 ? offset.date(of: seen.littleEndian(at: 0)) : 0, own))
       }
       groups.append(.init(group.name, last: group.last.inRedis, read: group.read, consumers: consumers))
     }

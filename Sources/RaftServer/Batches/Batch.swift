@@ -14,6 +14,8 @@ package enum OperationKind: UInt8, Sendable {
   case part = 4
   /// Changes the backup state that the replica keeps. The state machine never sees it.
   case backup = 5
+  /// Replaces the ``TimeOffset``.
+  case timeOffset = 6
 }
 
 /// The origin of a node's batches. Their numbers start at 1 in every term.
@@ -129,7 +131,7 @@ package struct BatchReader: Sendable {
 
   private static func kind(_ byte: UInt8) throws(MalformedBytes) -> OperationKind {
     guard let kind = OperationKind(rawValue: byte) else {
-      throw MalformedBytes("an operation kind is 1 to 5", offset: 1)
+      throw MalformedBytes("an operation kind is 1 to 6", offset: 1)
     }
     return kind
   }

@@ -9,6 +9,7 @@ import RaftStore
 package protocol DrivenApplier: StorableApplier {
   var last: EntryID { get }
   var time: UInt64 { get }
+  var timeOffset: TimeOffset { get }
   var version: UInt32 { get set }
   var state: MachineState? { get }
   var failure: StoreError? { get }

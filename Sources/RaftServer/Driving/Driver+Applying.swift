@@ -113,6 +113,7 @@ extension Driver {
       core.disk.note(changes: changes, parts: parts)
       core.disk.recentRecords = records
     }
+    core.time.adopt(job.work.timeOffset, at: job.work.last.index)
     core.didApply(through: job.work.last, time: job.work.time)
     return true
   }
@@ -167,7 +168,7 @@ extension Driver {
       result = blank.outcome(from: bytes).map { .success(.outcome($0)) } ?? .failure(.unknown(.unreadable))
     case .opened(let session): result = .success(.opened(session))
     case .closed: result = .success(.closed)
-    case .backup: result = .success(.configured)
+    case .configured: result = .success(.configured)
     case .sessionExpired: result = .failure(.unknown(.sessionExpired))
     case .unreadable: result = .failure(.notExecuted(.unreadable))
     }

@@ -52,6 +52,7 @@ package struct Driver: Sendable {
     core.machine.dataBytes = ownApplier.dataBytes
     core.machine.mayRunAhead = !blank.hasOwnFiles
     core.disk.peakBytes = core.machine.dataBytes
+    core.time.resume(ownApplier.timeOffset, at: ownApplier.last.index, of: recovered.entries)
     core.time.didApply(at: ownApplier.time)
     if ownApplier.state != nil { core.disk.flushed = ownApplier.last.index }
   }
@@ -355,6 +356,7 @@ package struct Driver: Sendable {
           freeApplier = next
           core.machine.hasChanged = true
         }
+        core.time.adopt(next.timeOffset, at: next.last.index)
         core.didInstall(installed.snapshot, time: next.time)
         core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)
       }

@@ -7,7 +7,8 @@ extension DriverCore {
   /// The getter is inlined, so that callers don't copy the driver for it.
   @inline(__always) var situation: CheckSituation {
     CheckSituation(
-      now: now.ticks, tickMilliseconds: options.tickMilliseconds, time: time.proposalTime, term: node.term,
+      now: now.ticks, tickMilliseconds: options.tickMilliseconds, time: time.proposalTime,
+      timeOffset: time.offset, term: node.term,
       applied: lastApplied, configuration: node.configuration, links: links, isWithdrawn: isWithdrawn)
   }
 

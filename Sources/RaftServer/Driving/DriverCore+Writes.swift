@@ -194,6 +194,9 @@ extension DriverCore {
         if operation.kind == .backup {
           _ = try BackupTable.change(in: operation.command, at: node.configuration.level)
         }
+        if operation.kind == .timeOffset {
+          _ = try TimeOffset(body: operation.command, at: node.configuration.level)
+        }
         guard operation.kind == .part else { continue }
         guard node.configuration.level >= FeatureLevel.ofChains else { return false }
         _ = try ChainPart(operation.command)

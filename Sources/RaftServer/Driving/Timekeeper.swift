@@ -51,6 +51,12 @@ struct ClockTable: Sendable {
   /// early.
   private(set) var correction: Int64 = 0
 
+  /// Whether the latest readings bear out the ``correction``. For a few seconds after clocks were set, they don't.
+  var isSettled: Bool {
+    let sorted = (peers.compactMap { $0.latest?.difference } + [0]).sorted()
+    return (sorted[(sorted.count - 1) / 2] &- correction).magnitude <= UInt64(Self.toleranceMilliseconds)
+  }
+
   /// Returns the offset of the clock of `id`, in milliseconds, positive if it is ahead. Returns nil if there
   /// is no reading.
   func difference(of id: NodeID) -> Int64? { peers.first { $0.id == id }?.differences.max() }
@@ -115,6 +121,9 @@ struct Timekeeper: Sendable {
   /// The timestamps of the last proposal, and of the last applied command.
   private var lastProposed: UInt64 = 0
   private var lastApplied: UInt64 = 0
+  private(set) var offset = TimeOffset.zero
+  /// The entry from which ``offset`` was taken at the start, before it was applied.
+  private var offsetIndex = LogIndex.zero
 
   init(startingAt now: Moment, tickMilliseconds: Int) {
     (self.now, clock) = (now, LogClock(startingAt: now, tickMilliseconds: tickMilliseconds))
@@ -125,9 +134,42 @@ struct Timekeeper: Sendable {
     clock.advance(to: agreedMoment)
   }
 
-  /// The current time according to the clocks that most members agree on.
+  /// Starts with the offset of a state, or with that of a later entry.
+  ///
+  /// Counter-example to waiting until that entry is applied: the time was corrected by 60 days, and all nodes crash. The
+  /// next leader takes its clock for the time of the log, and everything expires.
+  mutating func resume(_ stored: TimeOffset, at applied: LogIndex, of entries: [Entry<Bytes>]) {
+    offset = stored
+    for entry in entries where entry.id.index > applied {
+      guard case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) else {
+        continue
+      }
+      while var operation = try? batch.next() {
+        guard operation.kind == .timeOffset, let later = try? TimeOffset(from: &operation.command) else {
+          continue
+        }
+        (offset, offsetIndex) = (later, entry.id.index)
+      }
+    }
+    clock.advance(to: agreedMoment)
+  }
+
+  /// Takes the offset of the applied state.
+  mutating func adopt(_ applied: TimeOffset, at index: LogIndex) {
+    guard applied != offset, index >= offsetIndex else { return }
+    let time = proposalTime
+    offset = applied
+    if clock.isSet { clock.set(to: time, at: agreedMoment) } else { clock.advance(to: agreedMoment) }
+  }
+
+  /// The milliseconds by which the cluster's time is ahead of the clocks that most members agree on; nil if unknown.
+  var error: Int64? {
+    clock.isSet ? Int64(clamping: proposalTime) - Int64(clamping: agreedMoment.wallMilliseconds) : nil
+  }
+
+  /// The time that the log should have, according to the clocks that most members agree on.
   private var agreedMoment: Moment {
-    let correction = clocks.correction
+    let correction = clocks.correction &- offset.milliseconds
     let (wall, isTooFar) =
       correction < 0
       ? now.wallMilliseconds.subtractingReportingOverflow(correction.magnitude)

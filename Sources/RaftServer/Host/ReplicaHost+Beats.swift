@@ -24,6 +24,7 @@ extension ReplicaHost {
       beat()
     }
     if sharesVitals {
+      certificates?.look()
       shareVitals()
       displaceForsakenReads()
     }

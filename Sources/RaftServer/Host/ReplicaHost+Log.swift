@@ -48,7 +48,7 @@ extension ReplicaHost: AppliedLog {
         continue
       }
       while let operation = try? batch.next() {
-        if operation.kind == .part { return batch.time }
+        if operation.kind == .part || operation.kind == .timeOffset { return batch.time }
         if operation.kind == .command, !machine.isHousekeeping(operation.command) {
           return batch.time
         }

@@ -10,6 +10,8 @@ extension ReplicaHost {
     var problems = status.problems
     if let problemOfExpiry { problems.append(problemOfExpiry) }
     problems += strangers.problems(of: status, now: loop.milliseconds)
+    if let problem = problemOfTime(status) { problems.append(problem) }
+    problems += problemsOfCertificates(at: status.address)
     problems += measurements.board.own(at: loop.milliseconds)
     if running != nil, !measurements.problemsOfPace.isEmpty { problems.merge(measurements.problemsOfPace) }
     return problems

@@ -83,6 +83,12 @@ extension ReplicaHost {
       }
       status.members[position].roundTripMicroseconds =
         member.isReachable ? measurements.vitals.peer(member.id)?.roundTrip.map { $0 / 1_000 } : nil
+      // A reading that has waited on a narrow link looks like that of a slow clock.
+      if let clock = member.clockMilliseconds, clock < 0,
+        let trip = status.members[position].roundTripMicroseconds
+      {
+        status.members[position].clockMilliseconds = min(0, clock + Int64(trip / 1_000))
+      }
       status.members[position].problems = measurements.board.problems(of: member.id, at: now / 1_000_000)
       guard let vitals = measurements.vitals.latest(of: member.id, now: now) else { continue }
       status.members[position].traffic = vitals.traffic

@@ -31,6 +31,8 @@ final class ReplicaHost: @unchecked Sendable {
   /// The directory of the store; nil if it has none.
   let folder: String?
   let measurements = Measurements()
+  /// The keeper of this node's certificate; nil without encryption.
+  var certificates: CertificateKeeper?
   let activity = RecentActivity()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
@@ -137,7 +139,7 @@ final class ReplicaHost: @unchecked Sendable {
     transport.whileArriving = { [weak self] in self?.note($0) }
     // The interrupted flush has not sent its frames or set its timer yet.
     loop.whenStandingIn { [weak self] in self?.scheduleFlush() }
-    if let security { transport.protect(by: security) }
+    if let security { protect(by: security) }
     transport.setIdentity(cluster.identity)
     try transport.listen(on: endpoint)
     if let memberFile, memberFile.isDamaged {

@@ -10,8 +10,8 @@ package enum AppliedEffect<Outcome: Sendable>: Sendable {
   case opened(UInt64)
   /// A session was closed.
   case closed
-  /// A change of the backup state was applied, or was outdated.
-  case backup
+  /// A change of the backup state or of the time's offset was applied, or was outdated.
+  case configured
   /// The session doesn't exist, so nothing ran.
   case sessionExpired
   /// A part of a large command ran nothing. If it was the last one, others were missing.
@@ -25,7 +25,7 @@ package enum AppliedEffect<Outcome: Sendable>: Sendable {
     case .repeated(let bytes): .repeated(bytes)
     case .opened(let session): .opened(session)
     case .closed: .closed
-    case .backup: .backup
+    case .configured: .configured
     case .sessionExpired: .sessionExpired
     case .part: .part
     case .unreadable: .unreadable

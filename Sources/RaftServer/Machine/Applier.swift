@@ -15,6 +15,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The time of the last applied command. It is part of the replicated state, so that time never runs
   /// backward for commands.
   package private(set) var time: UInt64 = 0
+  package private(set) var timeOffset = TimeOffset.zero
   /// The last ``Revision`` that was assigned.
   package private(set) var revision = Revision.zero
   /// The cluster's ``FeatureLevel`` as of the last applied entry.
@@ -102,12 +103,19 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return nil
     }
     let isOld = batch?.source == nil
-    let next = isOld ? Revision(underway.index.rawValue) : revision.next(at: time)
+    let next = isOld ? Revision(underway.index.rawValue) : nextRevision(at: time)
     witness?.willRun(in: underway, as: next)
     let effect = try run(operation, as: next, at: underway.index, known)
     witness?.didRun()
     if case .part = effect { return (.none, effect) }
     return (operation.stamp, effect)
+  }
+
+  /// Returns the revision of the next command. Counter-example to ignoring the offset: a cluster that began in 1970
+  /// counts from 1 for ever, so its restored backup repeats revisions.
+  @inline(__always)
+  func nextRevision(at time: UInt64) -> Revision {
+    revision.next(at: time &+ UInt64(max(timeOffset.milliseconds, 0)))
   }
 
   /// Ends the current entry without its remaining operations. Only a restore to a moment may do so.
@@ -134,7 +142,11 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case .backup:
       backups.apply(try BackupTable.change(in: operation.command, at: level), as: next, at: time, in: state)
       revision = next
-      return .backup
+      return .configured
+    case .timeOffset:
+      try correctTime(operation.command)
+      revision = next
+      return .configured
     case .closeSession:
       sessions.close(operation.stamp)
       return .closed
@@ -148,6 +160,12 @@ package struct Applier<Machine: StateMachine>: Sendable {
   }
 
   // Rare steps aren't inlined. Otherwise, every command would ask the runtime for the types that they use.
+
+  @inline(never)
+  private mutating func correctTime(_ body: ByteReader) throws(MalformedBytes) {
+    store(try TimeOffset(body: body, at: level))
+    Machine.makeKnownShortcuts()?.correctTime(of: &machine, to: timeOffset)
+  }
 
   @inline(never)
   private mutating func run(
@@ -198,6 +216,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     var context = ApplyContext(revision: revision.number, time: time, level: level)
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)
+    context.timeOffset = timeOffset
     let outcome =
       if let transactions { try transactions.apply(command, at: context) } else {
         machine.apply(command, at: context)
@@ -222,6 +241,8 @@ extension Applier {
   private static var chainsFlag: UInt8 { 0x40 }
   /// A flag in the revision. If it is set, the backup state comes before the machine.
   private static var backupsFlag: UInt64 { 1 << 63 }
+  /// Another flag in the revision. If it is set, the ``TimeOffset`` follows.
+  private static var offsetFlag: UInt64 { 1 << 62 }
 
   /// Writes everything that later entries depend on: the level, the last applied entry, the time, the
   /// sessions, and the machine. The level comes first because it determines which versions can read the rest.
@@ -230,7 +251,9 @@ extension Applier {
     writer.write(raw: level | Self.revisionFlag | (chains.isEmpty ? 0 : Self.chainsFlag))
     writer.write(last)
     writer.write(time)
-    writer.write(revision.number | (backups.current == nil ? 0 : Self.backupsFlag))
+    let offsetFlag = timeOffset == .zero ? 0 : Self.offsetFlag
+    writer.write(revision.number | offsetFlag | (backups.current == nil ? 0 : Self.backupsFlag))
+    if timeOffset != .zero { writer.write(timeOffset) }
     sessions.encode(into: &writer)
     if !chains.isEmpty { chains.encode(into: &writer) }
     if let backups = backups.current { writer.write(backups) }
@@ -266,7 +289,11 @@ extension Applier {
       throw MalformedBytes("a snapshot of entry \(self.last) in the place of one of entry \(last)", offset: 1)
     }
     time = try reader.read()
-    let number = mark & Self.revisionFlag == 0 ? last.index.rawValue : try reader.read(UInt64.self)
+    var number = mark & Self.revisionFlag == 0 ? last.index.rawValue : try reader.read(UInt64.self)
+    if level >= FeatureLevel.ofTimeOffsets, number & Self.offsetFlag != 0 {
+      number -= Self.offsetFlag
+      store(try reader.read(TimeOffset.self))
+    }
     let hasBackups = level >= FeatureLevel.ofReplicaBackups && number & Self.backupsFlag != 0
     revision = Revision(hasBackups ? number - Self.backupsFlag : number)
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber else {
@@ -287,6 +314,12 @@ extension Applier {
 
 extension Applier {
   private static var sessionMark: UInt8 { 2 }
+  private static var offsetKey: Bytes { [5] }
+
+  private mutating func store(_ offset: TimeOffset) {
+    timeOffset = offset
+    state?.setOwn(offset.encoded(), for: Self.offsetKey)
+  }
 
   /// Makes `state` the storage for everything, including any data already in it.
   ///
@@ -309,6 +342,7 @@ extension Applier {
         try readSessions(from: state)
         try chains.load(from: state)
         try backups.load(from: state)
+        if let record = state.own(Self.offsetKey) { timeOffset = try TimeOffset(decoding: record) }
       } catch {
         throw .corrupt("the record of how far the state has come is damaged: \(error)")
       }

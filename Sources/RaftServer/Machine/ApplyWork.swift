@@ -23,6 +23,7 @@ package struct ApplyWork: Sendable {
   /// The applier's values after the work.
   var last = EntryID.zero
   var time: UInt64 = 0
+  var timeOffset = TimeOffset.zero
   var isBetweenEntries = true
   var dataBytes = 0
   /// The sizes of the stored state's recent changes, and of the parts that wait; nil if the state isn't stored.
@@ -65,6 +66,7 @@ extension Applier {
     if work.endedCount > 0, work.isBetweenEntries { commit() }
     work.dataBytes = dataBytes
     work.unflushed = if let state { (state.recentBytes, state.recentRecords, chains.bytes) } else { nil }
+    work.timeOffset = timeOffset
   }
 
   /// The size of the machine's data.

@@ -39,4 +39,6 @@ extension FeatureLevel {
   package static var ofFirstSettings: UInt8 { 7 }
   /// The level from which transactions, scripts and blocking commands may be in one step with other calls.
   @inlinable package static var ofSharedSteps: UInt8 { 8 }
+  /// The level from which an operator can correct the cluster's time.
+  static var ofTimeOffsets: UInt8 { 8 }
 }

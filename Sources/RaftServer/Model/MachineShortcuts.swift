@@ -32,11 +32,14 @@ package protocol MachineShortcuts<Machine>: AnyObject {
   func wantedRecords(ofQuery query: Machine.Query) -> [WantedRecord]
   /// Tells a machine whose state was loaded the feature level of that state.
   func resume(_ machine: inout Machine, at level: UInt8)
+  /// Tells a machine that the cluster's time was corrected. The machine keeps the offset in its own state.
+  func correctTime(of machine: inout Machine, to offset: TimeOffset)
   /// Returns the notable changes that the summary has gained since the last call.
   func takeNotableChanges() -> [NotableChange]
 }
 
 extension MachineShortcuts {
+  package func correctTime(of machine: inout Machine, to offset: TimeOffset) {}
   package func wantedRecords(of command: Machine.Command) -> [WantedRecord] { [] }
   package func wantedRecords(ofQuery query: Machine.Query) -> [WantedRecord] { [] }
   package func takeNotableChanges() -> [NotableChange] { [] }

@@ -6,7 +6,7 @@ public struct RestorePoint: Hashable, Sendable {
   /// The end of the stored log.
   public static let latest = RestorePoint()
 
-  /// Returns the moment after all commands up to a time of the log, in milliseconds since 1970.
+  /// Returns the moment after all commands up to a time of day, in milliseconds since 1970.
   public static func at(milliseconds: UInt64) -> RestorePoint { RestorePoint(timeMax: milliseconds) }
 
   /// Returns the moment just before the command with a revision.

@@ -110,7 +110,13 @@ public struct ApplyContext: Hashable, Sendable {
   public let revision: UInt64
   /// The time in milliseconds since 1970, from the clock of the leader that proposed the command. It never
   /// decreases from one command to the next.
+  ///
+  /// Use it for lifetimes and deadlines. A correction of the cluster's time doesn't move it, but only ``timeOfDay``.
   public let time: UInt64
+  /// The time in milliseconds since 1970, to show or to compare with dates from outside. It equals ``time`` until an
+  /// operator runs `raftnode clock correct`, which may move it in either direction.
+  public var timeOfDay: UInt64 { timeOffset.date(of: time) }
+  var timeOffset = TimeOffset.zero
   /// The cluster's ``FeatureLevel`` at this point in the log.
   public let level: UInt8
   /// The cluster's ``StateMachine/version`` at this point in the log. If a new version changes what an existing

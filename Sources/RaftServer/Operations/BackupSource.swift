@@ -4,6 +4,7 @@ import RaftCore
 package protocol BackupSource: FollowedReplica {
   var currentStatus: NodeStatus { get }
   var proposalTime: UInt64 { get }
+  var timeOffset: TimeOffset { get }
   var isLeader: Bool { get }
   var isStopped: Bool { get }
 

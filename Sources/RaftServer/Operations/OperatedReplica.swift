@@ -27,4 +27,5 @@ package protocol OperatedReplica: BackupSource {
 
   func beginCheck() -> Result<LogIndex, MembershipError>
   func beginRepair(from member: NodeID) -> Result<Void, RepairError>
+  func correctTime(then handler: @escaping (Result<Void, ReplicaError>) -> Void)
 }

@@ -8,7 +8,9 @@ import RaftTransport
 extension Replica {
   /// Returns the cluster's schedule of backups, and their results.
   public func backups() async throws(ReplicaError) -> BackupState {
-    try await ask { [self] in readBackups(then: $0) }
+    try await ask { [self] done in
+      readBackups { [self] result in done(result.map { $0.dated(by: timeOffset) }) }
+    }
   }
 
   /// Replaces the cluster's schedule of backups, and starts one at once. Nil turns backups off. For the result, watch
@@ -31,7 +33,7 @@ extension Replica {
   public func saveSnapshot(to path: String) async throws {
     let copy: HeldSnapshot = try await ask { [self] in holdCurrentSnapshot(then: $0) }
     defer { loop.async { [self] in releaseSnapshot(copy.id) } }
-    let head = copy.head(takenAt: proposalTime)
+    let head = copy.head(takenAt: onLoop { timeOffset.date(of: proposalTime) })
     let file = try await onFileThread { SharedWriter(writer: try SnapshotFileWriter(path, head)) }
     while case let offset = file.writer.bytes, offset < copy.bytes {
       let piece: Bytes? = try await ask { [self] in readSnapshot(copy.id, from: offset, then: $0) }

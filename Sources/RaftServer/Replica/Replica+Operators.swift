@@ -59,6 +59,32 @@ extension Replica: OperatedReplica {
       command: { change.encode(into: &$0) }, then: { handler($0.map { _ in }) })
   }
 
+  package var timeOffset: TimeOffset { host.timeOffset }
+
+  package func correctTime(then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
+    host.correctTime { [self] result in
+      // A restore to a time of day needs a backup with a right date to start from.
+      if case .success(true) = result, let backups = latestBackups, backups.schedule != nil, !backups.isPaused
+      {
+        changeBackups(.now, within: nil) { _ in }
+      }
+      handler(result.map { _ in })
+    }
+  }
+
+  /// Switches to new certificates, or reports that they can't be read. Returns the reason if the former ones stay.
+  package func offer(_ security: Result<TransportSecurity, TLSError>) async -> String? {
+    await withCheckedContinuation { done in
+      loop.async { [self] in
+        switch security {
+        case .success(let security): host.protect(by: security)
+        case .failure(let error): host.certificates?.reject(because: error.description)
+        }
+        done.resume(returning: host.certificates?.rejection)
+      }
+    }
+  }
+
   /// Returns the values that `/metrics` has for any machine.
   package func metricSamples() async -> [MetricsText.Sample] {
     await withCheckedContinuation { done in

@@ -145,8 +145,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
   // MARK: - For any caller
 
   /// Switches to new certificates. Closes connections whose certificate is no longer accepted.
+  ///
+  /// If other nodes would reject the new certificate, the replica keeps the former one, and `raftnode status` says why.
   public func protect(by security: TransportSecurity) {
-    loop.async { [self] in host.transport.protect(by: security) }
+    loop.async { [self] in host.protect(by: security) }
   }
 
   /// Waits until the replica can serve requests. By then it is in a cluster, has reapplied everything it had

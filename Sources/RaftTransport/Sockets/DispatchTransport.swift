@@ -129,8 +129,12 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     guard let next = rest.firstIndex(where: { $0.certificate != nil }), let security else { return }
     let connection = rest[next]
     if let objection = connection.objection(under: security.context) {
-      delegate?.violation(from: connection.remoteAddress, reason: "\(objection); closed")
-      connection.close(objection)
+      let reason = objection.replacing(TLSContext.foreignKeyHint, with: " any more")
+      // A link outlives the certificate that it began with, so after `key retire` this is expected. If the node still
+      // has that certificate, its next handshake is reported.
+      let isOutdatedLink = reason != objection && connection.certificate?.isForNodes == true
+      if !isOutdatedLink { delegate?.violation(from: connection.remoteAddress, reason: "\(reason); closed") }
+      connection.close(isOutdatedLink ? "the link began under a retired authority, and is made anew" : reason)
     }
     loop.async { [weak self] in self?.judgeAgain(rest[(next + 1)...]) }
   }

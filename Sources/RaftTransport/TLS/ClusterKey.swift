@@ -105,7 +105,7 @@ public struct ClusterKey: Sendable {
   // MARK: - Certificates
 
   /// Creates the TLS context of a node that is reached at these hosts, with a new certificate that is valid
-  /// for 30 days.
+  /// for 30 days. A replica that uses the context renews the certificate every day, and after its clock was set.
   ///
   /// - Throws: ``TLSError`` if a host is invalid.
   public func context(
@@ -116,7 +116,8 @@ public struct ClusterKey: Sendable {
       name: hosts.first ?? "administrator", purpose: .node(hosts: hosts), seconds: Self.nodeSeconds)
     let certificate = try issue.sign(nodeKey, by: (authority, key))
     return try TLSContext(
-      showing: [certificate] + [bridge].compactMap { $0 }, key: nodeKey, trusting: trusted, revoked: revoked)
+      showing: [certificate] + [bridge].compactMap { $0 }, key: nodeKey, trusting: trusted, revoked: revoked,
+      renewal: TLSContext.Renewal { try? context(hosts: hosts, revoked: revoked) })
   }
 
   /// Issues a certificate and private key for a node that does not get the cluster's key.

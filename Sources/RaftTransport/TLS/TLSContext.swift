@@ -35,6 +35,10 @@ public final class TLSContext: @unchecked Sendable {
   let authorityExpirySeconds: Int64?
   /// The certificate and the authorities, each with the time in which its renewal is overdue.
   private(set) var endings: [(certificate: Certificate, seconds: Range<Int64>)] = []
+  /// The further certificates to present. Only an initializer sets them.
+  private(set) var intermediates: [Certificate] = []
+  /// The way to a new certificate; nil if it was issued elsewhere. Only an initializer sets it.
+  private(set) var renewal: Renewal?
 
   private init(
     _ certificate: Certificate?, trusting authorities: [Certificate], revoked: RevokedCertificates
@@ -78,13 +82,14 @@ public final class TLSContext: @unchecked Sendable {
 
   convenience init(
     showing chain: [Certificate], key: PrivateKey, trusting authorities: [Certificate],
-    revoked: RevokedCertificates
+    revoked: RevokedCertificates, renewal: Renewal? = nil
   ) throws(TLSError) {
     guard let certificate = chain.first else { throw TLSError("it holds no certificate") }
     guard key.fits(certificate) else {
       throw TLSError("the private key is not that of the first certificate")
     }
     try self.init(certificate, trusting: authorities, revoked: revoked)
+    (intermediates, self.renewal) = (Array(chain.dropFirst()), renewal)
     guard SSL_CTX_use_certificate(pointer, certificate.pointer) == 1,
       SSL_CTX_use_PrivateKey(pointer, key.pointer) == 1,
       chain.dropFirst().allSatisfy({ raftnode_add_to_chain(pointer, $0.pointer) == 1 })
@@ -147,6 +152,8 @@ public final class TLSContext: @unchecked Sendable {
     return TLSContext.explain(X509_STORE_CTX_get_error(check), certificate, host: nil)
   }
 
+  static let foreignKeyHint = ": it has another cluster's key"
+
   /// Explains why a certificate was rejected.
   static func explain(_ error: Int32, _ certificate: Certificate, host: String?, isNode: Bool = true)
     -> String
@@ -163,7 +170,7 @@ public final class TLSContext: @unchecked Sendable {
       X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE,
       X509_V_ERR_CERT_SIGNATURE_FAILURE:
       "its certificate \(certificate) is signed by '\(certificate.issuer)', which is not trusted here"
-        + (isNode ? ": it has another cluster's key" : "")
+        + (isNode ? foreignKeyHint : "")
     default: "its certificate \(certificate) is not accepted: \(text(of: error))"
     }
   }

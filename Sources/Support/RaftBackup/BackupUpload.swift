@@ -139,7 +139,7 @@ package struct BackupUpload {
   private func tidy(_ store: any BackupStore, _ oldestTime: inout UInt64?) -> String? {
     if let obstacle = obstacleToDeleting() { return "old backups are not deleted: \(obstacle)" }
     do throws(BackupError) {
-      oldestTime = try rotate(store)?.time
+      oldestTime = try rotate(store)?.logTime
     } catch {
       return "old backups are not deleted: \(error)"
     }

@@ -14,7 +14,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
 
   /// - Parameters:
   ///   - leavesOnStop: Whether the replica leaves its cluster when it is stopped.
-  ///   - security: Renews the certificates of the replica; nil if it has none.
+  ///   - security: Reloads the certificates of the replica; nil if it has none.
   package init(
     _ replica: Replica<Machine>, leavesOnStop: Bool, security: SecurityWatch?, _ logger: Logger
   ) {
@@ -29,7 +29,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
     // The node is ready even without a leader. Otherwise, the first of three machines would wait for the
     // others, and appear to hang.
     Supervisor.tell([("READY", "1"), ("STATUS", "listens at \(place)")])
-    let watching = Task { await security?.follow { replica.protect(by: $0) } }
+    let watching = Task { await security?.follow { await replica.offer($0) } }
     let stopping = Task { await stop(on: signals) }
     Task { await logger.follow(replica.checkNotices) }
     Task { await logger.follow(replica.notableLines) }
@@ -47,7 +47,7 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
       guard number != SIGHUP else {
         if let security {
           logger.info("reloading the certificate and key files on SIGHUP")
-          Task { await security.look { replica.protect(by: $0) } }
+          Task { await security.look { await replica.offer($0) } }
         } else {
           logger.notice("SIGHUP changes nothing: options are read only when the node starts")
         }

@@ -4,21 +4,21 @@ import RaftCore
 import RaftSystem
 import RaftTransport
 
-/// Keeps the certificates of a node up to date. It reloads the files when they change, and renews the node's
-/// certificate every day.
+/// Offers a node the contents of its certificate and key files when they change.
 package actor SecurityWatch {
+  /// Returns the reason if the node keeps its former certificates.
+  typealias Offer = @Sendable (Result<TransportSecurity, TLSError>) async -> String?
+
   private let files: SecurityFiles
   private let hosts: [String]
   private let protect: @Sendable (TLSContext) -> TransportSecurity
   private let logger: Logger
   private var contents: [Bytes]
-  private var renewal: ContinuousClock.Instant
   private var fault: String?
   private let reader = DispatchQueue(label: "raftnode.certificates")
   /// The protection that the node uses when it starts.
   package nonisolated let first: TransportSecurity
 
-  private static let renewalPause = Duration.seconds(86_400)
   private static let lookPause = Duration.seconds(10)
 
   /// Reads the files.
@@ -36,10 +36,10 @@ package actor SecurityWatch {
     contents = try files.contents()
     let context = try files.context(of: contents, hosts: hosts)
     first = protect(context)
-    renewal = .now + Self.renewalPause
-    if let certificate = context.certificate, !certificate.isForNodes || !certificate.covers(address.host) {
+    if let fault = context.fault(asNodeAt: address.host) {
       logger.warning(
-        "the certificate is not valid for a node at \(address.host): other nodes will reject it")
+        "the certificate is not valid for a node at \(address.host): other nodes will reject it, because \(fault)"
+      )
     }
   }
 
@@ -58,37 +58,34 @@ package actor SecurityWatch {
   }
 
   /// Checks the files every ten seconds, until the task is cancelled.
-  func follow(_ change: @Sendable (TransportSecurity) -> Void) async {
-    while (try? await Task.sleep(for: Self.lookPause)) != nil { await look(change) }
+  func follow(_ offer: Offer) async {
+    while (try? await Task.sleep(for: Self.lookPause)) != nil { await look(offer) }
   }
 
-  /// Reloads the files if they have changed or the certificate needs renewal. Unusable files change nothing,
+  /// Reloads the files if they have changed. Unusable files change nothing,
   /// and are reported once.
-  func look(_ change: @Sendable (TransportSecurity) -> Void) async {
+  func look(_ offer: Offer) async {
     // A file system that hangs must not take one of the few threads of tasks.
     let result = await withCheckedContinuation { [files] continuation in
       reader.async {
         continuation.resume(returning: Result { () throws(UsageError) in try files.contents() })
       }
     }
+    let security: Result<TransportSecurity, TLSError>
     do throws(UsageError) {
       let found = try result.get()
-      let isChanged = found != contents
-      guard isChanged || renewal <= .now else {
-        fault = nil
-        return
-      }
-      let context = try files.context(of: found, hosts: hosts)
+      guard found != contents || fault != nil else { return }
       contents = found
-      renewal = .now + Self.renewalPause
-      fault = nil
-      change(protect(context))
-      if isChanged {
-        logger.notice("new certificates are in use, signed by '\(context.certificate?.issuer ?? "")'")
-      }
+      security = .success(protect(try files.context(of: found, hosts: hosts)))
     } catch {
-      if fault != error.description { logger.error("the certificates stay unchanged: \(error)") }
-      fault = error.description
+      security = .failure(TLSError(error.description))
+    }
+    let rejection = await offer(security)
+    defer { fault = rejection }
+    if let rejection {
+      if rejection != fault { logger.error("the certificates stay unchanged: \(rejection)") }
+    } else if let context = try? security.get().context {
+      logger.notice("new certificates are in use, signed by '\(context.certificate?.issuer ?? "")'")
     }
   }
 }

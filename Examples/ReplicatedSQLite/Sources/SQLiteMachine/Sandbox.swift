@@ -80,7 +80,7 @@ final class Sandbox: @unchecked Sendable {
   private static let clock: Void = {
     sqlite3_vfs_find(nil).pointee.xCurrentTimeInt64 = { _, result in
       let julian1970: Int64 = 210_866_760_000_000
-      let logged = Sandbox.current?.context.map { Int64($0.time) }
+      let logged = Sandbox.current?.context.map { Int64($0.timeOfDay) }
       result?.pointee = julian1970 + (logged ?? Int64(Date().timeIntervalSince1970 * 1_000))
       return SQLITE_OK
     }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The commands of Redis 8 that read or write the fields of a hash, and change their lifetime in the same step.
 enum FieldAccessCommands {
@@ -18,7 +19,7 @@ enum FieldAccessCommands {
     /// Whether all fields must exist, or none; nil if there is no condition.
     var mustExist: Bool?
 
-    init(_ call: CommandCall, hasValues: Bool, now: UInt64) throws(CommandError) {
+    init(_ call: CommandCall, hasValues: Bool, now: UInt64, _ offset: TimeOffset) throws(CommandError) {
       let (wordForTime, width) = hasValues ? ("KEEPTTL", 2) : ("PERSIST", 1)
       var index = 2
       while index < call.count {
@@ -50,7 +51,8 @@ enum FieldAccessCommands {
           if hasWordForTime { continue }
           guard index < call.count else { throw CommandError("ERR missing expire time") }
           expiry = try FieldExpiryCommands.time(
-            call, at: index, unit: word.hasPrefix("E") ? 1_000 : 1, from: word.hasSuffix("AT") ? 0 : now)
+            call, at: index, unit: word.hasPrefix("E") ? 1_000 : 1, from: word.hasSuffix("AT") ? nil : now,
+            offset)
           index += 1
         default:
           throw CommandError(
@@ -62,7 +64,7 @@ enum FieldAccessCommands {
   }
 
   private static func set(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    let request = try Request(call, hasValues: true, now: store.time)
+    let request = try Request(call, hasValues: true, now: store.time, store.timeOffset)
     var hash = try StoredHash.findOrCreate(call.key, in: call.namespace, &store)
     if let mustExist = request.mustExist {
       for index in request.fields where try hash.contains(call.arguments.slice(index), &store) != mustExist {
@@ -89,7 +91,7 @@ enum FieldAccessCommands {
   private static func getAndExpire(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     let hash = try StoredHash.find(call.key, in: call.namespace, &store)
-    let request = try Request(call, hasValues: false, now: store.time)
+    let request = try Request(call, hasValues: false, now: store.time, store.timeOffset)
     let hasPassed = request.expiry ?? .max <= store.time
     store.command = request.expiry == nil ? "hpersist" : hasPassed ? "hdel" : "hexpire"
     return try values(of: request.fields, call, hash, &store) { field, hash, store throws(CommandError) in

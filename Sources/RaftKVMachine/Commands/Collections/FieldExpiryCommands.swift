@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The commands of Redis 7.4 for the expiry of the fields of hashes. Each one answers with a number for each field.
 enum FieldExpiryCommands {
@@ -20,7 +21,7 @@ enum FieldExpiryCommands {
     CommandInfo(
       name, -6, "write denyoom fast @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        try expire(call, unit: unit, from: isRelative ? store.time : 0, &store)
+        try expire(call, unit: unit, from: isRelative ? store.time : nil, &store)
       })
   }
 
@@ -28,32 +29,37 @@ enum FieldExpiryCommands {
     CommandInfo(
       name, -5, "readonly fast @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        let start = isRelative ? store.time : 0
+        let (now, offset) = (store.time, store.timeOffset)
         let hash = try StoredHash.find(call.key, in: call.namespace, &store)
         return try answer(try fields(call, at: 2), call, hash, &store) { _, expiry, _, _ in
-          expiry.map { Int64(($0 - start + unit - 1) / unit) } ?? noExpiry
+          guard let expiry else { return noExpiry }
+          let milliseconds = isRelative ? expiry - now : offset.date(of: expiry)
+          return Int64((milliseconds + unit - 1) / unit)
         }
       })
   }
 
-  /// Parses an argument as an expiry.
-  static func time(_ call: CommandCall, at index: Int, unit: UInt64, from start: UInt64) throws(CommandError)
+  /// Parses an argument as an expiry. Without a `start`, it is a date.
+  static func time(
+    _ call: CommandCall, at index: Int, unit: UInt64, from start: UInt64?, _ offset: TimeOffset
+  ) throws(CommandError)
     -> UInt64
   {
     guard let amount = UInt64(exactly: try call.integer(index)) else {
       throw CommandError("ERR invalid expire time, must be >= 0")
     }
-    guard amount <= Keyspace.fieldExpiryMax / unit, amount * unit + start <= Keyspace.fieldExpiryMax else {
+    guard amount <= Keyspace.fieldExpiryMax / unit, amount * unit + (start ?? 0) <= Keyspace.fieldExpiryMax
+    else {
       throw .invalidExpiry(call.info.name)
     }
-    return amount * unit + start
+    return start.map { amount * unit + $0 } ?? offset.fieldExpiry(at: amount * unit)
   }
 
-  private static func expire(_ call: CommandCall, unit: UInt64, from start: UInt64, _ store: inout Keyspace)
+  private static func expire(_ call: CommandCall, unit: UInt64, from start: UInt64?, _ store: inout Keyspace)
     throws(CommandError) -> Reply
   {
     let hash = try StoredHash.find(call.key, in: call.namespace, &store)
-    let (new, condition) = (try time(call, at: 2, unit: unit, from: start), call.option(3))
+    let (new, condition) = (try time(call, at: 2, unit: unit, from: start, store.timeOffset), call.option(3))
     let fields = try fields(call, at: ["NX", "XX", "GT", "LT"].contains(condition) ? 4 : 3)
     if new <= store.time { store.command = "hdel" }
     return try answer(fields, call, hash, &store) { field, old, hash, store throws(CommandError) in

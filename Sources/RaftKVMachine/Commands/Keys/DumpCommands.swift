@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftServer
 
 /// DUMP and RESTORE, which copy a value to another key, also between clusters and to and from Redis. Version 0.3 had
 /// only a format of its own, which remains for Bloom filters. It consists of a mark, the kind of the value, the value or
@@ -99,7 +100,8 @@ package enum DumpCommands {
     let milliseconds = try call.integer(2)
     guard milliseconds >= 0 else { throw CommandError("ERR Invalid TTL value, must be >= 0") }
     let (sum, overflow) = UInt64(milliseconds).addingReportingOverflow(isAbsolute ? 0 : store.time)
-    let expiry = milliseconds == 0 ? nil : overflow ? UInt64.max : sum
+    let time = isAbsolute ? store.timeOffset.logTime(of: sum) : sum
+    let expiry = milliseconds == 0 ? nil : overflow ? UInt64.max : time
     if try ExpiringHashDump.restore(call, expiry: expiry, &store) { return .ok }
     if call.rules.exchangesDumps, !call.arguments.slice(3).starts(with: dumpMark) {
       try store.meter.charge(2 * call.arguments.length(of: 3))

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftServer
 
 /// The dump of a hash whose fields expire, for which the format of Redis 7.0 has no room. It consists of a mark,
 /// each field with its value and its expiry (0 for none), and a checksum.
@@ -20,7 +21,8 @@ package enum ExpiringHashDump {
     for (field, value) in fields {
       writer.write(field)
       writer.write(value)
-      writer.write(try store.expiry(ofField: field[...], in: record) ?? 0)
+      let expiry = try store.expiry(ofField: field[...], in: record) ?? 0
+      writer.write(min(store.timeOffset.date(of: expiry), Keyspace.fieldExpiryMax))
     }
     let bytes = writer.bytes
     try store.meter.replyLimit.check(bytes.count + 1)
@@ -61,7 +63,9 @@ package enum ExpiringHashDump {
         let time = try? reader.readUInt64(), time <= Keyspace.fieldExpiryMax
       else { throw damaged }
       try hash.set(field[...], to: value, &store)
-      if time > 0 { try hash.setExpiry(time, of: field[...], keepsOrder: true, &store) }
+      if time > 0 {
+        try hash.setExpiry(store.timeOffset.fieldExpiry(at: time), of: field[...], keepsOrder: true, &store)
+      }
     }
     try hash.save(&store)
     return true

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The commands for the expiry of keys.
 enum ExpiryCommands {
@@ -17,27 +18,27 @@ enum ExpiryCommands {
       run: { call, store throws(CommandError) in try expire(call, .milliseconds, isRelative: false, &store) }),
     CommandInfo(
       "ttl", 2, "readonly fast @keyspace", keys: .one,
-      run: { call, store throws(CommandError) in try expiry(call, .seconds, since: store.time, &store) }),
+      run: { call, store throws(CommandError) in try expiry(call, .seconds, isRelative: true, &store) }),
     CommandInfo(
       "pttl", 2, "readonly fast @keyspace", keys: .one,
-      run: { call, store throws(CommandError) in try expiry(call, .milliseconds, since: store.time, &store) }),
+      run: { call, store throws(CommandError) in try expiry(call, .milliseconds, isRelative: true, &store) }),
     CommandInfo(
       "expiretime", 2, "readonly fast @keyspace", keys: .one,
-      run: { call, store throws(CommandError) in try expiry(call, .seconds, since: 0, &store) }),
+      run: { call, store throws(CommandError) in try expiry(call, .seconds, isRelative: false, &store) }),
     CommandInfo(
       "pexpiretime", 2, "readonly fast @keyspace", keys: .one,
-      run: { call, store throws(CommandError) in try expiry(call, .milliseconds, since: 0, &store) }),
+      run: { call, store throws(CommandError) in try expiry(call, .milliseconds, isRelative: false, &store) }),
     CommandInfo("persist", 2, "write fast @keyspace", keys: .one, run: persist),
   ]
 
-  /// Returns the remaining time of a key relative to a point in time. The result is -2 if the key is absent,
+  /// Returns the remaining time of a key, or the date of its expiry. The result is -2 if the key is absent,
   /// and -1 if it doesn't expire.
   private static func expiry(
-    _ call: CommandCall, _ unit: TimeUnit, since origin: UInt64, _ store: inout Keyspace
+    _ call: CommandCall, _ unit: TimeUnit, isRelative: Bool, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     guard let header = try store.header(namespace: call.namespace, key: call.key) else { return .integer(-2) }
     guard let expiry = header.expiry else { return .integer(-1) }
-    let left = Int64(clamping: expiry - origin)
+    let left = Int64(clamping: isRelative ? expiry - store.time : store.timeOffset.date(of: expiry))
     guard unit == .seconds else { return .integer(left) }
     // Rounds to the nearest second, without a sum that could overflow.
     return .integer(left / 1000 + (left % 1000 >= 500 ? 1 : 0))
@@ -77,8 +78,9 @@ enum ExpiryCommands {
     let condition = try ExpiryCondition(call, from: 3)
     let number = try call.integer(2)
     let (scaled, overflow) = number.multipliedReportingOverflow(by: unit == .seconds ? 1000 : 1)
-    let (sum, overflowed) = scaled.addingReportingOverflow(isRelative ? Int64(clamping: store.time) : 0)
+    var (sum, overflowed) = scaled.addingReportingOverflow(isRelative ? Int64(clamping: store.time) : 0)
     guard !overflow, !overflowed else { throw .invalidExpiry(call.info.name) }
+    if !isRelative, sum > 0 { sum = Int64(clamping: store.timeOffset.logTime(of: UInt64(sum))) }
     guard let header = try store.header(namespace: call.namespace, key: call.key),
       condition.allows(sum, insteadOf: header.expiry)
     else { return .integer(0) }

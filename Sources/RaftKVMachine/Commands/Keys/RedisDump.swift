@@ -1,5 +1,6 @@
 import RaftCore
 import RaftRDB
+import RaftServer
 
 /// The dumps that Redis writes and reads.
 enum RedisDump {
@@ -12,7 +13,7 @@ enum RedisDump {
     writer.begin(kind, key: nil)
     let record = StoredCollection(value, namespace: call.namespace, key: call.key)
     if let record, record.isPacked { try store.meter.charge(record.packed.units(copying: record.count)) }
-    try RedisEncoder.write(value, in: call.namespace, at: store.time, to: writer) {
+    try RedisEncoder.write(value, in: call.namespace, at: store.time, store.timeOffset, to: writer) {
       prefix, visit throws(CommandError) in
       guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1])
       else { return }
@@ -123,7 +124,7 @@ private struct Restored {
       try hash.set(field[...], to: value, isAbsent: members.insert(field).inserted, &store)
       if let expiry {
         try hash.setExpiry(
-          min(max(expiry, 1), Keyspace.fieldExpiryMax), of: field[...], keepsOrder: true, &store)
+          store.timeOffset.fieldExpiry(at: max(expiry, 1)), of: field[...], keepsOrder: true, &store)
       }
       self.record = hash.record
     case (_, let record?):
@@ -150,9 +151,10 @@ private struct Restored {
     case .consumer(let name, let seen):
       consumer = name
       var time = Bytes()
-      time.append(littleEndian: seen)
+      time.append(littleEndian: store.timeOffset.logTime(of: seen))
       try store.setMember(stream.record.stored(.consumers, group.prefix + name), to: time)
-    case .pending(let id, let time, let count):
+    case .pending(let id, let date, let count):
+      let time = store.timeOffset.logTime(of: date)
       try pending?.deliver([PendingEntry(StreamID(id), consumer: consumer, time: time, count: count)], &store)
       try pending?.save(&store)
     default: throw RedisDump.badFormat

@@ -254,7 +254,7 @@ final class ScriptHost {
     case "echo": return .bulk(words[1])
     case "info" where keyspace.rules.runsThirdEdition: return ScriptLibrary.info(words)
     case "time":
-      return .array([.bulk("\(keyspace.time / 1_000)"), .bulk("\(keyspace.time % 1_000 * 1_000)")])
+      return .array([.bulk("\(keyspace.date / 1_000)"), .bulk("\(keyspace.date % 1_000 * 1_000)")])
     case "select":
       guard let chosen = Databases.namespace(named: words[1]) else {
         return .error("ERR DB index is out of range")

@@ -121,7 +121,7 @@ enum StreamCommands {
     let found = try stream(call.key, call, &store)
     guard found != nil || makesStream else { return .null }
     var stream = try found.orNew(call.key, in: call.namespace, &store)
-    let id = try request.id(after: stream.state.last, at: store.time)
+    let id = try request.id(after: stream.state.last, at: store.date)
     try stream.append(StreamEntry.encoded(call.arguments, from: index + 1), as: id, &store)
     if try trim(&stream, trimming, &store) > 0 { store.command = "xadd|xtrim" }
     try stream.save(&store)

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// XINFO, which describes streams and groups.
 enum StreamInfoCommands {
@@ -64,6 +65,7 @@ enum StreamInfoCommands {
     of stream: StoredStream, limit: Int, _ store: inout Keyspace
   ) throws(CommandError) -> [Reply.Pair] {
     var groups: [Reply] = []
+    let offset = store.timeOffset
     for group in try stream.groups(&store) {
       let pending = try PendingList(of: group, in: stream).summary(listing: limit, &store)
       var consumers: [Reply] = []
@@ -71,12 +73,14 @@ enum StreamInfoCommands {
         let own = pending.firstOwned[consumer.name] ?? []
         var facts: [Reply.Pair] = [
           .init(.bulk("name"), .bulk(consumer.name)),
-          .init(.bulk("seen-time"), .integer(Int64(clamping: consumer.seen))),
+          .init(.bulk("seen-time"), .integer(Int64(clamping: offset.date(of: consumer.seen)))),
           .init(.bulk("pel-count"), .integer(Int64(pending.counts[consumer.name] ?? 0))),
-          .init(.bulk("pending"), .array(own.map { $0.reply(hasConsumer: false) })),
+          .init(.bulk("pending"), .array(own.map { $0.reply(hasConsumer: false, offset) })),
         ]
         if store.rules.indexesConsumers {
-          let time = try stream.lastServed(consumer, of: group, &store).map { Int64(clamping: $0) }
+          let time = try stream.lastServed(consumer, of: group, &store).map {
+            Int64(clamping: offset.date(of: $0))
+          }
           facts.insert(.init(.bulk("active-time"), .integer(time ?? -1)), at: 2)
         }
         consumers.append(.map(facts))
@@ -88,7 +92,7 @@ enum StreamInfoCommands {
         .map(
           known + [
             .init(.bulk("pel-count"), .integer(Int64(pending.count))),
-            .init(.bulk("pending"), .array(pending.first.map { $0.reply(hasConsumer: true) })),
+            .init(.bulk("pending"), .array(pending.first.map { $0.reply(hasConsumer: true, offset) })),
             .init(.bulk("consumers"), .array(consumers)),
           ]))
     }
@@ -139,9 +143,9 @@ enum StreamInfoCommands {
 }
 
 extension PendingEntry {
-  fileprivate func reply(hasConsumer: Bool) -> Reply {
+  fileprivate func reply(hasConsumer: Bool, _ offset: TimeOffset) -> Reply {
     .array(
       [.bulk(id.text)] + (hasConsumer ? [.bulk(consumer)] : [])
-        + [.integer(Int64(clamping: time)), .integer(Int64(clamping: count))])
+        + [.integer(Int64(clamping: offset.date(of: time))), .integer(Int64(clamping: count))])
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The commands for entries that consumers have received but not acknowledged.
 enum StreamPendingCommands {
@@ -60,7 +61,7 @@ enum StreamPendingCommands {
     var showsNumbers = false
     var last: StreamID?
 
-    init(_ call: CommandCall, at now: UInt64) throws(CommandError) {
+    init(_ call: CommandCall, at now: UInt64, _ offset: TimeOffset) throws(CommandError) {
       var index = 5
       while index < call.count, let id = try? StreamID(call.arguments.slice(index)) {
         ids.append(id)
@@ -75,7 +76,7 @@ enum StreamPendingCommands {
           time = now - min(UInt64(max(try call.integer(index), 0)), now)
         case "TIME" where index + 1 < call.count:
           index += 1
-          time = min(UInt64(max(try call.integer(index), 0)), now)
+          time = min(offset.logTime(of: UInt64(max(try call.integer(index), 0))), now)
         case "RETRYCOUNT" where index + 1 < call.count:
           index += 1
           let number = try call.integer(index)
@@ -98,7 +99,7 @@ enum StreamPendingCommands {
     guard let idle = NumberText.integer(call.arguments.slice(4)) else {
       throw CommandError("ERR Invalid min-idle-time argument for XCLAIM")
     }
-    let (request, now) = (try ClaimRequest(call, at: store.time), store.time)
+    let (request, now) = (try ClaimRequest(call, at: store.time, store.timeOffset), store.time)
     if let last = request.last, last > group.last {
       group.last = last
       try stream.save(group, &store)

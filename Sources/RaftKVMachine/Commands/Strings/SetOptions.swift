@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The unit of a duration.
 enum TimeUnit {
@@ -84,9 +85,10 @@ struct SetOptions {
 
   /// Returns the expiry of the value if the options set one.
   @inline(__always)
-  func expiry(for call: CommandCall, at time: UInt64) throws(CommandError) -> UInt64? {
+  func expiry(for call: CommandCall, at time: UInt64, _ offset: TimeOffset) throws(CommandError) -> UInt64? {
     guard let (form, index) = deadline else { return nil }
-    return try Self.expiry(wordAt: index, form.unit, isRelative: form.isRelative, for: call, at: time)
+    let expiry = try Self.expiry(wordAt: index, form.unit, isRelative: form.isRelative, for: call, at: time)
+    return form.isRelative ? expiry : offset.logTime(of: expiry)
   }
 
   /// Returns the expiry for a relative duration or an absolute time.

@@ -107,7 +107,7 @@ enum StringCommands {
 
   private static func set(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let options = try SetOptions(call, from: 3, allowing: .set)
-    let expiry = try options.expiry(for: call, at: store.time)
+    let expiry = try options.expiry(for: call, at: store.time, store.timeOffset)
     let answer = options.returnsOld ? try get(call, &store) : .ok
     let found = options.asksForPresence ? try store.header(namespace: call.namespace, key: call.key) : nil
     if let (condition, index) = options.comparison, try !condition.holds(for: call, wordAt: index, &store) {
@@ -177,7 +177,7 @@ enum StringCommands {
     let found = try store.find(call.namespace, call.key, upTo: .max) { payload = $1.array }
     guard let header = found?.header else { return .null }
     guard header.kind.isString else { throw .wrongType }
-    let expiry = try options.expiry(for: call, at: store.time)
+    let expiry = try options.expiry(for: call, at: store.time, store.timeOffset)
     guard expiry != nil || options.persists && header.expiry != nil else { return .bulk(payload) }
     store.command = expiry == nil ? "persist" : "expire"
     if header.isPaged {

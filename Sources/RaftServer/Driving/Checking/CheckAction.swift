@@ -18,6 +18,7 @@ struct CheckSituation {
   let tickMilliseconds: Int
   /// The time in the log.
   let time: UInt64
+  var timeOffset = TimeOffset.zero
   let term: Term
   let applied: EntryID
   let configuration: Configuration

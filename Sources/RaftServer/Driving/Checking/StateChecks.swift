@@ -189,7 +189,9 @@ struct StateChecks: Sendable {
 
   private func check(of round: CheckRound, in node: CheckSituation) -> StateCheckStatus.Check {
     var check = StateCheckStatus.Check()
-    (check.index, check.time, check.ageMilliseconds) = (round.entry.index, round.time, node.age(of: round))
+    (check.index, check.time, check.ageMilliseconds) = (
+      round.entry.index, node.timeOffset.date(of: round.time), node.age(of: round)
+    )
     check.members = round.answers.map { answer in
       var member = StateCheckStatus.Digest()
       (member.id, member.address) = (answer.node, node.configuration.name(of: answer.node))

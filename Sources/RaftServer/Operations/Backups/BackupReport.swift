@@ -17,7 +17,8 @@ extension BackupSource {
   /// Returns the report on a state.
   func report(of state: BackupState) -> BackupReport {
     let runner = state.run.flatMap { run in currentStatus.members.first { $0.id == run.runner }?.address }
-    return BackupReport(state: state, time: proposalTime, runner: runner)
+    return BackupReport(
+      state: state.dated(by: timeOffset), time: timeOffset.date(of: proposalTime), runner: runner)
   }
 
   /// The verdict on the cluster and its backups.

@@ -104,7 +104,8 @@ package final class BackupScheduler: @unchecked Sendable {
     _ run: BackupState.Run, _ schedule: BackupState.Schedule, _ cluster: ClusterID, _ address: String
   ) {
     guard let replica else { return }
-    let name = BackupName(cluster: cluster, milliseconds: run.begin, index: run.index)
+    let name = BackupName(
+      cluster: cluster, milliseconds: replica.timeOffset.date(of: run.begin), index: run.index)
     let work = BackupWork(replica, run, schedule, name, address)
     self.work = work
     (heldAt, reportedAt) = (replica.loop.milliseconds, replica.loop.milliseconds)

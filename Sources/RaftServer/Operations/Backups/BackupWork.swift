@@ -19,6 +19,8 @@ final class BackupWork: @unchecked Sendable {
   let loop: EventLoop
   private let schedule: BackupState.Schedule
   private let address: String
+  /// The time of day at which the run began.
+  private let date: UInt64
   /// The history when the upload was confirmed.
   private var history: BackupHistory?
 
@@ -32,6 +34,7 @@ final class BackupWork: @unchecked Sendable {
     _ address: String
   ) {
     (self.replica, loop) = (replica, replica.loop)
+    date = replica.timeOffset.date(of: run.begin)
     (self.run, self.schedule, self.name, self.address) = (run, schedule, name, address)
   }
 
@@ -39,7 +42,7 @@ final class BackupWork: @unchecked Sendable {
   ///
   /// - Returns: The result to report to the cluster.
   func perform(_ copy: HeldSnapshot) -> BackupChange {
-    let head = copy.head(takenAt: run.begin)
+    let head = copy.head(takenAt: date)
     do throws(BackupError) {
       let store = try BackupAddress(schedule.place).open()
       var upload = BackupUpload(name, head, keep: Int(schedule.keep))

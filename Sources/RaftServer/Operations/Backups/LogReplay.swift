@@ -58,7 +58,9 @@ package final class LogReplay {
           throw .corrupt("entry \(entry.id) of the stored log cannot be applied: \(error)")
         }
         if let failure = applier.failure { throw failure }
-        reached = (applier.last.index.rawValue, applier.time, applier.revision.number)
+        reached = (
+          applier.last.index.rawValue, applier.timeOffset.date(of: applier.time), applier.revision.number
+        )
         guard goesOn else { return }
         guard applier.state?.recentBytes ?? 0 >= Self.unwrittenBytesMax else { continue }
         applier.commit()
@@ -96,10 +98,13 @@ package final class LogReplay {
     _ entry: Entry<Bytes>, to applier: inout Applier<Machine>, _ observe: SavedSnapshot.Observer<Machine>?
   ) throws(MalformedBytes) -> Bool {
     let time = max(applier.time, entry.batchTime ?? 0)
-    guard point.includes(revision: applier.revision.next(at: time).number, time: time) else { return false }
+    func isIncluded() -> Bool {
+      point.includes(revision: applier.nextRevision(at: time).number, time: applier.timeOffset.date(of: time))
+    }
+    guard isIncluded() else { return false }
     try applier.begin(entry)
     defer { applier.skipRestOfEntry() }
-    while point.includes(revision: applier.revision.next(at: time).number, time: time) {
+    while isIncluded() {
       if observe != nil { applier.record = [] }
       guard try applier.next() != nil else { return true }
       if let command = applier.record?.first, observe?(applier.machine, command) == false { break }

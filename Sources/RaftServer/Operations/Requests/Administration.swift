@@ -18,6 +18,8 @@ package enum Administration: Hashable, Sendable {
   case transfer(String?)
   /// Turns lease reads on or off.
   case leases(Bool)
+  /// Sets the cluster's time to the clocks of its members.
+  case correctTime
 
   /// The change in words, once it is made.
   fileprivate var deed: String {
@@ -28,6 +30,7 @@ package enum Administration: Hashable, Sendable {
     case .demote(let name): "demoted member \(name)"
     case .replace(let name, let address): "began to replace member \(name) with \(address)"
     case .transfer(let name): "began to transfer leadership to \(name ?? "another voter")"
+    case .correctTime: "set the cluster's time to the clocks of its members"
     case .leases(let isOn): "turned lease reads \(isOn ? "on" : "off")"
     }
   }
@@ -36,6 +39,13 @@ package enum Administration: Hashable, Sendable {
 extension RequestFields {
   package func transfer() throws(RequestRefusal) -> Administration {
     .transfer(try text(of: "addr", isRequired: false))
+  }
+
+  package func clockCorrection() throws(RequestRefusal) -> Administration {
+    guard try text(of: "action", isRequired: true) == "correct" else {
+      throw refusal(.badAction, "the only 'action' is correct")
+    }
+    return .correctTime
   }
 
   package func administration() throws(RequestRefusal) -> Administration {
@@ -91,6 +101,7 @@ extension OperatedReplica {
     case .replace(let name, let place):
       guard let id = departingMember(named: name) else { return handler(.failure(.unknownMember)) }
       return replaceMember(id, at: place, then: handler)
+    case .correctTime: return correctTime { handler($0.mapError { .failed($0) }) }
     case .leases(let isOn): changes = [.useLeaseReads(isOn)]
     case .remove(let name): changes = departingMember(named: name).map { [.remove($0)] } ?? []
     case .promote(let name): changes = id(of: name).map { [.promote($0)] } ?? []

@@ -31,8 +31,9 @@ struct OperatorRequest: RequestFields {
     }
     switch name {
     case "status": reply { $0.write(replica.currentStatus.json) }
-    case "member", "transfer":
-      replica.administer(try name == "member" ? administration() : transfer(), as: nil, from: address) {
+    case "member", "transfer", "clock":
+      let change = try name == "member" ? administration() : name == "clock" ? clockCorrection() : transfer()
+      replica.administer(change, as: nil, from: address) {
         result in
         reply { $0.write(result.map { JSONValue.bool(true) }, type: name) }
       }
@@ -49,7 +50,7 @@ struct OperatorRequest: RequestFields {
       throw refusal(
         .unknownType,
         "this node runs a program's own state machine, without keys, users or settings; "
-          + "its requests are status, member, transfer, verify, repair, snapshot and backup")
+          + "its requests are status, member, transfer, clock, verify, repair, snapshot and backup")
     }
   }
 

@@ -5,10 +5,12 @@ package struct BackupPosition: Hashable, Sendable {
   /// The backup's name in its place.
   package let name: String
   package let cluster: ClusterID
-  /// The last entry, and the time and revision of the last command.
+  /// The last entry, and the time of day and revision of the last command.
   package let index: UInt64
   package let time: UInt64
   package let revision: UInt64
+  /// The time of the log at that command, which differs once the cluster's time has been corrected.
+  let logTime: UInt64
 
   /// Reads the first bytes of a backup: the file's head, that of its first chunk, a label if there is one, and the
   /// start of the snapshot.
@@ -35,9 +37,11 @@ package struct BackupPosition: Hashable, Sendable {
         throw MalformedBytes("it names two last entries", offset: reader.offset)
       }
       index = last.index.rawValue
-      time = try reader.readUInt64()
-      // The highest bit is a flag.
-      revision = try reader.readUInt64() & (.max >> 1)
+      logTime = try reader.readUInt64()
+      // The highest two bits are flags. The lower one announces the offset of the time.
+      let number = try reader.readUInt64()
+      revision = number & (.max >> 2)
+      time = logTime &+ (number & (1 << 62) == 0 ? 0 : try reader.readUInt64())
     } catch {
       throw BackupError("\(name) is damaged: \(error)")
     }

@@ -45,8 +45,10 @@ package struct BackupName: Hashable, Sendable, CustomStringConvertible {
     "\(cluster)/\(CalendarTime(seconds: seconds).compact)-\(index)\(Self.suffix)"
   }
 
+  /// Compares by revision. Counter-example to the time: backups from a clock that was a year ahead count as the newest,
+  /// so a restore takes them, and the rotation deletes the good ones.
   static func isOlder(_ one: BackupName, _ other: BackupName) -> Bool {
-    (one.seconds, one.index) < (other.seconds, other.index)
+    (one.index, one.seconds) < (other.index, other.seconds)
   }
 
   /// Returns the backups of a cluster beyond the number to keep, oldest first.

@@ -15,7 +15,8 @@ extension DescribedProgram {
       StatusCommand.self, MemberCommand.self, TransferCommand.self, GetCommand.self, PutCommand.self,
       DeleteCommand.self, ScanCommand.self, UserCommand.self, SnapshotCommand.self, BackupCommand.self,
       HistoryCommand.self, importCommand, ExportCommand.self,
-      ConfigCommand.self, VerifyCommand.self, CheckCommand.self, RecoverCommand.self, ClusterKeyCommand.self,
+      ConfigCommand.self, ClockCommand.self, VerifyCommand.self, CheckCommand.self, RecoverCommand.self,
+      ClusterKeyCommand.self,
       BenchCommand.self,
       ManualCommand<Self>.self, CompletionsCommand<Self>.self,
     ]

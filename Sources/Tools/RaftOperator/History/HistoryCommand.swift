@@ -50,7 +50,7 @@ struct HistoryCommand: OperatorCommand {
     let (isWanted, countMax) = (filter, limit > 0 ? limit : .max)
     var (count, isWhole) = (0, true)
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { machine, applied in
-      guard applied.context.time >= start else { return true }
+      guard applied.context.timeOfDay >= start else { return true }
       for change in LoggedChange.all(of: applied, in: machine) where count < countMax && isWanted(change) {
         if count == 0, !json { print(LoggedChange.heading) }
         count += 1

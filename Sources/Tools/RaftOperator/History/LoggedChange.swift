@@ -66,7 +66,7 @@ struct LoggedChange {
     return String(event.command.prefix { $0 != "|" })
   }
 
-  private var time: String { CalendarTime.text(milliseconds: context.time) }
+  private var time: String { CalendarTime.text(milliseconds: context.timeOfDay) }
 
   static let heading = row(["TIME", "REVISION", "USER", "COMMAND", "NAMESPACE", "KEY"])
 

@@ -1,0 +1,199 @@
+"""Wrong calendars and unusable certificates, with real processes. The machine's own clock never moves."""
+
+import json
+import signal
+import struct
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+from harness.cluster import Cluster, Node, eventually
+
+DAY = 86_400
+# Adds the seconds in the file that CALENDAR names to a process's time of day.
+SHIM = """
+#define _GNU_SOURCE
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+static volatile long *error;
+__attribute__((constructor)) static void map(void) {
+  error = mmap(0, 8, PROT_READ, MAP_SHARED, open(getenv("CALENDAR"), O_RDONLY), 0);
+}
+int clock_gettime(clockid_t clock, struct timespec *now) {
+  int result = syscall(SYS_clock_gettime, clock, now);
+  if (clock == CLOCK_REALTIME && error) now->tv_sec += *error;
+  return result;
+}
+time_t time(time_t *place) {
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  return place ? *place = now.tv_sec : now.tv_sec;
+}
+"""
+
+
+class Calendar:
+    """The time of day of the processes that have its environment."""
+
+    def __init__(self, folder: Path, error: int) -> None:
+        library, self.file = folder / "calendar.so", folder / "calendar"
+        subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=SHIM.encode(), check=True)
+        self.file.touch()
+        self.set(error)
+        self.environment = {"LD_PRELOAD": str(library), "CALENDAR": str(self.file)}
+
+    def set(self, error: int) -> None:
+        with self.file.open("r+b") as file:
+            file.write(struct.pack("q", error))
+
+
+def run(*words: str | Path, check: bool = True, environment: dict[str, str] | None = None) -> str:
+    done = subprocess.run(words, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=120, env=environment)
+    assert done.returncode == 0 or not check, done.stderr
+    return done.stdout
+
+
+def await_status(node: Node, text: str, *options: str | Path) -> None:
+    words = [node.executable, "status", "--ip", node.address, *options]
+    eventually(f"status says '{text}'", lambda: text in " ".join(run(*words, check=False).split()), 30)
+
+
+def reload(node: Node, text: str) -> None:
+    known = len(node.log)
+    assert node.process
+    node.process.send_signal(signal.SIGHUP)
+    eventually(f"the node logs '{text}'", lambda: text in node.log[known:], 30)
+
+
+@pytest.fixture
+def key(raftnode: Path, tmp_path: Path) -> Path:
+    run(raftnode, "key", "new", tmp_path / "key")
+    return tmp_path / "key"
+
+
+@pytest.mark.parametrize("error", [7_200, -60 * DAY])
+def test_a_corrected_time_reaches_backups_and_exports(raftnode: Path, tmp_path: Path, error: int) -> None:
+    calendar, place = Calendar(tmp_path, error), tmp_path / "backups"
+    place.mkdir()
+    with Cluster(raftnode, 3, environment=calendar.environment) as cluster:
+        node = cluster.nodes[0]
+
+        def ask(*words: str) -> str:
+            return run(raftnode, *words, "--ip", node.address)
+
+        with node.redis() as client, node.json() as other:
+            client.insist("SET", "old", "v", "EX", 600)
+            end = int(time.time()) + 600
+            first = other.ask({"type": "session"})["session"]
+            ask("backup", "schedule", f"file://{place}", "--every", "1h", "--log-lag", "1s")
+            eventually("there is a backup", lambda: json.loads(ask("backup", "--json"))["data"]["last"])
+            calendar.set(0)
+            await_status(node, "raftnode clock correct")
+            ask("clock", "correct")
+            await_status(node, "No problems found")
+            assert other.ask({"type": "session"})["session"] > first
+            eventually("there is a second backup", lambda: len(list(place.glob("*/*.snapshot"))) == 2)
+            client.insist("SET", "new", "wanted", "EXAT", end)
+            moment = int(time.time()) + 2
+            eventually("that moment has passed", lambda: time.time() > moment + 1)
+            client.insist("SET", "new", "accident")
+            ask("verify")
+        eventually(
+            "the log is stored",
+            lambda: (json.loads(ask("backup", "--json"))["data"]["log"]["through"] or 0) > moment * 1_000,
+        )
+        cluster.kill()
+        at = ["--at", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))]
+
+        with Cluster(raftnode, 1, starts=False) as restored:
+            node = restored.nodes[0]
+            ask("snapshot", "restore", f"file://{place}", "--volume", str(node.volume), *at)
+            restored.start()
+            ask("export", str(tmp_path / "past.rdb"))
+            assert struct.pack("<Q", end * 1_000) + b"\0\3new\6wanted" in (tmp_path / "past.rdb").read_bytes()
+            with node.redis() as client:
+                client.insist("SET", "fresh", "v", "EXAT", end)
+                for name in ("old", "fresh"):
+                    assert int(client.insist("TTL", name).text) == pytest.approx(end - time.time(), abs=5)
+
+
+@pytest.mark.parametrize("days", [-60, 60])
+def test_a_member_renews_its_certificate_once_its_clock_is_set(raftnode: Path, key: Path, days: int) -> None:
+    calendar = Calendar(key.parent, days * DAY)
+    with Cluster(raftnode, 3, arguments=["--key", str(key)], starts=False) as cluster:
+        for node in cluster.nodes:
+            node.start()
+        first, _, late = cluster.nodes
+        await_status(first, "No problems found", "--key", key)
+        late.stop()
+        late.environment.update(calendar.environment)
+        late.start()
+        eventually("the member is rejected", lambda: "its certificate" in first.log)
+        calendar.set(0)
+        await_status(late, "No problems found", "--key", key)
+
+
+def test_a_node_keeps_its_certificate_if_the_new_one_is_unusable(raftnode: Path, key: Path, tmp_path: Path) -> None:
+    calendar = Calendar(tmp_path, 0)
+
+    def issue(kind: str = "node", host: str = "127.0.0.1", signer: Path = key, day: int = 0) -> str:
+        calendar.set(day * DAY)
+        return run(raftnode, "key", kind, host, "--key", signer, "--days", "30", environment=calendar.environment)
+
+    own, authority, foreign, good = tmp_path / "node.pem", tmp_path / "ca.pem", tmp_path / "foreign", issue()
+    run(raftnode, "key", "new", foreign)
+    authority.write_text(run(raftnode, "key", "authority", key))
+    own.write_text(good)
+    server = run(
+        *"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout - -subj /CN=server".split(),
+        *["-CA", str(key), "-addext", "extendedKeyUsage=serverAuth", "-addext", "subjectAltName=IP:127.0.0.1"],
+    )
+    mark = "-----BEGIN CERTIFICATE"
+    faults = {
+        "serverAuth and clientAuth": server,
+        "ended on": issue(day=-60),
+        "does not count yet": issue(day=60),
+        "not for 127.0.0.1": issue(host="127.0.0.2"),
+        "not trusted here": issue(signer=foreign),
+        "the private key is not": issue().partition(mark)[0] + good[good.index(mark) :],
+    }
+    own.write_text(faults["ended on"])
+    arguments = ["--certificate", str(own), "--authority", str(authority), "--plain-clients", "local"]
+    with Cluster(raftnode, 1, arguments=arguments) as cluster:
+        node = cluster.nodes[0]
+        assert "ended on" in node.log
+        await_status(node, "Other nodes reject")
+        for reason, text in faults.items():
+            own.write_text(good)
+            reload(node, "new certificates are in use")
+            await_status(node, "No problems found", "--key", key)
+            own.write_text(text)
+            reload(node, reason)
+            await_status(node, reason, "--key", key)
+
+
+def test_retiring_a_key_blames_nobody_and_a_foreign_key_is_not_taken(raftnode: Path, key: Path) -> None:
+    with Cluster(raftnode, 3, arguments=["--key", str(key)], starts=False) as cluster:
+        for node in cluster.nodes:
+            node.start()
+        first = cluster.nodes[0]
+        await_status(first, "No problems found", "--key", key)
+        for count, words in enumerate((["renew"], ["retire", "--ip", first.address]), 1):
+            run(raftnode, "key", *words, key)
+            for node in cluster.nodes:
+                reload(node, "SIGHUP")
+            eventually(
+                "all nodes have the key",
+                lambda count=count: all(node.log.count("certificates are in use") == count for node in cluster.nodes),
+            )
+        await_status(first, "No problems found", "--key", key)
+        assert not any("not trusted" in node.log for node in cluster.nodes)
+        former = key.rename(key.with_name("former"))
+        run(raftnode, "key", "new", key)
+        reload(first, "SIGHUP")
+        await_status(first, "has not trusted so far", "--key", former)
