@@ -58,7 +58,7 @@ struct SimulatedOperator {
     case "slow_syncs" where says("disk"): for host in named { cluster.machines[host].syncMilliseconds = 2 }
     case "far_leader":
       let words = problem.advice.split { $0 == " " || $0 == "," }
-      guard let priority = words.drop(while: { $0 != "--priority" }).dropFirst().first.flatMap({ UInt8($0) })
+      guard let priority = words.drop(while: { $0 != "--priority" }).dropFirst().first.flatMap({ Int($0) })
       else { return }
       for host in hosts(in: problem.advice) {
         restart([host]) { cluster.machines[$0].configure = { $0.priority = priority } }
