@@ -197,3 +197,16 @@ def test_retiring_a_key_blames_nobody_and_a_foreign_key_is_not_taken(raftnode: P
         run(raftnode, "key", "new", key)
         reload(first, "SIGHUP")
         await_status(first, "has not trusted so far", "--key", former)
+
+
+@pytest.mark.parametrize(("days", "quiet", "late"), [(365, 340, 355), (7, 1, 6)])
+def test_status_warns_before_a_certificate_ends(raftnode: Path, key: Path, days: int, quiet: int, late: int) -> None:
+    own, authority = key.with_name("node.pem"), key.with_name("ca.pem")
+    own.write_text(run(raftnode, "key", "node", "127.0.0.1", "--key", key, "--days", str(days)))
+    authority.write_text(run(raftnode, "key", "authority", key))
+    arguments = ["--certificate", str(own), "--authority", str(authority), "--plain-clients", "local"]
+    calendar = Calendar(key.parent, 0)
+    for day, text in ((quiet, "No problems found"), (late, "Replace its file before")):
+        calendar.set(day * DAY)
+        with Cluster(raftnode, 1, arguments=arguments, environment=calendar.environment) as cluster:
+            await_status(cluster.nodes[0], text)
