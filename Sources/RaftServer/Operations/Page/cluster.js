@@ -3,13 +3,12 @@ function tell(isGood, text, problems, spare) {
   find("state").className = isGood ? "good" : "bad";
   say("state", text);
   fill(find("problems"), problems.map(problem => make("p",
-    [make("b", problem.what), ` ${problem.do}`, ...problem.commands.map(command => make("code", command))])));
+    [make("b", problem.what), ` ${problem.do || "raftnode status says what to do."}`, ...problem.commands.map(command => make("code", command))])));
   say("spare", spare);
 }
 function showVerdict({ healthy, problems, summary }, ready, readiness) {
   const outage = problems.find(problem => problem.code === "no_quorum");
-  if (!outage) return tell(ready && healthy, readiness, problems,
-    summary + (problems.some(problem => !problem.do) ? " raftnode status says what to do." : ""));
+  if (!outage) return tell(ready && healthy, readiness, problems, summary);
   // The missing leader and members are the same news. Any other problem may be its cause.
   const others = problems.filter(problem => !["no_quorum", "no_leader", "no_answer"].includes(problem.code));
   tell(false, outage.what, [{ ...outage, what: "" }, ...others], "");
