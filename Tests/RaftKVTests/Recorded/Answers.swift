@@ -21,7 +21,7 @@ enum Answers {
     case .repeated(let bytes): return words(for: try KeyValueOutcome(decoding: bytes))
     case .opened(let session): return "opened \(session)"
     case .closed: return "closed"
-    case .backup: return "backup"
+    case .configured: return "backup"
     case .sessionExpired: return "expired"
     default: return "nothing"
     }
