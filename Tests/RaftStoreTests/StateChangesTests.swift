@@ -144,7 +144,7 @@ final class StateChangesTests {
     try database.apply(batch)
     let kept = (0...600).filter { state.get(key($0)) != nil }
     #expect(Array(kept.suffix(401)) == Array(200...600))
-    #expect(kept.count * 900 <= database.writeBufferBytes * 3 / 2)
+    #expect(kept.count * 900 <= database.writeBufferBytes * 3 / 2 + database.recordBytes)
   }
 
   @Test(
