@@ -5,7 +5,7 @@ extension FrameKind {
   static let placement = FrameKind(rawValue: 49)
 }
 
-/// How well a node is placed to lead. It tells the others once a second, unless it is fast and has its priority.
+/// The fitness of a node to lead. The node tells the others once a second, unless it is fast and has its priority.
 struct Placement: ByteCodable, Hashable, Sendable {
   /// The usual time of a sync.
   var syncMilliseconds: UInt32 = 0

@@ -35,7 +35,7 @@ struct Surroundings {
   var majorityRoundTrip: UInt64? { ofMajority { $0.lastingRoundTrip } }
 
   /// Returns the delays for the protocol. Counter-example to using the node's own sync: a leader with the only slow disk
-  /// would get used to it, and never hand over.
+  /// would get used to it, and never resign.
   func pace(tick: Int) -> Pace {
     let contact = min(otherLeader?.roundTrip ?? ofMajority { $0.roundTrip } ?? 0, Self.roundTripMax)
     var pace = Pace()
