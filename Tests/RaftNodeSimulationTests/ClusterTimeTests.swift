@@ -83,7 +83,7 @@ struct ClusterTimeTests {
     cluster.call("SET", "old", "v", "EX", "600", at: 0)
     try correct()
     if isCrash { cluster.crash([0, 1, 2]) } else { cluster.stop([0, 1, 2]) }
-    cluster.pass(60_000)
+    cluster.pass(10_000)
     cluster.start([0, 1, 2])
     try #require(cluster.wait(atMost: 10_000) { cluster.call("SET", "new", "v", at: 0) == .ok })
     expect(cluster.call("PTTL", "old", at: 0), near: end - cluster.now)

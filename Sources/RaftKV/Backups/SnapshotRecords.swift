@@ -78,7 +78,9 @@ private struct Cursor {
       throw .unfit(
         "the data is of feature level \(mark & 0x3F); use the version of raftnode that the nodes run")
     }
-    _ = try take(mark & 0x80 == 0 ? 24 : 32)
+    _ = try take(24)
+    // Bit 62 of the revision announces the offset of the time.
+    if mark & 0x80 != 0, try number(8) & (1 << 62) != 0 { _ = try take(8) }
     for _ in 0..<(try number(8)) {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = (try take(8), try take(try number(4))) }
