@@ -18,6 +18,11 @@ struct ConditionTests {
   @Test("with syncs of 400 ms, a new leader follows a crashed one, and the disks are reported")
   func slowDisks() { #expect(play(.leaderCrash) { $0.sync = 400 } == ["no_answer", "slow_syncs"]) }
 
+  @Test("disks with syncs of 700 ms are reported as slow, not as hanging or as failing writes")
+  func slowerDisks() {
+    #expect(play(.cutOff) { ($0.sync, $0.roundTrip) = (700, 300) } == ["cut_off", "slow_syncs"])
+  }
+
   @Test("at 10 Mbit/s and 50 ms, a value of 1.5 MB causes no election")
   func narrowLinks() {
     #expect(play(.longValue) { ($0.roundTrip, $0.bitsPerSecond) = (50, 10_000_000) } == [])

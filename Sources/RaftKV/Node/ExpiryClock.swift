@@ -63,7 +63,8 @@ public final class ExpiryClock: @unchecked Sendable {
       let due = min(nextExpiry, now + lagMax)
       guard time >= due else { return task?.run(by: loop.milliseconds + min(due - time, lagMax)) ?? () }
       isBusy = true
-      replica.propose(.tick, within: 1_000) { [weak self] _ in
+      // Counter-example to a shorter deadline than that of clients: with slow disks, every tick counts as a failed write.
+      replica.propose(.tick, within: nil) { [weak self] _ in
         self?.isBusy = false
         self?.task?.runSoon()
       }

@@ -1,7 +1,11 @@
 // The problems that follow from the fields of one status, whichever version has sent it.
 
 extension NodeStatus {
-  package var isDiskHanging: Bool { writeMilliseconds ?? 0 > 1_000 }
+  /// Counter-example to one limit for all disks: with syncs of 700 ms, a write that waits for the previous one is taken
+  /// for a hang, although the node votes and leads.
+  package var isDiskHanging: Bool {
+    writeMilliseconds ?? 0 > (problems.contains { $0.kind == .slowSyncs } ? 5_000 : 1_000)
+  }
 
   /// The problems of the node's own disk and data.
   package var problemsOfStorage: [Problem] {

@@ -64,7 +64,7 @@ package final class ConditionSimulation {
       mend(hasTwoHistories: mishap.makesTwoHistories, probe.findHarms)
     }
     if let far = plan.farHosts.last, isSound {
-      cluster.ask(#"{"type":"transfer","addr":"\#(cluster.address(of: far))"}"#, at: far)
+      person.askLeader(#"{"type":"transfer","addr":"\#(cluster.address(of: far))"}"#, at: far)
     }
     guard isSound, !probe.slowness.isEmpty || plan.farRoundTrip != nil else { return }
     // The operator sees to disks and distance last, so that all mishaps happen under them.

@@ -121,6 +121,14 @@ struct SimulatedOperator {
     }
   }
 
+  /// Sends a request to a node, and then to the leader that its error names, as the subcommands do.
+  func askLeader(_ request: String, at contact: Int) {
+    guard let leader = cluster.ask(request, at: contact)?["error"]?["leader"]?.string.flatMap(host) else {
+      return
+    }
+    cluster.ask(request, at: leader)
+  }
+
   private func replace(_ name: String, with address: String, at contact: Int) {
     var members: [NodeStatus.MemberStatus] {
       (try? status(at: cluster.address(of: contact)).get())?.members ?? []
@@ -128,7 +136,7 @@ struct SimulatedOperator {
     let named = members.filter { $0.address == name || "\($0.id)" == name }
     guard let old = named.first(where: { !$0.isReachable }) ?? named.first else { return }
     _ = cluster.wait(atMost: plan.reportTime) {
-      cluster.ask(
+      askLeader(
         #"{"type":"member","action":"replace","addr":"\#(old.id)","with":"\#(address)"}"#, at: contact)
       cluster.pass(500)
       return !members.contains { $0.id == old.id }

@@ -44,10 +44,10 @@ extension ClusterReport {
   // MARK: - Without a cluster
 
   /// Nodes that were started with the address of a node that doesn't exist. No node answers there, and no
-  /// other list contains it.
+  /// other list contains it. If there are none, the nodes whose lists are too short.
   private var troublesOfPeers: [Problem] {
     let waiting = findings.compactMap(\.view).filter { $0.clusterID == nil && !$0.founders.isEmpty }
-    return waiting.compactMap { view in
+    let mistyped = waiting.compactMap { view -> Problem? in
       let others = waiting.filter { $0.id != view.id }
       let strays = view.founders.filter { address in
         findings.contains { $0.address == address && $0.view == nil }
@@ -62,10 +62,23 @@ extension ClusterReport {
         .wrongPeers, at: view.address,
         "\(view.address) was started with \(Words.list(strays)) in --peers, but no node answers there, and no other node "
           + "lists it.",
-        advice:
-          "Stop \(view.address), and start it again with --peers \(right.filter { $0 != view.address }.joined(separator: ","))."
-      )
+        advice: Self.restart(view, among: right))
     }
+    guard mistyped.isEmpty else { return mistyped }
+    let all = Set(waiting.flatMap(\.founders)).sorted()
+    return waiting.compactMap { view -> Problem? in
+      let lacking = waiting.map(\.address).filter { !view.founders.contains($0) }
+      guard !lacking.isEmpty else { return nil }
+      return Problem(
+        .wrongPeers, at: view.address,
+        "\(view.address) was started without \(Words.list(lacking)) in --peers, but a new cluster needs the same set of "
+          + "addresses on all nodes.",
+        advice: Self.restart(view, among: all))
+    }
+  }
+
+  private static func restart(_ view: NodeStatus, among founders: [String]) -> String {
+    "Stop \(view.address), and start it again with --peers \(founders.filter { $0 != view.address }.joined(separator: ","))."
   }
 
   private var troublesWithoutCluster: [Problem] {
