@@ -1,4 +1,6 @@
 import RaftNodeSimulation
+import RaftServer
+import RaftSimulation
 import RaftTestSupport
 import Testing
 
@@ -45,6 +47,19 @@ struct ConditionTests {
 
   @Test("a history that a rolled-back and a lagging member have replaced is reported")
   func secondHistory() { #expect(play(.rolledBackMajority).contains("conflicting_history")) }
+
+  @Test("a copy that is far from its original doesn't act in its name")
+  func farCopy() {
+    let cluster = SimulatedCluster()
+    #expect(cluster.wait(atMost: 5_000) { cluster.isWhole })
+    cluster.crash([1])
+    cluster.link([1], [2], roundTrip: 200)
+    cluster.machines[1].disk = cluster.machines[2].disk?.copy()
+    let known = cluster.machines[1].events.count
+    cluster.start([1])
+    #expect(cluster.wait(atMost: 5_000) { cluster.running == [0, 2] })
+    #expect(!cluster.machines[1].events[known...].contains(.memberReachable(address: cluster.address(of: 0))))
+  }
 
   @Test("the advice mends wrong peers and volumes", arguments: [Mishap.missingPeer, .copiedVolume])
   func mistakes(_ mishap: Mishap) { #expect(play(mishap) != []) }

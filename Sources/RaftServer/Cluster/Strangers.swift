@@ -17,6 +17,8 @@ struct Strangers: Sendable {
   private var foreign: [(address: String, until: UInt64)] = []
   private var copies: [(address: String, original: String, until: UInt64)] = []
   private var callers: [Callers] = []
+  /// Whether this node has yet to find out if it is itself the copy of a running member.
+  var mayBeCopy = true
 
   init(_ options: TransportOptions) { lifetime = 3_000 + 2 * options.linkTiming.reconnectMax }
 

@@ -34,7 +34,7 @@ extension ReplicaHost {
 
   private func carryOut(_ action: Cluster.Action) {
     switch action {
-    case .connect(let addresses): transport.setPeers(addresses)
+    case .connect(let addresses): connect(to: addresses)
     case .send(let bytes, let node): _ = transport.send(bytes, to: node, class: .consensus)
     case .identify(let identity): transport.setIdentity(identity)
     case .write(let note):

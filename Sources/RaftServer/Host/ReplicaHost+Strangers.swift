@@ -5,7 +5,29 @@ import RaftTransport
 // The handshakes that reveal a second cluster, or a second process under one ID.
 
 extension ReplicaHost {
+  /// Dials the peers. A member that starts at a new address first dials only its former one, and so sends nothing to others.
+  ///
+  /// Counter-example to dialing all at once: a copy is closer to the leader than to its original. It acknowledges an entry in
+  /// the original's name, and then ends. The entry is committed without a majority.
+  func connect(to addresses: [String]) {
+    guard strangers.mayBeCopy, let former = recordedAddress, former != address else {
+      if running != nil { strangers.mayBeCopy = false }
+      return transport.setPeers(addresses)
+    }
+    transport.setPeers([former])
+  }
+
+  /// Handles the end of an attempt to dial, whatever its result is.
+  func didDial(_ other: String) {
+    guard strangers.mayBeCopy, !isStopped, other == recordedAddress else { return }
+    strangers.mayBeCopy = false
+    withCluster { $0.refreshPeers() }
+  }
+
+  func unreachable(address: String, class trafficClass: TrafficClass, reason: String) { didDial(address) }
+
   func refused(byAddress address: String, _ refusal: Refusal) {
+    defer { didDial(address) }
     if refusal.code == .sameNode { return didDialOwnID(at: address, refusal) }
     note(refusal, at: address)
     if refusal.code == .wrongCluster { withCluster { $0.isElsewhere(address) } }

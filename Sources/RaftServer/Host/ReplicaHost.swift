@@ -400,6 +400,7 @@ extension ReplicaHost: TransportDelegate {
     running?.driver.core.links.setAddress(peer.identity.address, of: peer.node)
     // A node must know this history before it believes that it was removed in it.
     if let running, !isMember(peer.node) { sendAll(running) }
+    didDial(peer.address)
     withCluster { $0.connected(to: peer) }
   }
 
