@@ -48,6 +48,12 @@ struct SimulatedOperator {
     cluster.timeline.note("OPERATOR: follows \(problem.code): \(problem.advice) \(problem.commands)")
     let named = problem.node.flatMap(host).map { [$0] } ?? hosts(in: problem.what + problem.advice)
     func says(_ words: String) -> Bool { problem.advice.lowercased().contains(words) }
+    func renew(_ host: Int) {
+      cluster.emptyVolume(of: host)
+      if says("--peers"), !cluster.machines[host].peers.contains(asked) {
+        cluster.machines[host].peers.append(asked)
+      }
+    }
     switch problem.code {
     case "no_answer" where says("same command"), "stopped" where says("same command"),
       "no_quorum" where says("same command"):
@@ -67,16 +73,13 @@ struct SimulatedOperator {
     case "wrong_peers":
       guard let list = problem.advice.split(separator: "--peers").last else { return }
       restart(named) { cluster.machines[$0].peers = hosts(in: String(list)) }
-    case "second_cluster" where says("aside") && says("--peers"):
+    case "second_cluster" where says("aside"):
       let kept = cluster.status(of: asked)?.clusterID
-      restart(cluster.running.filter { cluster.status(of: $0)?.clusterID != kept }) { host in
-        cluster.emptyVolume(of: host)
-        if !cluster.machines[host].peers.contains(asked) { cluster.machines[host].peers.append(asked) }
-      }
+      restart(cluster.running.filter { cluster.status(of: $0)?.clusterID != kept }, with: renew)
       problem.commands.forEach(run)
     default:
       if says("empty --volume") || says("directory aside"), problem.node != nil {
-        restart(named, with: cluster.emptyVolume)
+        restart(named, with: renew)
       }
       problem.commands.forEach(run)
     }

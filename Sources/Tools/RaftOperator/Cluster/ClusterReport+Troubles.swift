@@ -212,7 +212,7 @@ extension ClusterReport {
           advice:
             "If you have recovered or restored that node, keep its directory, and move those of the old members aside. "
             + "Otherwise, it has the directory of another node. Start it with the right --volume. If its data is "
-            + "lost, start it with an empty --volume, and replace it:",
+            + "lost, start it with an empty --volume and a member in --peers, and replace it:",
           commands: [replaceCommand(address)])
       }
       let isDurable = member.store == .durable
