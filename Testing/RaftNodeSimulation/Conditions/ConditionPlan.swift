@@ -1,6 +1,6 @@
 import RaftCore
 
-/// An event or a mistake whose effect lasts until somebody acts.
+/// An event or a mistake whose effect lasts until an operator acts.
 package enum Mishap: String, CaseIterable, Sendable {
   case triedAlone = "machines that were each tried alone"
   case mistypedPeer = "a mistyped peer"
