@@ -33,10 +33,10 @@ package struct Problem: Hashable, Sendable {
 extension Problem: JSONRecord {
   package mutating func pass(_ fields: inout JSONFields) {
     fields.pass("code", &code)
-    fields.pass("commands", &commands)
-    fields.pass("do", &advice)
     fields.pass("node", &node)
     fields.pass("what", &what)
+    fields.pass("do", &advice)
+    fields.pass("commands", &commands)
   }
 }
 
