@@ -59,7 +59,8 @@ struct LongReadTests {
       KeyValueCall(namespace: Databases.first, arguments: line.split(separator: " ").map { Bytes($0.utf8) })
     }
     var machine = KeyValueMachine()
-    let numbers = (0..<600).map { "\(1 << 60 + $0)" }.joined(separator: " ")
+    // A list of as many integers would be packed, and need no scan.
+    let numbers = (0..<600).map { "\(1 << 60 + $0).5" }.joined(separator: " ")
     let calls = ["MSET", "SADD set", "RPUSH list"].map { parsed("\($0) \(numbers)") }
     _ = machine.apply(.run(calls), at: ApplyContext(revision: 1, time: 1))
     let query = LongQuery { Issue.record("the scan goes on") }
