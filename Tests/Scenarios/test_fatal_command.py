@@ -58,7 +58,9 @@ def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
             survivor = end(cluster)
         revision, name, command = ADVICE.search(survivor.log).groups()
         assert name.startswith("EVAL")
-        assert f"revision {revision}" in run(raftnode, "check", survivor.volume).stdout
+        checked = run(raftnode, "check", survivor.volume).stdout
+        assert f"revision {revision}" in checked
+        assert re.search(r"log +\d+ to (\d+):.*\nnewest entry +\1, of term [1-9]", checked), checked
 
         mistyped = run(raftnode, *shlex.split(command.replace(revision, revision[:-1])), "--yes")
         assert mistyped.returncode == 1 and "not known to end" in mistyped.stderr

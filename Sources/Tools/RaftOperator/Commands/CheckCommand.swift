@@ -65,6 +65,8 @@ extension VolumeReport {
             : "\(base.index.next) to \(last?.index ?? base.index): \(Prose.count(entries.count, "entry", "entries")), \(entries.bytes) bytes"
         ))
     }
+    // Counter-example to showing only the node's term: a lagging survivor has the highest, and is chosen for a recovery.
+    if let last { facts.append(("newest entry", "\(last.index), of term \(last.term)")) }
     if let commitIndex { facts.append(("committed", "at least \(commitIndex)")) }
     facts.append(("applied", applied.map { "\($0.index), \(stateKeys) records" } ?? "nothing"))
     facts.append(
