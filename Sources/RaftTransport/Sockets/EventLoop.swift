@@ -12,7 +12,7 @@ import RaftSystem
 public final class EventLoop: @unchecked Sendable {
   private let thread: LoopThread
   /// The replacement for the system; nil outside of simulations.
-  let world: (any LoopWorld)?
+  package let world: (any LoopWorld)?
   /// The buffer that sockets read into. All connections of the loop share it, so 10,000 idle clients cost
   /// nothing.
   let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: EventLoop.readBytesMax, alignment: 16)
