@@ -7,9 +7,13 @@ package final class ScratchFile {
   package private(set) var bytes: UInt64 = 0
   private let descriptor: Int32
   private let folder: String
+  private let space: (String) -> (free: UInt64, total: UInt64)?
 
   /// Creates the file in `TMPDIR`, or else in `/var/tmp`. The folder `/tmp` is often in memory.
-  package init() throws(VolumeRefusal) {
+  package init(space: @escaping (String) -> (free: UInt64, total: UInt64)? = SystemDisk.space)
+    throws(VolumeRefusal)
+  {
+    self.space = space
     folder = getenv("TMPDIR").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 } ?? "/var/tmp"
     var path = Array("\(folder)/raftnode-XXXXXX".utf8CString)
     descriptor = mkstemp(&path)
@@ -20,6 +24,13 @@ package final class ScratchFile {
   deinit { if descriptor >= 0 { close(descriptor) } }
 
   package func append(_ content: ArraySlice<UInt8>) throws(VolumeRefusal) {
+    let end = bytes + UInt64(content.count)
+    // A node may use the same disk. A short file leaves only its own size, so that it also fits on a crowded one.
+    if end >> 20 > bytes >> 20, let (free, total) = space(folder),
+      free < UInt64(content.count) + min(end, total / 4, 2 << 30)
+    {
+      throw failure("written", "after \(bytes >> 20) MiB, its disk is almost full")
+    }
     guard SystemFile.write(content, at: bytes, to: descriptor) else { throw failure("written") }
     bytes += UInt64(content.count)
   }
@@ -35,9 +46,8 @@ package final class ScratchFile {
     bytes = 0
   }
 
-  private func failure(_ action: String) -> VolumeRefusal {
-    let reason = systemReason()
-    return .failed(
+  private func failure(_ action: String, _ reason: String = systemReason()) -> VolumeRefusal {
+    .failed(
       "a temporary file in \(folder) cannot be \(action): \(reason); TMPDIR names another folder")
   }
 }

@@ -158,8 +158,13 @@ package final class RDBInput {
 
   private func omit(_ stored: UInt64, standingFor count: UInt64) throws -> Bytes {
     try pass(stored)
-    omission = "it has a string of \(count) bytes; the limit is \(Self.stringBytesMax)"
+    omission = Self.omission(ofBytes: count)
     return []
+  }
+
+  /// Returns the reason for skipping a string that is too long.
+  package static func omission(ofBytes count: UInt64) -> String {
+    "it has a string of \(count) bytes; the limit is \(stringBytesMax)"
   }
 
   /// Skips the data of a module, in which a number announces the type of each part.

@@ -8,7 +8,7 @@ import RaftTransport
 /// long pipeline blocks neither side.
 final class RedisLink {
   let address: String
-  var input = ReplyParser(.importing)
+  var input = ImportMemory.parser
   /// The time when bytes last moved, or were first expected, in milliseconds.
   private(set) var activeAt = SystemClock.milliseconds
 
@@ -94,7 +94,9 @@ final class RedisLink {
 
   /// Returns the next answer that has arrived.
   func answer() throws(NodeError) -> Reply? {
-    do { return try input.next() } catch { throw unreadable }
+    do { return try input.next() } catch {
+      throw ImportMemory.refusal(after: error, of: address) ?? unreadable
+    }
   }
 
   var unreadable: NodeError { .unreachable(address, .other("its answer is not in the Redis protocol")) }
@@ -103,7 +105,9 @@ final class RedisLink {
   func receive<Value>(_ take: (inout ReplyParser) throws -> Value?) throws(NodeError) -> Value {
     let start = SystemClock.milliseconds
     while true {
-      do { if let value = try take(&input) { return value } } catch { throw unreadable }
+      do { if let value = try take(&input) { return value } } catch {
+        throw ImportMemory.refusal(after: error, of: address) ?? unreadable
+      }
       if try exchange() { continue }
       try checkSilence(since: start)
       Self.wait(for: [self])

@@ -8,8 +8,11 @@ struct SourceChange {
   /// The name in lowercase.
   let name: String
   private(set) var words: [Bytes]
+  /// The reason why long words are empty. Such a command must not run.
+  let omission: String?
 
-  init(_ words: [Bytes], in database: UInt64) {
+  init(_ words: [Bytes], in database: UInt64, omission: String? = nil) {
+    self.omission = omission
     (self.database, self.words, name) = (database, words, Self.lowered(words.first))
     guard name == "xadd" || name == "xtrim" else { return }
     // Redis makes a loose trim exact for its replicas, but leaves its LIMIT, which an exact one must not have.
@@ -32,7 +35,8 @@ struct SourceChange {
 
   /// The keys that the command reads or changes; nil if nodes don't know the command.
   var keys: [RDBKey]? {
-    let request = Words(words)
+    // Only short words tell where the keys are, so values needn't be copied.
+    let request = Words(words.map { $0.count > 64 ? [] : $0 })
     guard let info = CommandTable.command(of: request)?.part(for: request) else { return nil }
     var keys = info.keyIndices(of: request).map { RDBKey(words[$0], in: database) }
     let options = words.indices.dropFirst(2).dropLast()

@@ -4,7 +4,8 @@ import RaftCore
 package struct ReplyParser {
   /// The bytes aren't a reply, or exceed a limit.
   package struct Unreadable: Error {
-    package init() {}
+    /// For a reply that is too long: its least length, and the limit.
+    package var excess: (bytes: Int, bytesMax: Int)?
   }
 
   /// The replies that a sender may use.
@@ -21,6 +22,12 @@ package struct ReplyParser {
     /// The replies of any server or file to an import. One may be a little longer than the longest string of Redis.
     package static let importing = Dialect(
       isRESP3: false, nestingMax: 8, lineBytesMax: 64 << 10, replyBytesMax: 513 << 20)
+
+    package func limited(to bytes: Int) -> Dialect {
+      Dialect(
+        isRESP3: isRESP3, nestingMax: nestingMax, lineBytesMax: lineBytesMax,
+        replyBytesMax: min(replyBytesMax, bytes))
+    }
   }
 
   private let dialect: Dialect
@@ -51,6 +58,13 @@ package struct ReplyParser {
     return piece
   }
 
+  /// Passes over a line of any length, and returns whether its end has arrived.
+  package mutating func skipLine() -> Bool {
+    let end = bytes[position...].firstIndex(of: 0x0A)
+    handOut(upTo: end.map { $0 + 1 } ?? bytes.count)
+    return end != nil
+  }
+
   /// Returns the next line, or nil if it needs more bytes.
   package mutating func line() throws(Unreadable) -> String? {
     guard let (line, end) = try peekLine() else { return nil }
@@ -78,7 +92,7 @@ package struct ReplyParser {
       handOut(upTo: position)
       return reply
     }
-    guard count <= dialect.replyBytesMax else { throw Unreadable() }
+    guard count <= dialect.replyBytesMax else { throw Unreadable(excess: (count, dialect.replyBytesMax)) }
     dropParsedBytes()
     return nil
   }
@@ -117,8 +131,8 @@ package struct ReplyParser {
   }
 
   private func length(_ text: Bytes) throws(Unreadable) -> Int {
-    guard let count = NumberText.integer(text), count >= 0, count <= Int32.max, count < dialect.replyBytesMax
-    else { throw Unreadable() }
+    guard let count = NumberText.integer(text), count >= 0, count <= Int32.max else { throw Unreadable() }
+    guard count < dialect.replyBytesMax else { throw Unreadable(excess: (Int(count), dialect.replyBytesMax)) }
     return Int(count)
   }
 

@@ -1,5 +1,6 @@
 import RaftCore
-import RaftKV
+import RaftRDB
+import RaftStore
 
 /// The commands in an append-only file.
 struct CommandFile {
@@ -7,8 +8,8 @@ struct CommandFile {
   let start: UInt64
   /// The offset after the last whole command or transaction, once the file has been read. Redis may still append.
   private(set) var end = UInt64.max
-  /// Whether the file ends within a command or a transaction, as after a crash.
-  private(set) var isTruncated = false
+  /// The number of bytes after that, if the file ends within a command or a transaction, as after a crash.
+  private(set) var cutBytes: UInt64 = 0
 
   /// Returns nil if the file ends at the offset.
   init?(_ file: InputFile, from start: UInt64 = 0) throws {
@@ -17,43 +18,52 @@ struct CommandFile {
   }
 
   /// Passes on the changes. Only the first reading includes those of an unfinished transaction.
-  mutating func read(progress: (UInt64) throws -> Void, _ take: (SourceChange) throws -> Void) throws {
-    var (buffer, offset, whole) = (ReplyParser(.importing), start, start)
-    var (database, isInTransaction) = (UInt64(0), false)
+  mutating func read(progress: @escaping (UInt64) throws -> Void, _ take: (SourceChange) throws -> Void)
+    throws
+  {
+    var reader = CommandReader(from: start) { [file] offset in
+      try progress(offset)
+      return try file.read(offset)
+    }
+    var (whole, database, isInTransaction) = (start, UInt64(0), false)
     while whole < end {
-      let position = start + buffer.takenBytes
-      do {
-        guard let words = try Self.next(in: &buffer) else {
-          try progress(offset)
-          let piece = try file.read(offset)
-          if piece.isEmpty { (end, isTruncated) = (whole, whole < offset) }
-          buffer.append(piece)
-          offset += UInt64(piece.count)
-          continue
-        }
-        let change = SourceChange(words, in: database)
-        switch change.name {
-        case "select":
-          guard let number = change.number(1) else { throw ReplyParser.Unreadable() }
-          database = number
-        case "multi", "exec": isInTransaction = change.name == "multi"
-        default: if change.isOfData { try take(change) }
-        }
-      } catch is ReplyParser.Unreadable {
-        throw file.refusal(
-          "it is damaged: there is no valid command at byte \(position); see redis-check-aof")
+      let position = reader.offset
+      guard let (words, omission) = try next(in: &reader) else {
+        (end, cutBytes) = (whole, reader.readOffset - whole)
+        return
       }
-      if !isInTransaction { whole = start + buffer.takenBytes }
+      let change = SourceChange(words, in: database, omission: omission)
+      switch change.name {
+      case "select":
+        guard let number = change.number(1) else {
+          throw damage("the SELECT at byte \(position) has no number")
+        }
+        database = number
+      case "multi", "exec": isInTransaction = change.name == "multi"
+      default: if change.isOfData { try take(change) }
+      }
+      if !isInTransaction { whole = reader.offset }
     }
   }
 
-  /// Returns the words of the next command, none for an annotation, and nil if more bytes are needed.
-  private static func next(in buffer: inout ReplyParser) throws(ReplyParser.Unreadable) -> [Bytes]? {
-    if buffer.first == UInt8(ascii: "#") { return try buffer.line().map { _ in [] } }
-    guard [nil, UInt8(ascii: "*")].contains(buffer.first) else { throw ReplyParser.Unreadable() }
-    guard let items = try buffer.next()?.items else { return nil }
-    let words = items.compactMap(\.content)
-    guard words.count == items.count, !words.isEmpty else { throw ReplyParser.Unreadable() }
-    return words
+  /// Returns nil at the end of the file, even if that is within a command.
+  private func next(in reader: inout CommandReader) throws -> CommandReader.Command? {
+    let position = reader.offset
+    do { return try reader.next() } catch RDBError.damaged(let reason) {
+      throw damage(reason)
+    } catch is CommandReader.Cut {
+      // Counter-example to reading on: Redis has meanwhile appended the rest, and further commands.
+      var rest = CommandReader(from: reader.wordOffset) { [file, end = reader.readOffset] in
+        Bytes(try file.read($0).prefix(Int(end - $0)))
+      }
+      guard reader.wordOffset > position, try rest.findsCommands() else { return nil }
+      throw file.refusal(
+        "it is damaged: the command at byte \(position) has a length that reaches over the later commands. "
+          + "Correct the length, or if they are part of a value, cut the file at that byte")
+    }
+  }
+
+  private func damage(_ reason: String) -> any Error {
+    file.refusal("\(RDBError.damaged(reason)); see redis-check-aof")
   }
 }

@@ -34,7 +34,7 @@ final class CommandReplay {
         key: key.name, kind, expiry: expiry, pendingIDs: pendingIDs[key] ?? [], now: 0
       ) {
         [self] in
-        if let failure = machine.run(SourceChange($0, in: key.database)) { failures[key] = failure }
+        if let failure = try machine.run(SourceChange($0, in: key.database)) { failures[key] = failure }
       }
       loading = (key, commands)
     case .item(.skipped(let reason)): if let key = loading.take()?.key { failures[key] = reason }
@@ -55,7 +55,7 @@ final class CommandReplay {
       flushed.formUnion(emptied)
       failures = failures.filter { !emptied.contains($0.key.database) }
     }
-    let failure = machine.run(change)
+    let failure = try machine.run(change)
     if let failure, keys.isEmpty { throw Self.refusal(of: change, failure) }
     guard failure != nil || !failures.isEmpty else { return }
     let inherited = change.replacesKeys ? nil : keys.compactMap { failures[$0] }.first

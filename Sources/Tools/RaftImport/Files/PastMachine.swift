@@ -11,13 +11,27 @@ final class PastMachine {
   /// A time before Redis existed. Earlier times in the data count from ``clock``.
   private static let realTimes: UInt64 = 1_200_000_000_000
 
+  private static let tooLarge = "it is too large for \(ImportMemory.title); run BGREWRITEAOF first"
+
   private let shift = max(Timestamp.now.sinceEpoch, realTimes) - clock
   private var machine = KeyValueMachine()
   private var revision: UInt64 = 0
+  /// The size of the data when the memory was last checked.
+  private var checkedBytes = 0
+  /// The size of the largest value to dump. It is set once, so that every reading gives the same keys.
+  private lazy var dumpBytesMax = max(ImportMemory.valueBytesMax, 1 << 20)
 
-  /// Runs a command, and returns its error.
-  func run(_ change: SourceChange) -> String? {
+  /// Runs a command, and returns its error. Throws if the memory is almost full.
+  func run(_ change: SourceChange) throws(RDBError) -> String? {
+    // A short command, such as SETRANGE, can add much data.
+    if abs(machine.dataBytes - checkedBytes) >= 1 << 20 {
+      checkedBytes = machine.dataBytes
+      try ImportMemory.checkRoom()
+    }
+    if let omission = change.omission { return omission }
     var words = change.words
+    let bytes = words.reduce(0) { $0 + $1.count }
+    guard bytes < 1 << 20 || bytes <= ImportMemory.valueBytesMax else { return Self.tooLarge }
     // XCLAIM takes no time of delivery that is in the machine's future.
     if change.name == "xclaim",
       let place = words.indices.dropFirst(6).first(where: { change.option($0) == "time" }),
@@ -45,7 +59,11 @@ final class PastMachine {
   }
 
   private func read(_ key: RDBKey, _ take: (RDBEvent) throws -> Void) throws {
-    let answer = ask(key.command("DUMP").words, in: key.database)
+    let fits =
+      machine.dataBytes <= dumpBytesMax
+      || ask(key.command("MEMORY USAGE", [Bytes](command: "SAMPLES 1000")).words, in: key.database).number
+        ?? 0 <= dumpBytesMax
+    let answer = fits ? ask(key.command("DUMP").words, in: key.database) : .error(Self.tooLarge)
     let expiry = ask(key.command("PEXPIRETIME").words, in: key.database).unsigned
     let value = answer.content.flatMap(DumpedValue.init)
     try take(.key(key, value?.kind ?? .module, expiry: expiry.map(real)))

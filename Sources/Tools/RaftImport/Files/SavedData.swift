@@ -46,7 +46,9 @@ final class SavedData {
   /// - Parameter files: A base or commands, and then further commands.
   init(_ files: [InputFile], progress: @escaping Progress) throws {
     guard let first = files.first else { return }
-    if try first.read(0).first.map("*#".utf8.contains) != true {
+    let start = try first.read(0)
+    if start.first.map("*#".utf8.contains) != true {
+      if let mistake = Self.mistake(in: start) { throw first.refusal(mistake) }
       base = first
       try survey(first, progress)
     }
@@ -56,6 +58,13 @@ final class SavedData {
       throw logs[0].file.refusal("\(error)")
     }
     try survey(first, progress)
+  }
+
+  /// Returns advice for a file that may hold the right data in the wrong form.
+  private static func mistake(in start: Bytes) -> String? {
+    if start.starts(with: "RAFTSNAP".utf8) { return "a snapshot of raftnode must be an unpacked file" }
+    let isTar = start.dropFirst(257).starts(with: "ustar".utf8) && start[90..<100].allSatisfy { $0 == 0 }
+    return isTar ? "it is a tar archive; unpack it, and name the RDB file or the appendonlydir" : nil
   }
 
   /// Passes on all parts of the data, in the same order each time.
@@ -102,18 +111,23 @@ final class SavedData {
     pendingIDs = pendingIDs.mapValues { $0.sorted() }
   }
 
-  private func replayed(_ files: [CommandFile], _ progress: @escaping Progress) throws -> CommandReplay {
+  private func replayed(_ files: [CommandFile], _ tell: @escaping Progress) throws -> CommandReplay {
+    let progress: Progress = { offset in
+      try tell(offset)
+      try ImportMemory.checkRoom()
+    }
     let replay = CommandReplay()
     var logs = files
     for index in logs.indices {
       try logs[index].read(progress: progress) { try replay.plan($0) }
-      guard logs[index].isTruncated else { continue }
+      guard logs[index].cutBytes > 0 else { continue }
       // As in Redis, only the last file may end early. Without any whole command, it may be anything.
       guard index == logs.count - 1, base != nil || logs[0].end > 0 else {
         throw logs[index].file.refusal("it is truncated")
       }
       warnings.append(
-        "\(logs[index].file.name) ends with an incomplete command or transaction, which is left out")
+        "\(logs[index].file.name) ends with an incomplete command or transaction, which is left out: "
+          + "\(logs[index].cutBytes) bytes from byte \(logs[index].end)")
     }
     try readBase(progress) { [pendingIDs] in try replay.load($0, pendingIDs: pendingIDs) }
     for index in logs.indices { try logs[index].read(progress: progress) { try replay.apply($0) } }

@@ -36,7 +36,7 @@ final class ReplicaFeed {
   private var (start, received): (UInt64, UInt64) = (0, 0)
   private let backlog: ScratchFile
   private var backlogOffset: UInt64 = 0
-  private var changes = ReplyParser(.importing)
+  private var changes = ImportMemory.parser
   private var acknowledgedAt = 0
   private var stateAtRequest = Reply.null
 
@@ -177,7 +177,7 @@ final class ReplicaFeed {
   func next() throws -> [Bytes]? {
     while true {
       do { if let change = try changes.next() { return change.items.compactMap(\.content) } } catch {
-        throw unreadable
+        throw ImportMemory.refusal(after: error, of: "\(source.endpoint)") ?? unreadable
       }
       guard backlogOffset < backlog.bytes else { return nil }
       let piece = try backlog.read(1 << 20, at: backlogOffset)

@@ -1,0 +1,36 @@
+import RaftKV
+import RaftOperator
+import RaftProcess
+import RaftRDB
+import RaftSystem
+
+/// The memory of an import. What wouldn't fit is refused, because a failed allocation ends the process without a cause.
+enum ImportMemory {
+  /// The number of copies that exist of a value on its way.
+  private static let copies = 4
+  private static let limit = MemoryLimit().bytes
+  /// The length of a server's longest reply. Its buffer grows by doubling, which counts as two more copies.
+  private static let replyBytesMax = max(limit / (copies + 2), RDBInput.stringBytesMax + 1 << 20)
+
+  static var title: String { "the memory of this command, \(limit >> 20) MiB" }
+
+  /// The size of the largest value that fits beside what is in use; negative if the memory is almost full.
+  static var valueBytesMax: Int { (limit - limit / 8 - SystemUsage.residentBytes) / copies }
+
+  /// Throws if the commands of a file have almost filled the memory.
+  static func checkRoom() throws(RDBError) {
+    guard valueBytesMax < 0 else { return }
+    throw .unsupported("its commands need more than \(title). Run BGREWRITEAOF, or import the running server")
+  }
+
+  /// A parser for what a server sends.
+  static var parser: ReplyParser { ReplyParser(.importing.limited(to: replyBytesMax)) }
+
+  /// Returns the refusal for an error of that parser; nil unless a reply was too long.
+  static func refusal(after error: any Error, of address: String) -> NodeError? {
+    guard let (bytes, bytesMax) = (error as? ReplyParser.Unreadable)?.excess else { return nil }
+    return .notInTime(
+      "\(address) sends a value of at least \(bytes) bytes; with \(title), the limit is \(bytesMax). "
+        + "Remove its key, which `redis-cli --memkeys` finds, or make a single copy")
+  }
+}
