@@ -36,7 +36,13 @@ private func draw(_ random: inout RandomSource) -> Script {
 @Test(arguments: 1...3 as ClosedRange<UInt64>) func survivesCrashes(seed: UInt64) {
   let plan = SimulationPlan(seed: seed, profile: .disk, nodes: 3, ticks: 2_000)
   let machine = DurableMachine { try SQLiteMachine(folder: $0) }
-  let report = Simulation(of: machine, in: scratch, plan: plan) { _, random in .write(draw(&random)) }.run()
+  let report = Simulation(of: machine, in: scratch, plan: plan) { _, random in .write(draw(&random)) }
+    .invariant("a script that fails changes no row") { step in
+      guard step.outcome.error != nil else { return .holds }
+      let query = Script("SELECT * FROM a")
+      return .expected(step.before.read(query).rows, actual: step.after.read(query).rows)
+    }
+    .run()
   #expect(report.violations == [])
 }
 

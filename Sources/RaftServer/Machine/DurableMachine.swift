@@ -5,7 +5,7 @@ import RaftStore
 ///
 /// Only a replica may call its methods, because it has no files until a replica opens them.
 public struct DurableMachine<Machine: DurableStateMachine>: StoredStateMachine, MachineInFolder {
-  private let open: @Sendable (String) throws -> Machine
+  package let open: @Sendable (String) throws -> Machine
   private var files: OpenMachine<Machine>?
   private var writeFrozen: (@Sendable (inout SnapshotWriter) -> Void)?
 

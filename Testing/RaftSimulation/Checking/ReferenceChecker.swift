@@ -20,6 +20,8 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
   }
 
   private(set) var applier: Applier<ObservedMachine<Machine>>
+  /// The commands of a machine in its own files; nil for any other.
+  let journal: CommandJournal<Machine>?
   private var executed: [CommandID: (index: LogIndex, outcome: Machine.Outcome)] = [:]
   /// The number of further copies of each command that the log may contain.
   private var copiesLeft: [CommandID: Int] = [:]
@@ -36,7 +38,8 @@ struct ReferenceChecker<Machine: StateMachine> where Machine.Answer: Equatable {
     var options = options
     options.machineVersion = UInt32(clamping: Machine.version)
     applier = Applier(machine, options: options)
-    applier.transactions = program.machine.transactions
+    journal = CommandJournal(of: program.machine)
+    applier.transactions = journal
   }
 
   /// The first invariant that the committed commands have broken.

@@ -50,8 +50,6 @@ public struct DurableMachineConformance: Sendable {
 
 /// The two machines of a conformance test.
 private final class MachineTrial<Machine: DurableStateMachine> {
-  private typealias Opened = (machine: Machine, folder: ScratchFolder)
-
   private struct Contents: Equatable {
     var chunks: [Bytes]
     var records: [Bytes: Bytes]
@@ -59,8 +57,8 @@ private final class MachineTrial<Machine: DurableStateMachine> {
 
   private let parent: String
   private let open: (String) throws -> Machine
-  private let model: Opened
-  private var tested: Opened
+  private let model: ScratchMachine<Machine>
+  private var tested: ScratchMachine<Machine>
   private var committed: Contents
   /// The earlier contents that a crash may bring back.
   private var unsynced: [Contents] = []
@@ -68,10 +66,9 @@ private final class MachineTrial<Machine: DurableStateMachine> {
 
   init(in parent: String, _ open: @escaping (String) throws -> Machine) throws {
     (self.parent, self.open) = (parent, open)
-    let (first, second) = (try ScratchFolder(in: parent), try ScratchFolder(in: parent))
-    (model, tested) = ((try open(first.path), first), (try open(second.path), second))
-    committed = Contents(chunks: try Self.chunks(of: model.machine.freeze()), records: [:])
-    try expect(contents(of: tested.machine) == committed, "two new machines differ, or have records")
+    (model, tested) = (try ScratchMachine(in: parent, open), try ScratchMachine(in: parent, open))
+    committed = Contents(chunks: try model.chunks(), records: [:])
+    try demand(contents(of: tested.machine) == committed, "two new machines differ, or have records")
     try sync()
   }
 
@@ -86,7 +83,7 @@ private final class MachineTrial<Machine: DurableStateMachine> {
       let expected = try model.machine.apply(command, at: context)
       try model.machine.commit()
       let actual = try machine.apply(command, at: context)
-      try expect(
+      try demand(
         expected.encoded() == actual.encoded(),
         "apply isn't deterministic: \(excerpt(of: command)) gave \(excerpt(of: expected)) and \(excerpt(of: actual))"
       )
@@ -100,15 +97,15 @@ private final class MachineTrial<Machine: DurableStateMachine> {
       try crash(after: "setRecord")
     }
     try machine.commit()
-    after.chunks = try Self.chunks(of: model.machine.freeze())
+    after.chunks = try model.chunks()
     (committed, unsynced) = (after, unsynced + [before])
     let found = try contents(of: machine)
-    try expect(found.records == after.records, "records() doesn't return what setRecord stored and removed")
-    try expect(
+    try demand(found.records == after.records, "records() doesn't return what setRecord stored and removed")
+    try demand(
       found.chunks == after.chunks,
       "equal commands gave different chunks: they depend on records, on batches, on restarts, or on chance")
     for _ in 0..<2 {
-      try expect(Self.chunks(of: frozen) == before.chunks, "the result of freeze() changes afterwards")
+      try demand(writtenChunks(of: frozen) == before.chunks, "the result of freeze() changes afterwards")
     }
     try crash(after: "commit")
   }
@@ -126,29 +123,25 @@ private final class MachineTrial<Machine: DurableStateMachine> {
     _ = try tested.machine.apply(command, at: nextContext())
     let folder = tested.folder
     tested = model
-    tested = (try open(folder.path), folder)
-    try expect(contents(of: tested.machine) == committed, "a released machine keeps its open transaction")
+    tested = ScratchMachine(machine: try open(folder.path), folder: folder)
+    try demand(contents(of: tested.machine) == committed, "a released machine keeps its open transaction")
   }
 
   /// Continues with a machine that is made from a snapshot.
   func restore() throws {
-    let folder = try ScratchFolder(in: parent)
-    let machine = try open(folder.path)
-    var chunks = committed.chunks[...]
-    try machine.begin()
-    try machine.restore { chunks.popFirst() }
-    for (key, value) in try tested.machine.records() { try machine.setRecord(value, for: key) }
-    try machine.commit()
-    try expect(
-      contents(of: machine) == committed && chunks.isEmpty, "restore doesn't bring back what was frozen")
-    tested = (machine, folder)
+    let new = try ScratchMachine(in: parent, open)
+    try demand(
+      new.restore(committed.chunks, records: tested.machine.records())
+        && contents(of: new.machine) == committed,
+      "restore doesn't bring back what was frozen")
+    tested = new
     try sync()
   }
 
   private func crash(after call: String) throws {
     let copy = try ScratchFolder(try FolderImage(of: tested.folder.path), in: parent)
     let found = try withExtendedLifetime(copy) { try contents(of: open(copy.path)) }
-    try expect(
+    try demand(
       found == committed || unsynced.contains(found),
       "after a crash that follows \(call), data and records aren't those of one commit since the last sync")
   }
@@ -161,20 +154,10 @@ private final class MachineTrial<Machine: DurableStateMachine> {
   }
 
   private func contents(of machine: Machine) throws -> Contents {
-    var found = Contents(chunks: try Self.chunks(of: machine.freeze()), records: [:])
+    var found = Contents(chunks: try writtenChunks(of: machine.freeze()), records: [:])
     for (key, value) in try machine.records() {
-      try expect(found.records.updateValue(value, forKey: key) == nil, "records() returns a key twice")
+      try demand(found.records.updateValue(value, forKey: key) == nil, "records() returns a key twice")
     }
     return found
-  }
-
-  private static func chunks(of frozen: ((Bytes) throws -> Void) throws -> Void) throws -> [Bytes] {
-    var chunks: [Bytes] = []
-    try frozen { chunks.append($0) }
-    return chunks
-  }
-
-  private func expect(_ holds: Bool, _ fault: @autoclosure () -> String) throws {
-    if !holds { throw StoreError.failed(fault()) }
   }
 }

@@ -6,7 +6,10 @@ extension Simulation {
   /// Creates a simulation of a `DurableStateMachine`, whose files are real.
   ///
   /// A crash puts a host's files back to a moment since their last sync, independently of its log. All hosts have synced
-  /// logs on disks, whatever the profile says. Invariants aren't available, because they need copies of the machine.
+  /// logs on disks, whatever the profile says.
+  ///
+  /// In the end, the committed commands run again, to check `freeze()`, `restore(from:)` and the invariants. An
+  /// invariant may call `read(_:)` on the machines before and after a command.
   ///
   /// - Parameters:
   ///   - machine: The machine.
@@ -23,16 +26,26 @@ extension Simulation {
     perform = { [plan] invariants, events in
       var program = SimulatedProgram(machine: machine, next: next)
       program.folder = folder
+      let replay = DurableReplay(machine: machine, parent: folder)
       do throws(StoreError) {
-        guard invariants.isEmpty else { throw .failed("a DurableMachine can't be copied for invariants") }
         // These files are the reference's. Each host opens its own in their place.
-        let state = MachineState(MachineFolder(try ScratchFolder(in: folder)), generation: 1)
-        program.machine.keep(in: state)
-        if let failure = state.failure { throw failure }
+        program.machine = try replay.opened()
       } catch {
         return Self.refusal(of: plan, "\(error)")
       }
-      return SimulatedWorld(program, plan: plan, eventsKept: events).recordedRun()
+      let world = SimulatedWorld(program, plan: plan, eventsKept: events)
+      world.runToTheEnd()
+      if let journal = world.reference.journal {
+        do {
+          if !world.isBroken, let broken = try replay.check(invariants, in: journal, seed: plan.seed) {
+            world.report(broken)
+          }
+          try replay.checkSnapshots(in: journal)
+        } catch {
+          world.report("machine", "\(error)")
+        }
+      }
+      return world.results()
     }
   }
 

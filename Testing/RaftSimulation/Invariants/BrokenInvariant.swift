@@ -12,7 +12,7 @@ public struct BrokenInvariant: Hashable, Sendable, CustomStringConvertible {
   public var shortestRun: [String]
   /// The number of commands that had run in the simulated cluster when the invariant broke.
   public var commandsInWholeRun: Int
-  /// The state before the last command of the shortest run.
+  /// The state before the last command of the shortest run; empty for a machine in its own files.
   public var before: String
   /// The state after that command.
   public var after: String
@@ -25,6 +25,8 @@ public struct BrokenInvariant: Hashable, Sendable, CustomStringConvertible {
     if !shortestRun.isEmpty {
       lines.append("  shortest run, \(shortestRun.count) of \(commandsInWholeRun) commands:")
       lines += shortestRun.enumerated().map { "    \($0 + 1). \($1)" }
+    }
+    if !shortestRun.isEmpty, !(before + after).isEmpty {
       lines += ["  before the last command: \(before)", "  after the last command:  \(after)"]
     }
     return lines.joined(separator: "\n")

@@ -4,24 +4,25 @@ import RaftServer
 struct Invariant<Machine: StateMachine>: Sendable {
   /// A command that has run.
   typealias Input = (command: Machine.Command, context: ApplyContext)
+  /// Runs the next command in one machine.
+  typealias Stepper = (Input) throws -> MachineStep<Machine>
 
   let name: String
   let check: @Sendable (MachineStep<Machine>) -> InvariantVerdict
-
-  /// The number of commands that the search for a shorter run may apply.
-  private static var searchStepsMax: Int { 200_000 }
 
   /// Explains a run whose last step broke the rule.
   ///
   /// The rule depends only on the commands, so the search leaves out the cluster and its faults. Any part of
   /// the commands could have been a run too, because each of the others might have been lost.
+  ///
+  /// The search applies about `stepsMax` commands at most. For each try, `begin` starts from the initial state.
   func explain(
-    _ run: [Input], from initial: Machine, endingIn last: MachineStep<Machine>, _ verdict: InvariantVerdict,
-    seed: UInt64
+    _ run: [Input], endingIn last: MachineStep<Machine>, _ verdict: InvariantVerdict, seed: UInt64,
+    stepsMax: Int = 200_000, starting begin: () throws -> Stepper
   ) -> BrokenInvariant {
     // The whole run stays if it doesn't fail again, which means that the machine isn't deterministic.
     var shortest = Failure(run: run, last: last, verdict: verdict)
-    var stepsLeft = Self.searchStepsMax
+    var stepsLeft = stepsMax
     var size = max(1, run.count / 2)
     while stepsLeft > 0 {
       let count = shortest.run.count
@@ -30,19 +31,21 @@ struct Invariant<Machine: StateMachine>: Sendable {
         var rest = shortest.run
         rest.removeSubrange(start..<min(rest.count, start + size))
         stepsLeft -= rest.count
-        if let failure = failure(of: rest, from: initial) { shortest = failure } else { start += size }
+        if let failure = try? failure(of: rest, begin()) { shortest = failure } else { start += size }
       }
       if size == 1, shortest.run.count == count { break }
       size = max(1, size / 2)
     }
-    var machine = initial
+    let advance = try? begin()
+    func describe(_ machine: Machine) -> String { Machine.hasOwnFiles ? "" : excerpt(of: machine) }
     return BrokenInvariant(
       name: name, seed: seed, expected: shortest.verdict.mismatch?.expected ?? "",
       actual: shortest.verdict.mismatch?.actual ?? "",
-      shortestRun: shortest.run.map {
-        "\(excerpt(of: $0.command)) -> \(excerpt(of: machine.apply($0.command, at: $0.context)))"
-      }, commandsInWholeRun: run.count, before: excerpt(of: shortest.last.before),
-      after: excerpt(of: shortest.last.after))
+      shortestRun: shortest.run.map { input in
+        let outcome = (try? advance?(input)).map { excerpt(of: $0.outcome) }
+        return "\(excerpt(of: input.command)) -> \(outcome ?? "an error")"
+      }, commandsInWholeRun: run.count, before: describe(shortest.last.before),
+      after: describe(shortest.last.after))
   }
 
   /// A run that ends with the first step that breaks the rule.
@@ -52,10 +55,9 @@ struct Invariant<Machine: StateMachine>: Sendable {
     let verdict: InvariantVerdict
   }
 
-  private func failure(of run: [Input], from initial: Machine) -> Failure? {
-    var machine = initial
+  private func failure(of run: [Input], _ advance: Stepper) throws -> Failure? {
     for (position, input) in run.enumerated() {
-      let step = machine.step(input.command, at: input.context)
+      let step = try advance(input)
       let verdict = check(step)
       if verdict.mismatch != nil {
         return Failure(run: Array(run[...position]), last: step, verdict: verdict)

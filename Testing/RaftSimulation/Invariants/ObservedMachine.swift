@@ -28,7 +28,10 @@ struct ObservedMachine<Machine: StateMachine>: StateMachine {
     for invariant in invariants where broken == nil {
       let verdict = invariant.check(step)
       guard verdict.mismatch != nil else { continue }
-      broken = invariant.explain(run, from: initial, endingIn: step, verdict, seed: seed)
+      broken = invariant.explain(run, endingIn: step, verdict, seed: seed) { [initial] in
+        var machine = initial
+        return { machine.step($0.command, at: $0.context) }
+      }
     }
     return step.outcome
   }

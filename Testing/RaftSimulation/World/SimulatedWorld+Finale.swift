@@ -7,17 +7,27 @@ import RaftServer
 extension SimulatedWorld {
   /// Runs the whole simulation.
   func run() -> SimulationReport {
+    runToTheEnd()
+    return conclusion()
+  }
+
+  func runToTheEnd() {
     while now < plan.ticks, !isBroken { step() }
     recover()
     if plan.checksStates { demandPassedCheck() }
     removeCommonFlaw()
     judgeTheEnd()
-    return conclusion()
   }
 
   /// Runs the whole simulation, and also returns its last events.
   func recordedRun() -> (SimulationReport, RunRecording) {
-    let report = run()
+    runToTheEnd()
+    return results()
+  }
+
+  /// Returns the report and the last events of a run that has ended.
+  func results() -> (SimulationReport, RunRecording) {
+    let report = conclusion()
     return (report, recorder.recording(of: plan, violations: report.violations))
   }
 
