@@ -8,13 +8,18 @@ state=.build/demo
 # With SECURE, all connections are encrypted, and the commands have the key.
 key=${SECURE:+$state/cluster.key}
 
+# macOS has no /proc, and a minimal Debian has no ps.
+command_line() {
+  if [ "$(uname)" = Darwin ]; then ps -ww -o command= -p "$1"; else tr '\0' ' ' <"/proc/$1/cmdline"; fi
+}
+
 # The process ids of the demo's running nodes. An id may belong to another process by now.
 running() {
   local file pid
   for file in "$state"/node-*.pid; do
     [ -e "$file" ] || continue
     pid=$(<"$file")
-    if tr '\0' ' ' 2>/dev/null <"/proc/$pid/cmdline" | grep -q 'raftnode --ip'; then echo "$pid"; fi
+    if [[ $(command_line "$pid" 2>/dev/null) == *'raftnode --ip'* ]]; then echo "$pid"; fi
   done
 }
 
@@ -44,12 +49,14 @@ stop() {
 # and would otherwise keep the caller's locks and pipes.
 become_node() {
   local path descriptor
-  for path in /proc/self/fd/*; do
+  for path in /dev/fd/*; do
     descriptor=${path##*/}
-    if [ "$descriptor" -gt 2 ]; then exec {descriptor}>&-; fi
+    # The bash of macOS, 3.2, takes only a literal number here.
+    if [ "$descriptor" -gt 2 ]; then eval "exec $descriptor>&-"; fi
   done
   # Ignores SIGHUP, so that the node outlives the terminal.
-  exec nohup "$raftnode" "$@"
+  trap '' HUP
+  exec "$raftnode" "$@"
 }
 
 # Whether a port of this machine is free.
@@ -105,7 +112,7 @@ start() {
   for port in "${ports[@]}"; do
     for ((i = 0; i < 200; i++)); do
       # A node that has just been started may still have this shell's command line, so `running` would miss it.
-      if [ "$(jobs -rp | wc -l)" -ne 3 ]; then give_up "a node has stopped"; fi
+      if (($(jobs -rp | wc -l) != 3)); then give_up "a node has stopped"; fi
       answer=$(status_of "$port" 2>/dev/null) || answer=
       if [[ $answer == *'"leader":"'* ]]; then break; fi
       sleep 0.1

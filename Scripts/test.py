@@ -15,7 +15,9 @@ with its own network where permitted. Logs are in .build/tests.
 import argparse
 import contextlib
 import os
+import platform
 import re
+import resource
 import shutil
 import signal
 import subprocess
@@ -140,6 +142,21 @@ def build(options):
                           env={**os.environ, "RAFTNODE_TESTS": " ".join(folders)})
 
 
+def run_bundle(options: argparse.Namespace) -> int:
+    """Runs the tests on macOS. There they aren't a program, but a bundle that SwiftPM must load."""
+    if options.long or options.phase:
+        sys.exit("the long tests need Linux; run 'make test'")
+    if build(options).returncode:
+        return 1
+    # A process starts with 256 files there.
+    files, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(files, min(most, 10_240)), most))
+    command = ["swift", "test", "--skip-build", "--disable-xctest", "--no-parallel"]
+    command += [f"--filter={re.escape(text)}" for text in options.only]
+    long = {"RAFTNODE_TEST_LONG": "1"} if options.only else {}
+    return subprocess.run(command, cwd=ROOT, env={**os.environ, **long}).returncode
+
+
 def all_tests():
     listing = subprocess.run([BINARY, "--testing-library", "swift-testing", "--list-tests"], cwd=ROOT,
                              capture_output=True, text=True, check=True)
@@ -249,6 +266,8 @@ def main():
     parser.add_argument("--jobs", default="")
     parser.add_argument("--rounds", type=int, default=1)
     options = parser.parse_args()
+    if platform.system() == "Darwin":
+        sys.exit(run_bundle(options))
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     phases = [options.phase or ""]
     if options.long and not options.only:

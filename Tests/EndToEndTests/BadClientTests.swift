@@ -233,10 +233,14 @@ extension EndToEnd {
 }
 
 /// The number of files that this process may open.
-private enum DescriptorLimit {
-  static func raise(to count: UInt) -> Bool {
+enum DescriptorLimit {
+  static func raise(to count: rlim_t) -> Bool {
     var limit = rlimit()
+    #if canImport(Glibc)
     let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+    #else
+    let resource = RLIMIT_NOFILE
+    #endif
     guard getrlimit(resource, &limit) == 0 else { return false }
     guard limit.rlim_cur < count else { return true }
     limit.rlim_cur = min(count, limit.rlim_max)

@@ -321,10 +321,7 @@ extension EndToEnd {
 
     @Test("keeps its leader under 4,000 concurrent handshakes that strangers never finish", .tags(.heavy))
     func storm() async throws {
-      var limit = rlimit()
-      getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
-      limit.rlim_cur = limit.rlim_max
-      setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
+      _ = DescriptorLimit.raise(to: 1 << 16)
       let files = try Files()
       let session = TLSSession(try ClusterKey().context(hosts: []), .dialing(host: nil))
       session.shakeHands()

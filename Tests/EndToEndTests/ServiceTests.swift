@@ -13,7 +13,7 @@ extension EndToEnd {
       private var text = ""
 
       init() throws {
-        descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        descriptor = socket(AF_UNIX, datagramSocketType, 0)
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         let name = Array(path.utf8)

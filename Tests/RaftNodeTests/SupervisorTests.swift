@@ -1,6 +1,7 @@
 import Foundation
 import RaftCore
 import RaftServer
+import RaftTestSupport
 import Testing
 
 @testable import RaftProcess
@@ -14,7 +15,7 @@ struct SupervisorTests {
 
     init(path: String) throws {
       self.path = path
-      descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+      descriptor = socket(AF_UNIX, datagramSocketType, 0)
       var address = sockaddr_un()
       address.sun_family = sa_family_t(AF_UNIX)
       let name = Array(path.utf8)
@@ -42,7 +43,9 @@ struct SupervisorTests {
     }
   }
 
-  @Test("fields are lines in one datagram, sent to a path or an abstract name", arguments: ["/tmp/", "@"])
+  @Test(
+    "fields are lines in one datagram, sent to a path or an abstract name", .linux(for: "abstract sockets"),
+    arguments: ["/tmp/", "@"])
   func datagram(_ place: String) throws {
     let supervisor = try NoticeSocket(path: "\(place)raftnode-\(UUID().uuidString)")
     Supervisor.tell([("READY", "1"), ("STATUS", "listens\nREADY=0\rSTOPPING=1")], at: supervisor.path)

@@ -202,7 +202,7 @@ final class StateChangesTests {
     #expect(found.values[3] == [2])
   }
 
-  @Test("reading near a new long value doesn't load it, but a check finds damage in it")
+  @Test("reading near a new long value doesn't load it, but a check finds damage in it", .linux(for: "/proc"))
   func longValue() throws {
     func bytesRead() throws -> Int {
       let counts = try FileHandle(forReadingAtPath: "/proc/thread-self/io")?.readToEnd() ?? Data()

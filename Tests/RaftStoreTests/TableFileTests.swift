@@ -1,6 +1,7 @@
 import Foundation
 import RaftCRocksDB
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import RaftStore
@@ -53,7 +54,7 @@ struct TableFileTests {
     try database.readAllBlocks()
   }
 
-  @Test("a scan doesn't load a value that no cache holds again for each key before it")
+  @Test("a scan doesn't load a value that no cache holds again for each key before it", .linux(for: "/proc"))
   func longValue() throws {
     func bytesRead() throws -> Int {
       let counts = try FileHandle(forReadingAtPath: "/proc/thread-self/io")?.readToEnd() ?? Data()

@@ -24,7 +24,8 @@ struct UnsyncedMarkTests {
     try UnsyncedMark(in: folder, isSynced: false, boot: "d").close()
     #expect(try !UnsyncedMark(in: folder, isSynced: false, boot: "e").hasLostWrites)
     // If the system hides the id of its boot, any crash may have been that of the machine.
-    let hidden = { UnsyncedMark.presentBoot(from: "\(folder)/none") }
+    let hidden = { UnsyncedMark.presentBoot(nil) }
+    #expect(!UnsyncedMark.presentBoot().hasPrefix("unknown"))
     try UnsyncedMark(in: folder, isSynced: false, boot: "e").close()
     #expect(try !UnsyncedMark(in: folder, isSynced: false, boot: hidden()).hasLostWrites)
     #expect(try UnsyncedMark(in: folder, isSynced: false, boot: hidden()).hasLostWrites)

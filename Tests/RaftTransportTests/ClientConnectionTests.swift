@@ -133,7 +133,7 @@ struct ClientConnectionTests {
     await b.stop()
   }
 
-  @Test("the address with the most connections loses the one that was idle longest")
+  @Test("the address with the most connections loses the one that was idle longest", .linux(for: "127.0.0.2"))
   func room() async throws {
     var options = TransportOptions()
     options.clientConnectionsMax = 4

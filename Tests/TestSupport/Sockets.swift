@@ -28,8 +28,10 @@ package func listenerSocket() throws(SocketFailure) -> Int32 {
 #if canImport(Glibc)
 /// A child process of another test would keep an inherited connection open.
 package let streamSocketType = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
+package let datagramSocketType = Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue)
 #else
 package let streamSocketType = SOCK_STREAM
+package let datagramSocketType = SOCK_DGRAM
 #endif
 
 extension sockaddr_in {

@@ -1,13 +1,22 @@
 import Foundation
 import Testing
 
-// `Scripts/test.py` finds these three names in the sources, to put each test into its phase.
+// `Scripts/test.py` finds `long`, `heavy` and `realTime` in the sources, to put each test into its phase.
 
 extension Trait where Self == ConditionTrait {
   /// Marks a test that takes seconds. It runs only if `RAFTNODE_TEST_LONG` is set.
   package static var long: Self {
     .enabled(
       if: ProcessInfo.processInfo.environment["RAFTNODE_TEST_LONG"] != nil, "RAFTNODE_TEST_LONG=1 runs it")
+  }
+
+  /// Marks a test that needs something which only Linux has.
+  package static func linux(for need: String) -> Self {
+    #if os(Linux)
+    .enabled(if: true)
+    #else
+    .disabled("it needs \(need)")
+    #endif
   }
 }
 

@@ -61,8 +61,8 @@ package final class UnsyncedMark: Sendable {
   /// Returns the system's id for the current boot of the machine, or a new one if the system hides it.
   ///
   /// Counter-example to a fixed text for an unknown boot: it is the same after a power loss.
-  static func presentBoot(from file: String = "/proc/sys/kernel/random/boot_id") -> String {
-    text(of: file).flatMap { $0.isEmpty ? nil : $0 } ?? "unknown \(UInt64.random(in: 0 ... .max))"
+  static func presentBoot(_ id: String? = SystemBoot.id) -> String {
+    id.flatMap { $0.isEmpty ? nil : $0 } ?? "unknown \(UInt64.random(in: 0 ... .max))"
   }
 
   private static func text(of path: String) -> String? {

@@ -1,3 +1,5 @@
+import RaftCSystem
+
 /// The resources that this process uses, with calls that differ between systems.
 package enum SystemUsage {
   /// The use so far.
@@ -20,9 +22,13 @@ package enum SystemUsage {
 
   /// The memory in use; 0 if the system doesn't tell.
   package static var residentBytes: Int {
+    #if canImport(Darwin)
+    return Int(clamping: csystem_resident_bytes())
+    #else
     let sizes = SystemFile.text(of: "/proc/self/statm")?.split(separator: " ")
     let pages = sizes?.dropFirst().first.flatMap { Int($0) }
     return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
+    #endif
   }
 
   /// Raises `SIGPROF` after the given additional processor time. With 0, there is no limit.

@@ -30,11 +30,11 @@ final class ChildProcess: Sendable {
     directory = FileManager.default.temporaryDirectory
       .appendingPathComponent("raftnode-test-\(getpid())-\(UInt64.random(in: 0 ... .max))")
     try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
-    var actions = posix_spawn_file_actions_t()
+    var (actions, attributes) = Spawning.blanks
     posix_spawn_file_actions_init(&actions)
     defer { posix_spawn_file_actions_destroy(&actions) }
     let flags = O_WRONLY | O_CREAT | O_APPEND
-    try FileActions.changeDirectory(&actions, to: directory.path)
+    try Spawning.changeDirectory(&actions, to: directory.path)
     posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
     posix_spawn_file_actions_addopen(
       &actions, 1, directory.appendingPathComponent("output").path, flags, 0o600)
@@ -42,8 +42,7 @@ final class ChildProcess: Sendable {
       &actions, 2, directory.appendingPathComponent("errors").path, flags, 0o600)
     // The process must not inherit the test's open sockets. Otherwise, closing one would no longer end its
     // connection.
-    try FileActions.close(&actions, from: 3)
-    var attributes = posix_spawnattr_t()
+    let closing = try Spawning.closeOtherFiles(&actions)
     posix_spawnattr_init(&attributes)
     defer { posix_spawnattr_destroy(&attributes) }
     var signals = sigset_t()
@@ -51,7 +50,7 @@ final class ChildProcess: Sendable {
     posix_spawnattr_setsigmask(&attributes, &signals)
     sigfillset(&signals)
     posix_spawnattr_setsigdefault(&attributes, &signals)
-    posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF))
+    posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | closing))
     var argv = ([executable] + arguments).map { strdup($0) } + [nil]
     defer { for argument in argv { free(argument) } }
     let variables = ProcessInfo.processInfo.environment.merging(environment) { $1 }
@@ -153,8 +152,25 @@ final class ChildProcess: Sendable {
   }
 }
 
-/// Two functions of glibc that Swift's module for it omits.
-private enum FileActions {
+#if canImport(Darwin)
+/// The parts of `posix_spawn` that differ between systems.
+private enum Spawning {
+  static var blanks: (posix_spawn_file_actions_t?, posix_spawnattr_t?) { (nil, nil) }
+
+  static func changeDirectory(_ actions: inout posix_spawn_file_actions_t?, to path: String) throws {
+    posix_spawn_file_actions_addchdir_np(&actions, path)
+  }
+
+  /// Returns the flags that this needs.
+  static func closeOtherFiles(_ actions: inout posix_spawn_file_actions_t?) throws -> Int32 {
+    POSIX_SPAWN_CLOEXEC_DEFAULT
+  }
+}
+#else
+/// Swift's module for glibc omits two of its functions.
+private enum Spawning {
+  static var blanks: (posix_spawn_file_actions_t, posix_spawnattr_t) { (.init(), .init()) }
+
   private typealias ChangeDirectory =
     @convention(c) (UnsafeMutablePointer<posix_spawn_file_actions_t>, UnsafePointer<CChar>) -> Int32
   private typealias CloseFrom =
@@ -165,9 +181,10 @@ private enum FileActions {
     _ = function(&actions, path)
   }
 
-  static func close(_ actions: inout posix_spawn_file_actions_t, from lowest: Int32) throws {
+  static func closeOtherFiles(_ actions: inout posix_spawn_file_actions_t) throws -> Int32 {
     let function = unsafeBitCast(try symbol("posix_spawn_file_actions_addclosefrom_np"), to: CloseFrom.self)
-    _ = function(&actions, lowest)
+    _ = function(&actions, 3)
+    return 0
   }
 
   private static func symbol(_ name: String) throws -> UnsafeMutableRawPointer {
@@ -177,6 +194,7 @@ private enum FileActions {
     return symbol
   }
 }
+#endif
 
 /// The products and sources of the package.
 enum BuiltProduct {
@@ -188,7 +206,11 @@ enum BuiltProduct {
   static func path(_ name: String) throws -> String {
     if optimized.contains(name) { return packageFolder.appending(path: ".build/release/\(name)").path }
     // The tests are either a separate program or a bundle in the build folder.
+    #if canImport(Darwin)
+    var folder = Bundle(for: ChildProcess.self).bundleURL
+    #else
     var folder = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
+    #endif
     for _ in 0..<4 {
       folder = folder.deletingLastPathComponent()
       let program = folder.appendingPathComponent(name).path
