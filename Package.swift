@@ -188,15 +188,19 @@ let package = Package(
     library(
       "Testing/RaftSimulation",
       "RaftCore RaftStore RaftTransport RaftServer RaftExplorer RaftStoreConformance"),
+    library(
+      "Testing/RaftTesting",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSystem RaftSimulation"),
     library("Testing/RaftStoreConformance", "RaftCore RaftStore"),
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     library(
       "Testing/RaftNodeSimulation",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftOperator RaftSimulation"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftOperator RaftSimulation RaftTesting"
     ),
     program(
       "Testing/raftsim",
-      "RaftCore RaftServer RaftSystem RaftSimulation RaftNodeSimulation RaftExplorer ArgumentParser"),
+      "RaftCore RaftServer RaftSystem RaftSimulation RaftTesting RaftNodeSimulation RaftExplorer ArgumentParser"
+    ),
     library("Testing/RaftTwin", "RaftCore RaftStore RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem"),
     program(
       "Testing/raftfuzz",
@@ -243,7 +247,7 @@ let package = Package(
       "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
     tests(
       "RaftNodeSimulationTests",
-      "RaftCore RaftServer RaftKVMachine RaftJSON RaftSimulation RaftNodeSimulation"),
+      "RaftCore RaftServer RaftKVMachine RaftJSON RaftSimulation RaftTesting RaftNodeSimulation"),
     tests("RaftBenchTests", "RaftCore RaftTransport RaftBench"),
     // These tests run the package's programs. If they named them, they would have to wait for them to compile.
     tests("SmokeTests", ""),

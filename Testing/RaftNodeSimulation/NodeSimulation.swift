@@ -1,4 +1,6 @@
 import RaftCore
+// It has the simulated time, threads and sockets, which nearly every file here uses.
+@_exported import RaftTesting
 
 /// A run of three whole nodes and their clients, on the caller's thread. See Docs/internals/simulation.md.
 package struct NodeSimulation {

@@ -43,8 +43,8 @@ package enum NodeFeature: String, CaseIterable, Sendable {
 /// The result of one run of whole nodes.
 package struct NodeReport: Sendable {
   /// The rules that were broken. The run ends soon after the first.
-  package internal(set) var violations: [String] = []
+  package var violations: [String] = []
   /// The hash of all that clients have received, and of the time and size of all that nodes have.
-  package internal(set) var traceHash = TraceHash()
-  package internal(set) var counts: [NodeFeature: Int] = [:]
+  package var traceHash = TraceHash()
+  package var counts: [NodeFeature: Int] = [:]
 }

@@ -4,8 +4,8 @@ import RaftSystem
 import RaftTransport
 
 /// The thread of one production `EventLoop`, with the system calls that it makes.
-final class SimulatedThread: LoopWorld {
-  private let system: SimulatedSystem
+package final class SimulatedThread: LoopWorld {
+  package let system: SimulatedSystem
   private let timeline: Timeline
   /// The feature that its turns count as, if it is a thread for long work.
   private let feature: NodeFeature?
@@ -24,7 +24,7 @@ final class SimulatedThread: LoopWorld {
     (self.system, timeline, self.feature) = (system, system.network.timeline, feature)
   }
 
-  static func makeLoop(in system: SimulatedSystem, for feature: NodeFeature? = nil) -> EventLoop {
+  package static func makeLoop(in system: SimulatedSystem, for feature: NodeFeature? = nil) -> EventLoop {
     let thread = SimulatedThread(system, feature)
     let loop = EventLoop(in: thread)
     thread.loop = loop
@@ -32,13 +32,17 @@ final class SimulatedThread: LoopWorld {
     return loop
   }
 
-  var nanoseconds: UInt64 { timeline.now + timeline.skipped + system.clockOffset - system.syncTimeLeft }
-  var wallMilliseconds: UInt64 { UInt64(timeline.calendar + system.machine.calendarErrorMilliseconds) }
+  package var nanoseconds: UInt64 {
+    timeline.now + timeline.skipped + system.clockOffset - system.syncTimeLeft
+  }
+  package var wallMilliseconds: UInt64 {
+    UInt64(timeline.calendar + system.machine.calendarErrorMilliseconds)
+  }
 
   // MARK: - Turns
 
   /// Schedules a turn. A late one finds the requests of several clients.
-  func wake() {
+  package func wake() {
     // Counter-example to drawing again: the second client's request brings a late turn forward, and few steps are shared.
     guard !isOccupied, !isWoken else { return }
     isWoken = true
@@ -67,11 +71,11 @@ final class SimulatedThread: LoopWorld {
 
   // MARK: - Other threads
 
-  func makeLoop(label: String) -> EventLoop {
+  package func makeLoop(label: String) -> EventLoop {
     Self.makeLoop(in: system, for: label == "raftnode.json" ? .largeJSON : .longRead)
   }
 
-  func offload(to label: String, _ body: @escaping @Sendable () -> Void) {
+  package func offload(to label: String, _ body: @escaping @Sendable () -> Void) {
     if label.hasPrefix("raftnode.fetch") { timeline.count(.fetch) }
     if label == "raftnode.replies" { timeline.count(.longReply) }
     let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
@@ -84,7 +88,7 @@ final class SimulatedThread: LoopWorld {
   }
 
   /// Lets the world go on inside this call. The work itself takes no time, and runs at the beginning or at the end.
-  func stepAside(for work: () -> Void, standIn: () -> Void) {
+  package func stepAside(for work: () -> Void, standIn: () -> Void) {
     guard system.hasPower, system.random.oneIn(system.network.plan.standInRarity) else { return work() }
     let end =
       timeline.now + system.random.duration(milliseconds: system.random.oneIn(50) ? 100...500 : 6...30)
@@ -101,7 +105,7 @@ final class SimulatedThread: LoopWorld {
     }
   }
 
-  func awaitWorkAside() {
+  package func awaitWorkAside() {
     isWorkAwaited = true
     finishWork()
   }
@@ -113,23 +117,23 @@ final class SimulatedThread: LoopWorld {
 
   // MARK: - Waiting for sockets
 
-  func add(_ descriptor: Int32, _ interest: SocketInterest, mark: UInt64) -> Bool {
+  package func add(_ descriptor: Int32, _ interest: SocketInterest, mark: UInt64) -> Bool {
     watched.append((system[descriptor], interest, mark))
     system[descriptor].onReady = { [weak self] in self?.wake() }
     return true
   }
 
-  func change(_ descriptor: Int32, to interest: SocketInterest, mark: UInt64) {
+  package func change(_ descriptor: Int32, to interest: SocketInterest, mark: UInt64) {
     guard let position = watched.firstIndex(where: { $0.mark == mark }) else { return }
     watched[position].interest = interest
   }
 
-  func remove(_ descriptor: Int32) {
+  package func remove(_ descriptor: Int32) {
     let socket = system[descriptor]
     watched.removeAll { $0.socket === socket }
   }
 
-  func wait(nanoseconds: UInt64, _ tell: (Readiness) -> Void) {
+  package func wait(nanoseconds: UInt64, _ tell: (Readiness) -> Void) {
     for ready in watched.compactMap(readiness) { tell(ready) }
   }
 
@@ -146,13 +150,13 @@ final class SimulatedThread: LoopWorld {
 
   // MARK: - Sockets
 
-  func listen(on endpoint: Endpoint) -> Int32 {
+  package func listen(on endpoint: Endpoint) -> Int32 {
     let socket = system.makeSocket()
     system.network.listeners[system.host] = socket
     return system.descriptor(for: socket)
   }
 
-  func accept(on listener: Int32) -> (descriptor: Int32, remote: Endpoint)? {
+  package func accept(on listener: Int32) -> (descriptor: Int32, remote: Endpoint)? {
     guard let socket = system[listener].backlog.first,
       let remote = try? Endpoint(SocketNetwork.address(of: socket.remoteHost))
     else { return nil }
@@ -160,7 +164,7 @@ final class SimulatedThread: LoopWorld {
     return (system.descriptor(for: socket), remote)
   }
 
-  func connect(to endpoint: Endpoint, unacknowledgedMilliseconds: UInt64) -> Int32 {
+  package func connect(to endpoint: Endpoint, unacknowledgedMilliseconds: UInt64) -> Int32 {
     let socket = system.makeSocket()
     let host = system.network.host(at: endpoint.description)
     if let host, system.hasPower {
@@ -171,70 +175,72 @@ final class SimulatedThread: LoopWorld {
     return system.descriptor(for: socket)
   }
 
-  func pendingError(_ descriptor: Int32) -> Int32 { system[descriptor].error }
+  package func pendingError(_ descriptor: Int32) -> Int32 { system[descriptor].error }
 
-  func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> SocketOutcome {
+  package func send(_ bytes: UnsafeRawBufferPointer, on descriptor: Int32) -> SocketOutcome {
     system[descriptor].send(bytes)
   }
 
-  func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32) -> SocketOutcome {
+  package func receive(into buffer: UnsafeMutableRawBufferPointer, on descriptor: Int32) -> SocketOutcome {
     system[descriptor].receive(into: buffer)
   }
 
-  func endOutput(_ descriptor: Int32) -> Bool {
+  package func endOutput(_ descriptor: Int32) -> Bool {
     system[descriptor].endOutput()
     return system[descriptor].error == 0
   }
 
-  func close(_ descriptor: Int32) { system[descriptor].close() }
+  package func close(_ descriptor: Int32) { system[descriptor].close() }
 }
 
 /// The state that the threads of one process share.
-final class SimulatedSystem {
-  let host: Int
-  let network: SocketNetwork
+package final class SimulatedSystem {
+  package let host: Int
+  package let network: SocketNetwork
   /// The lead of the monotonic clock over the time of the run.
-  let clockOffset: UInt64
-  var random: RandomSource
+  package let clockOffset: UInt64
+  package var random: RandomSource
   /// The time at which each serial queue has done its work.
-  var queueEnds: [String: UInt64] = [:]
-  private(set) var sockets: [SimulatedSocket] = []
-  private(set) var hasPower = true
+  package var queueEnds: [String: UInt64] = [:]
+  package private(set) var sockets: [SimulatedSocket] = []
+  package private(set) var hasPower = true
   /// Whether the threads have ended.
-  var isGone = false
+  package var isGone = false
   /// The duration of the running job's sync, and the disk's count of syncs before that job.
   private var sync: (nanoseconds: UInt64, count: Int?)?
 
-  init(host: Int, in network: SocketNetwork, random: RandomSource) {
+  package init(host: Int, in network: SocketNetwork, random: RandomSource) {
     var random = random
     clockOffset = random.duration(milliseconds: 0...100_000)
     (self.host, self.network, self.random) = (host, network, random)
   }
 
-  var machine: HostMachine { network.machines[host] }
+  package var machine: HostMachine { network.machines[host] }
 
   /// Runs a job whose time has already passed. Until it syncs, the clock shows its beginning, so the node can time it.
-  func run(_ job: () -> Void, afterSyncOf nanoseconds: UInt64) {
+  package func run(_ job: () -> Void, afterSyncOf nanoseconds: UInt64) {
     sync = (nanoseconds, machine.disk?.syncCount)
     job()
     sync = nil
   }
 
-  var syncTimeLeft: UInt64 { sync.map { $0.count == machine.disk?.syncCount ? $0.nanoseconds : 0 } ?? 0 }
+  package var syncTimeLeft: UInt64 {
+    sync.map { $0.count == machine.disk?.syncCount ? $0.nanoseconds : 0 } ?? 0
+  }
 
-  subscript(descriptor: Int32) -> SimulatedSocket { sockets[-2 - Int(descriptor)] }
+  package subscript(descriptor: Int32) -> SimulatedSocket { sockets[-2 - Int(descriptor)] }
 
-  func makeSocket() -> SimulatedSocket {
+  package func makeSocket() -> SimulatedSocket {
     SimulatedSocket(on: host, in: network, capacity: machine.socketBytes, random: random.split())
   }
 
-  func descriptor(for socket: SimulatedSocket) -> Int32 {
+  package func descriptor(for socket: SimulatedSocket) -> Int32 {
     sockets.append(socket)
     return Int32(-1 - sockets.count)
   }
 
   /// Breaks all sockets, also future ones. Clients always notice, because they have no timeouts.
-  func cutPower(isSilent: Bool) {
+  package func cutPower(isSilent: Bool) {
     hasPower = false
     for socket in sockets { socket.reset(isSilent: isSilent && socket.remoteHost < network.plan.hosts) }
   }

@@ -11,22 +11,22 @@ package struct NodePlan: Sendable {
   /// The maximum numbers of long reads, and of JSON requests of megabytes. They are rare for the same reason.
   package var longReads: Int
   package var largeRequests = 0
-  private(set) var hasDisks: Bool
-  private(set) var usesLeases: Bool
+  package private(set) var hasDisks: Bool
+  package private(set) var usesLeases: Bool
   /// The policy that an operator switches on and off; nil if the data has no limit.
-  let policy: EvictionPolicy?
+  package let policy: EvictionPolicy?
   /// The size of the buffers of clients' sockets.
-  let socketBytes: Int
+  package let socketBytes: Int
   /// One in this many commands and queries takes so long that the stand-in runs the loop.
-  let standInRarity: Int
+  package let standInRarity: Int
   /// The time that bytes take from node to node, besides short random delays, in nanoseconds.
-  private(set) var distance: UInt64 = 0
+  package private(set) var distance: UInt64 = 0
   /// Whether the nodes have their real limits, and no packet or disk is ever held up.
-  private(set) var isCalm = false
+  package private(set) var isCalm = false
   /// The number of machines for nodes.
-  private(set) var hosts = 3
+  package private(set) var hosts = 3
   /// Whether no volume is ever copied or rolled back, and all nodes have the right peers.
-  private(set) var hasOneHistory = true
+  package private(set) var hasOneHistory = true
 
   package init(seed: UInt64) {
     var random = RandomSource(seed: seed)
@@ -44,7 +44,7 @@ package struct NodePlan: Sendable {
 
   /// Creates a calm plan, in which time goes almost only to the distance. Any four seeds in a row have both stores, with
   /// and without leases.
-  init(seed: UInt64, distance: UInt64) {
+  package init(seed: UInt64, distance: UInt64) {
     self.seed = seed
     (hasDisks, usesLeases, policy) = (seed & 1 != 0, seed & 2 != 0, nil)
     (socketBytes, standInRarity, hasPassword, longReads) = (64 << 10, .max, false, 0)
@@ -52,7 +52,7 @@ package struct NodePlan: Sendable {
   }
 
   /// Creates a calm plan for machines whose conditions the caller sets.
-  init(seed: UInt64, hosts: Int, hasDisks: Bool) {
+  package init(seed: UInt64, hosts: Int, hasDisks: Bool) {
     self.init(seed: seed, distance: 0)
     (self.hosts, self.hasDisks, usesLeases, hasOneHistory) = (hosts, hasDisks, false, false)
   }
@@ -61,30 +61,30 @@ package struct NodePlan: Sendable {
   package var allowsLargeRequests: Bool { socketBytes >= 64 << 10 }
 
   /// Whether keys without an expiry may be evicted.
-  var evictsAnyKey: Bool { policy == .allKeysLRU || policy == .allKeysRandom }
+  package var evictsAnyKey: Bool { policy == .allKeysLRU || policy == .allKeysRandom }
 }
 
 extension RandomSource {
-  mutating func draw(_ range: ClosedRange<Int>) -> Int {
+  package mutating func draw(_ range: ClosedRange<Int>) -> Int {
     range.lowerBound + Int(next() % UInt64(range.count))
   }
-  mutating func oneIn(_ count: Int) -> Bool { draw(1...count) == 1 }
-  mutating func pick<Choice>(_ choices: [Choice]) -> Choice { choices[draw(0...choices.count - 1)] }
+  package mutating func oneIn(_ count: Int) -> Bool { draw(1...count) == 1 }
+  package mutating func pick<Choice>(_ choices: [Choice]) -> Choice { choices[draw(0...choices.count - 1)] }
   /// Returns a source whose numbers don't depend on how many this one draws later.
-  mutating func split() -> RandomSource { RandomSource(seed: next()) }
+  package mutating func split() -> RandomSource { RandomSource(seed: next()) }
 
   /// Returns a duration in nanoseconds.
-  mutating func duration(microseconds range: ClosedRange<Int>) -> UInt64 {
+  package mutating func duration(microseconds range: ClosedRange<Int>) -> UInt64 {
     UInt64(draw(range.lowerBound * 1_000...range.upperBound * 1_000))
   }
 
   /// Returns a duration in nanoseconds.
-  mutating func duration(milliseconds range: ClosedRange<Int>) -> UInt64 {
+  package mutating func duration(milliseconds range: ClosedRange<Int>) -> UInt64 {
     duration(microseconds: range.lowerBound * 1_000...range.upperBound * 1_000)
   }
 }
 
 extension UInt64 {
   /// Returns a duration in nanoseconds.
-  static func milliseconds(_ count: Int) -> UInt64 { UInt64(count) * 1_000_000 }
+  package static func milliseconds(_ count: Int) -> UInt64 { UInt64(count) * 1_000_000 }
 }

@@ -3,7 +3,7 @@ import RaftSimulation
 /// The time of a run, its future events, and its findings.
 ///
 /// An event may run further events before it returns, which is how a thread is held up while the world goes on.
-final class Timeline {
+package final class Timeline {
   private struct Event {
     let time: UInt64
     let number: Int
@@ -13,31 +13,33 @@ final class Timeline {
   }
 
   /// The time in nanoseconds.
-  private(set) var now = UInt64.milliseconds(1_000)
+  package private(set) var now = UInt64.milliseconds(1_000)
   /// The time that has passed on all clocks without being simulated, in nanoseconds.
-  var skipped: UInt64 = 0
+  package var skipped: UInt64 = 0
   /// The true time of day, in milliseconds since 1970.
-  var calendar: Int { 1_800_000_000_000 + Int((now + skipped) / 1_000_000) }
-  var report = NodeReport()
+  package var calendar: Int { 1_800_000_000_000 + Int((now + skipped) / 1_000_000) }
+  package var report = NodeReport()
   /// Receives a line for each request, reply, fault and event of a node.
-  var log: ((String) -> Void)?
+  package var log: ((String) -> Void)?
   /// A binary heap.
   private var events: [Event] = []
   private var lastNumber = 0
 
-  func count(_ feature: NodeFeature) { report.counts[feature, default: 0] += 1 }
+  package init() {}
 
-  func note(_ text: @autoclosure () -> String) { log?("\(now / 1_000) µs: \(text())") }
+  package func count(_ feature: NodeFeature) { report.counts[feature, default: 0] += 1 }
+
+  package func note(_ text: @autoclosure () -> String) { log?("\(now / 1_000) µs: \(text())") }
 
   /// Reports a broken rule.
-  func fail(_ rule: String) {
+  package func fail(_ rule: String) {
     note("BROKEN: \(rule)")
     report.violations.append(rule)
   }
 
-  func after(_ nanoseconds: UInt64, _ action: @escaping () -> Void) { at(now + nanoseconds, action) }
+  package func after(_ nanoseconds: UInt64, _ action: @escaping () -> Void) { at(now + nanoseconds, action) }
 
-  func at(_ time: UInt64, _ action: @escaping () -> Void) {
+  package func at(_ time: UInt64, _ action: @escaping () -> Void) {
     lastNumber += 1
     events.append(Event(time: time, number: lastNumber, action: action))
     var child = events.count - 1
@@ -49,7 +51,7 @@ final class Timeline {
 
   /// Runs events until a time, or until a condition holds. Returns whether it does.
   @discardableResult
-  func run(until end: UInt64, or isDone: () -> Bool = { false }) -> Bool {
+  package func run(until end: UInt64, or isDone: () -> Bool = { false }) -> Bool {
     while !isDone() {
       guard let time = events.first?.time, time <= end else {
         now = max(now, end)
@@ -62,7 +64,7 @@ final class Timeline {
   }
 
   /// Drops all future events, and what they hold.
-  func end() { events = [] }
+  package func end() { events = [] }
 
   private func removeFirst() -> Event {
     events.swapAt(0, events.count - 1)

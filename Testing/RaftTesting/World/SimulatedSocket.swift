@@ -4,18 +4,18 @@ import RaftSystem
 import RaftTransport
 
 /// The hosts that sockets connect. Those of nodes have the first numbers, and each client has a further one.
-final class SocketNetwork {
-  let timeline: Timeline
-  let plan: NodePlan
+package final class SocketNetwork {
+  package let timeline: Timeline
+  package let plan: NodePlan
   /// The listening socket of each node.
-  var listeners: [SimulatedSocket?]
-  let machines: [HostMachine]
+  package var listeners: [SimulatedSocket?]
+  package let machines: [HostMachine]
   /// The way from each node to each other one.
-  var routes: [[SimulatedRoute]]
+  package var routes: [[SimulatedRoute]]
   /// The directions in which nothing arrives.
-  var cuts: [(from: Int, to: Int)] = []
+  package var cuts: [(from: Int, to: Int)] = []
 
-  init(_ plan: NodePlan, on timeline: Timeline) {
+  package init(_ plan: NodePlan, on timeline: Timeline) {
     (self.plan, self.timeline) = (plan, timeline)
     let hosts = Array(0..<plan.hosts)
     listeners = hosts.map { _ in nil }
@@ -23,15 +23,15 @@ final class SocketNetwork {
     routes = hosts.map { _ in hosts.map { _ in SimulatedRoute(latency: plan.distance) } }
   }
 
-  func host(at address: String) -> Int? { machines.indices.first { Self.address(of: $0) == address } }
+  package func host(at address: String) -> Int? { machines.indices.first { Self.address(of: $0) == address } }
 
-  static func address(of host: Int) -> String { "10.0.0.\(host + 1):5000" }
+  package static func address(of host: Int) -> String { "10.0.0.\(host + 1):5000" }
 }
 
 /// One end of a TCP connection, or a listening socket.
 ///
 /// It has its own random numbers, so the order in which a stopping node closes its sockets changes nothing.
-final class SimulatedSocket {
+package final class SimulatedSocket {
   private enum Segment {
     case opening
     case bytes(Bytes)
@@ -42,16 +42,16 @@ final class SimulatedSocket {
   /// The time after which a probe finds a vanished end. It is less than a real node's, so that runs stay short.
   private static let keepAlive = UInt64.milliseconds(2_000)
 
-  let host: Int
-  private(set) var remoteHost: Int
+  package let host: Int
+  package private(set) var remoteHost: Int
   /// Called when the socket may have become ready.
-  var onReady: (() -> Void)?
-  private(set) var error: Int32 = 0
-  private(set) var isConnected = false
+  package var onReady: (() -> Void)?
+  package private(set) var error: Int32 = 0
+  package private(set) var isConnected = false
   /// Whether a fault has broken the connection.
-  private(set) var wasReset = false
+  package private(set) var wasReset = false
   /// The connections that wait to be accepted.
-  var backlog: [SimulatedSocket] = []
+  package var backlog: [SimulatedSocket] = []
 
   private let network: SocketNetwork
   private var random: RandomSource
@@ -65,20 +65,20 @@ final class SimulatedSocket {
   private var hasInputEnded = false
   private var isClosed = false
 
-  init(on host: Int, in network: SocketNetwork, capacity: Int, random: RandomSource) {
+  package init(on host: Int, in network: SocketNetwork, capacity: Int, random: RandomSource) {
     (self.host, remoteHost, self.network) = (host, host, network)
     (self.capacity, self.random) = (capacity, random)
   }
 
-  var isReadable: Bool { !input.isEmpty || hasInputEnded || !backlog.isEmpty || error != 0 }
-  var isWritable: Bool { isConnected && unread < capacity || error != 0 }
+  package var isReadable: Bool { !input.isEmpty || hasInputEnded || !backlog.isEmpty || error != 0 }
+  package var isWritable: Bool { isConnected && unread < capacity || error != 0 }
 
-  func connect(to host: Int, unacknowledgedMax: UInt64 = .max) {
+  package func connect(to host: Int, unacknowledgedMax: UInt64 = .max) {
     (remoteHost, self.unacknowledgedMax) = (host, unacknowledgedMax)
     transmit(.opening)
   }
 
-  func send(_ bytes: UnsafeRawBufferPointer) -> SocketOutcome {
+  package func send(_ bytes: UnsafeRawBufferPointer) -> SocketOutcome {
     guard error == 0 else { return .failed(error) }
     let count = min(bytes.count, capacity - unread)
     if count < bytes.count { network.timeline.count(.backPressure) }
@@ -95,7 +95,7 @@ final class SimulatedSocket {
   }
 
   /// Removes and returns bytes that have arrived.
-  func take(atMost count: Int) -> Bytes {
+  package func take(atMost count: Int) -> Bytes {
     let bytes = Bytes(input.prefix(count))
     input.removeFirst(bytes.count)
     guard let peer else { return bytes }
@@ -105,7 +105,7 @@ final class SimulatedSocket {
     return bytes
   }
 
-  func receive(into buffer: UnsafeMutableRawBufferPointer) -> SocketOutcome {
+  package func receive(into buffer: UnsafeMutableRawBufferPointer) -> SocketOutcome {
     guard error == 0 else { return .failed(error) }
     guard !input.isEmpty else { return hasInputEnded ? .ended : .wouldBlock }
     let bytes = take(atMost: buffer.count)
@@ -113,10 +113,10 @@ final class SimulatedSocket {
     return .moved(bytes.count)
   }
 
-  func endOutput() { transmit(.end) }
+  package func endOutput() { transmit(.end) }
 
   /// Closes this end. As in TCP, unread input resets the connection.
-  func close() {
+  package func close() {
     guard !isClosed else { return }
     (isClosed, onReady) = (true, nil)
     for waiting in exchange(&backlog, with: []) { waiting.close() }
@@ -126,7 +126,7 @@ final class SimulatedSocket {
   /// Breaks the connection, and drops what is on its way from this end.
   ///
   /// - Parameter isSilent: Whether the other end notices only when it sends, or by a keepalive probe.
-  func reset(isSilent: Bool = false) {
+  package func reset(isSilent: Bool = false) {
     wasReset = true
     peer?.wasReset = true
     for waiting in exchange(&backlog, with: []) { waiting.reset() }

@@ -16,25 +16,29 @@ package final class HostMachine {
   /// Changes the options at each start.
   package var configure: (inout ReplicaOptions) -> Void = { _ in }
   /// The events of all processes so far.
-  package internal(set) var events: [ReplicaEvent] = []
+  package var events: [ReplicaEvent] = []
 
-  init(peers: [Int]) { self.peers = peers }
+  package init(peers: [Int]) { self.peers = peers }
 }
 
 /// One direction of the network between two nodes. All their connections share it.
-struct SimulatedRoute {
+package struct SimulatedRoute {
   /// The time that a byte travels, in nanoseconds.
-  var latency: UInt64
+  package var latency: UInt64
   /// The bandwidth; nil if it has no limit.
-  var bitsPerSecond: Int?
+  package var bitsPerSecond: Int?
   /// The time at which all earlier bytes have left.
-  var freeAt: UInt64 = 0
+  private var freeAt: UInt64 = 0
+
+  package init(latency: UInt64, bitsPerSecond: Int? = nil) {
+    (self.latency, self.bitsPerSecond) = (latency, bitsPerSecond)
+  }
 
   /// The maximum number of bytes that arrive together: those of ten milliseconds, or one packet.
-  var burstBytes: Int { bitsPerSecond.map { max($0 / 800, 1_460) } ?? .max }
+  package var burstBytes: Int { bitsPerSecond.map { max($0 / 800, 1_460) } ?? .max }
 
   /// Queues some bytes, and returns the time of their arrival.
-  mutating func carry(_ count: Int, at now: UInt64) -> UInt64 {
+  package mutating func carry(_ count: Int, at now: UInt64) -> UInt64 {
     guard let bitsPerSecond else { return now + latency }
     freeAt = max(freeAt, now) + UInt64(count * 8_000_000_000 / bitsPerSecond)
     return freeAt + latency
