@@ -33,6 +33,16 @@ struct ConditionTests {
   @Test("nodes that are 300 ms apart keep a leader")
   func longLinks() { #expect(play { $0.roundTrip = 300 } == []) }
 
+  @Test(
+    "the first leader stays, although nobody has measured the long links yet",
+    arguments: 1...6 as ClosedRange<UInt64>)
+  func firstLeader(seed: UInt64) {
+    let cluster = SimulatedCluster(seed: seed)
+    cluster.link(roundTrip: 320)
+    cluster.pass(10_000)
+    #expect(cluster.isWhole && cluster.elections == 1)
+  }
+
   @Test("a leader at the far site is reported, and priorities bring it back")
   func farLeader() { #expect(play { ($0.hosts, $0.farRoundTrip) = (5, 100) } == ["far_leader"]) }
 

@@ -228,7 +228,7 @@ extension Consensus {
   /// (thesis §3.6.2, §6.4).
   private mutating func becomeLeader(into outputs: inout Outputs) {
     role = .leader
-    grace.didElect()
+    grace.didWin(at: now)
     votes.removeAll()
     hastyCampaignsLeft = 0
     outputs.trace(.becameLeader(term: hardState.term))

@@ -90,6 +90,7 @@ extension Consensus {
       voter == id ? now.rawValue : progress[voter]?.lastHeard.rawValue ?? 0
     }
     return Ticks(heard) + (options.electionTimeoutTicksMin + restTicks + pace.silence) > now
+      || now < grace.firstRepliesDue
   }
 
   /// Steps down at the driver's request, after transferring leadership if a voter can take over.

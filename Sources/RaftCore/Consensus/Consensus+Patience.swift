@@ -26,14 +26,29 @@ struct ElectionGrace: Sendable {
   private(set) var end = Ticks.zero
   /// The number of terms in a row in which this node saw no commit.
   private var failures = 0
+  private var termBegan = Ticks.zero
+  /// Whether the winner gets time for its first replies too.
+  var coversFirstReplies = false
+  /// The time until which a new leader keeps its place without a reply.
+  private(set) var firstRepliesDue = Ticks.zero
 
   /// Starts the grace of a new term. Two failed terms may be split votes. After more, it grows without any measurement.
   mutating func begin(at now: Ticks, afterFailure: Bool, pace: Pace, options: RaftOptions) {
+    termBegan = now
     failures = afterFailure ? min(failures + 1, 5) : 0
     end = now + max(pace.election, failures > 2 ? options.electionTimeoutTicksMax << (failures - 3) : 0)
   }
 
   mutating func didElect() { end = .zero }
+
+  /// Gives the first replies twice the time that the votes took.
+  ///
+  /// Counter-example to relying on the ``Pace``: nodes that have just started are 300 ms apart, and need seconds to measure
+  /// that. Meanwhile, each leader steps down a moment before its first reply arrives.
+  mutating func didWin(at now: Ticks) {
+    didElect()
+    if coversFirstReplies { firstRepliesDue = now + 2 * Int(now.rawValue - termBegan.rawValue) }
+  }
 }
 
 extension Consensus {
@@ -47,6 +62,9 @@ extension RaftNode {
     get { engine.pace }
     set { engine.pace = newValue }
   }
+
+  /// Lets a new leader wait longer than an election timeout for its first replies, if its votes were slow too.
+  package mutating func allowForSlowFirstReplies() { engine.grace.coversFirstReplies = true }
 
   /// Reports that a message from or to `peer` is making progress, so that heartbeats or their replies wait behind it.
   ///

@@ -100,6 +100,7 @@ extension ReplicaHost {
     }
     first = nil
     running?.driver.core.node.alignHeartbeats()
+    running?.driver.core.node.allowForSlowFirstReplies()
     running?.driver.core.space = space.volume
     let shelf = CheckFolder(forHistoryIn: self.folder, of: identity.node, cluster)
     running?.driver.core.resumeHistory(from: history, on: shelf)
