@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftNodeSimulation
+import RaftServer
 import RaftSimulation
 
 /// The `raftsim nodes` command, which runs whole nodes with clients that send bytes.
@@ -20,7 +21,7 @@ struct Nodes: ParsableCommand {
     }
     for feature in NodeFeature.allCases {
       let counts = reports.compactMap { $0.counts[feature] }
-      print("\(feature.rawValue): \(counts.reduce(0, +)) in \(counts.count) seeds")
+      print("\(feature.rawValue): \(counts.reduce(0, +)) in \(Prose.count(counts.count, "seed"))")
     }
     print("\(result.summary), trace hash \(hash.value)")
     if result.hasFailed { throw ExitCode(1) }

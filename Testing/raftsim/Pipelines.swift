@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftNodeSimulation
+import RaftServer
 
 /// The `raftsim pipelines` command, which counts the round trips of pipelines.
 struct Pipelines: ParsableCommand {
@@ -15,8 +16,12 @@ struct Pipelines: ParsableCommand {
   func run() throws {
     let reports = PipelineSimulation.run(PipelineKind.allCases, seed: seed, log: trace ? { print($0) } : nil)
     for report in reports {
-      let (place, roundTrips) = (report.isAtLeader ? "leader" : "follower", report.roundTrips)
-      print("\(report.kind.rawValue), at the \(place): \(roundTrips) round trips, \(report.entries) entries")
+      let (place, roundTrips) = (
+        report.isAtLeader ? "leader" : "follower", Prose.count(report.roundTrips, "round trip")
+      )
+      print(
+        "\(report.kind.rawValue), at the \(place): \(roundTrips), \(Prose.count(report.entries, "entry", "entries"))"
+      )
       for violation in report.violations.prefix(3) { print("  broken: \(violation)") }
     }
     if reports.contains(where: { !$0.violations.isEmpty }) { throw ExitCode(1) }

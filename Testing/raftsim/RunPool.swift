@@ -1,3 +1,4 @@
+import RaftServer
 import RaftSimulation
 
 /// The combined results of many seeds.
@@ -12,9 +13,9 @@ struct PoolResult {
   var rate: Int { seconds > 0 ? Int(Double(ticks) / 100 / seconds) : 0 }
 
   var summary: String {
-    let verdict = failed.isEmpty ? "no rule was broken" : "\(failed.count) seeds broke a rule"
+    let verdict = failed.isEmpty ? "no rule was broken" : "\(Prose.count(failed.count, "seed")) broke a rule"
     return
-      "\(seeds) seeds, \(verdict): \(ticks / 100) simulated seconds, \(acknowledged) operations acknowledged, \(rate) simulated seconds in a second"
+      "\(Prose.count(seeds, "seed")), \(verdict): \(ticks / 100) simulated seconds, \(acknowledged) operations acknowledged, \(rate) simulated seconds in a second"
   }
 
   mutating func add(_ report: SimulationReport) {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftServer
 import RaftSystem
 
 /// The options and the loop of the commands that run whole nodes, one seed after another.
@@ -39,6 +40,6 @@ struct SeedSeries: ParsableArguments {
     }
     meter.end()
     let milliseconds = Int((ContinuousClock.now - begin) / .milliseconds(1)) / count
-    return ("\(count) seeds, \(failures) broke a rule, \(milliseconds) ms each", failures > 0)
+    return ("\(Prose.count(count, "seed")), \(failures) broke a rule, \(milliseconds) ms each", failures > 0)
   }
 }

@@ -55,6 +55,12 @@ struct ConditionTests {
   @Test("machines that were each tried alone are reported, and become one cluster")
   func triedAlone() { #expect(play(.triedAlone).contains("second_cluster")) }
 
+  @Test("advice to restart a memory node that was started alone loses no data")
+  func restartWithoutPeers() {
+    let report = ConditionSimulation.run(ConditionPlan(seed: 11_466))
+    #expect(report.violations == [] && report.followed == ["second_cluster", "far_leader"])
+  }
+
   @Test("a history that a rolled-back and a lagging member have replaced is reported")
   func secondHistory() { #expect(play(.rolledBackMajority).contains("conflicting_history")) }
 

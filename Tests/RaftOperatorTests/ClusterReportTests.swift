@@ -61,6 +61,37 @@ struct ClusterReportTests {
     #expect(report.leader?.address == Self.address(1))
   }
 
+  @Test("notes name missing peers, priorities, and members that no check has compared")
+  func notesOfMembers() throws {
+    var (leader, check) = (try Self.leader(ofMember: [2: #","priority":3"#]), StateCheckStatus.Check())
+    check.members = [.init()]
+    check.members[0].id = leader.id
+    var checks = StateCheckStatus()
+    (checks.latest, checks.complete, checks.isRunning) = (check, check, true)
+    (leader.checks, leader.lacksPeers) = (checks, true)
+    let notes = try Self.report([leader, try Self.view(2), try Self.view(3)]).notes
+    try #require(notes.count == 3)
+    #expect(notes[0].hasSuffix("add --peers 10.0.0.1:5000,10.0.0.2:5000,10.0.0.3:5000."))
+    #expect(notes[1].contains("10.0.0.1:5000 has 0, 10.0.0.2:5000 has 3"))
+    #expect(notes[2].hasPrefix("10.0.0.2:5000 and 10.0.0.3:5000 joined after"))
+  }
+
+  @Test(
+    "the advice to finish an upgrade names the way back, unless it is kept", arguments: [nil, 7] as [UInt8?])
+  func wayBack(held: UInt8?) throws {
+    var leader = try Self.view(1, role: "leader", version: "2")
+    (leader.level, leader.levelHeldBackBy, leader.heldLevel) = (7, [Self.address(2)], held)
+    let troubles = try Self.report([leader, try Self.view(2), try Self.view(3)]).troubles
+    #expect(troubles.map { $0.advice.hasSuffix("add --hold-level 7.") } == [held == nil])
+  }
+
+  @Test("a stale copy is known to be complete only if it has the whole log of the only voter")
+  func soleVoter() throws {
+    let alone = try Self.view(1, role: "leader", members: [1])
+    #expect(alone.provesComplete(upTo: LogIndex(50)) && !alone.provesComplete(upTo: LogIndex(49)))
+    #expect(try !Self.leader().provesComplete(upTo: LogIndex(50)))
+  }
+
   @Test("--watch shows the clients of all nodes together, and one line per node")
   func live() throws {
     let traffic = #","traffic":{"writes":20,"reads":300,"write_us":4250,"read_us":null}"#

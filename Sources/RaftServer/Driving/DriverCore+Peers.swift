@@ -147,6 +147,7 @@ extension DriverCore {
     status.isVoter = known.configuration.isVoter(member.id)
     status.isReachable = member.id == id || links.isReachable(member.id, now: now.ticks)
     status.store = member.store
+    if member.priority > 0 { status.priority = member.priority }
     if checks.isOn { status.isWithdrawn = checks.note(of: member.id, in: situation)?.isWithdrawn }
     if member.id == id ? history.isStopped : history.rival(member.id)?.isStopped == true {
       status.isWithdrawn = true

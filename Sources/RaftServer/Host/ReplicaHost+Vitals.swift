@@ -19,6 +19,7 @@ extension ReplicaHost {
     status.needsLogin = measurements.needsLogin?()
     status.space = space.volume
     status.founders = cluster.founders
+    if cluster.around.given.isEmpty, status.members.count > 1 { status.lacksPeers = true }
     status.dataBytes = running?.driver.core.estimatedDataBytes ?? 0
     status.dataBytesMax = [dataSize.limit, dataPolicy.bytesMax].compactMap { $0 }.min()
     status.evicts = dataPolicy.evicts ? true : nil

@@ -77,6 +77,8 @@ public struct NodeStatus: Hashable, Sendable {
   package var isEncrypted: Bool?
   /// Whether clients must log in; nil if the node knows no users, and before version 0.6.
   package var needsLogin: Bool?
+  /// True if the node was started without peers, and has other members now; nil otherwise.
+  package var lacksPeers: Bool?
   /// The problems that the node has found, and that no other field shows.
   package var problems: [Problem] = []
   /// All members sorted by ID, including this node; empty until the cluster is bootstrapped.
@@ -124,6 +126,7 @@ extension NodeStatus: JSONRecord {
     fields.pass("synced", ifAny: &isSynced)
     fields.pass("encrypted", ifAny: &isEncrypted)
     fields.pass("needs_login", ifAny: &needsLogin)
+    fields.pass("lacks_peers", ifAny: &lacksPeers)
     fields.pass("problems", ifAny: &problems)
     fields.pass("members", &members)
   }
@@ -145,6 +148,8 @@ extension NodeStatus {
     public var isReachable = false
     /// The kind of store that holds the member's log.
     public var store = StoreKind.memory
+    /// The member's priority as leader; nil if it is 0.
+    package var priority: UInt8?
     /// The highest index known to be durable on the member. Only the leader knows this, the silence and the
     /// snapshot, and only for the other members.
     public var matchIndex: LogIndex?
@@ -212,6 +217,7 @@ extension NodeStatus.MemberStatus: JSONRecord {
     fields.pass("role", &role)
     fields.pass("reachable", &isReachable)
     fields.pass("store", &store)
+    fields.pass("priority", ifAny: &priority)
     fields.pass("match", ifAny: &matchIndex)
     fields.pass("caught_up", ifAny: &isCaughtUp)
     fields.pass("silent_ms", ifAny: &silenceMilliseconds)

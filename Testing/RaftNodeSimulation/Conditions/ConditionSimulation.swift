@@ -61,9 +61,7 @@ package final class ConditionSimulation {
     for mishap in plan.mishaps where isSound {
       let spared = stage.play(mishap)
       if isSound { probe.requireProgress(at: spared) }
-      // A node without peers bootstraps a second cluster whenever it loses its data.
-      let lacksPeers = cluster.machines.contains { $0.peers.isEmpty }
-      mend(hasTwoHistories: mishap.makesTwoHistories || lacksPeers, probe.findHarms)
+      mend(hasTwoHistories: mishap.makesTwoHistories, probe.findHarms)
     }
     if let far = plan.farHosts.last, isSound {
       person.askLeader(#"{"type":"transfer","addr":"\#(cluster.address(of: far))"}"#, at: far)

@@ -25,6 +25,7 @@ struct SimulatedOperator {
       report = ClusterReport(asked: first, findings: findings, later: later)
     }
     cluster.timeline.note("status at node \(host):\n\(report.text)")
+    report.notes.forEach(heed)
     let problems = report.troubles
     for problem in problems where problem.code == "conflicting_history" {
       guard let node = problem.node, report.verdict.stoppable.contains(node) else { continue }
@@ -42,6 +43,13 @@ struct SimulatedOperator {
   private func host(at address: String) -> Int? { cluster.hosts.network.host(at: address) }
 
   // MARK: - Acting
+
+  /// Changes the command of a node, without restarting it, if a note asks for that.
+  private func heed(_ note: String) {
+    let parts = note.split(separator: "Before its next start, add --peers").map { hosts(in: String($0)) }
+    guard parts.count == 2 else { return }
+    for host in parts[0] { cluster.machines[host].peers = parts[1] }
+  }
 
   /// Follows the advice that `status` has given at a node. Advice that only says to wait, or to look at a log, changes nothing.
   func follow(_ problem: Problem, askedAt asked: Int) {

@@ -18,4 +18,20 @@ extension ClusterReport {
     ]
     return items.filter(\.isOpen).map(\.text)
   }
+
+  /// Much advice restarts a node, or empties its directory. Counter-example to giving it without this note: the first of three
+  /// memory nodes was started alone. It restarts as a new, empty cluster, which the others join when their turn comes.
+  var notesOfPeers: [String] {
+    let peers = Words.command("--peers", Set(newest.members.map(\.address)).sorted().joined(separator: ","))
+    return views.filter { $0.lacksPeers == true }.map {
+      "\($0.address) was started without peers, so it may form a second cluster if it "
+        + "\($0.store == .memory ? "restarts" : "loses its directory"). Before its next start, add \(peers)."
+    }
+  }
+
+  var notesOfPriorities: [String] {
+    guard voters.contains(where: { $0.priority != nil }) else { return [] }
+    let ranks = voters.map { "\($0.address) has \($0.priority ?? 0)" }.sorted()
+    return ["The voter with the highest --priority is preferred as leader: \(Words.list(ranks))."]
+  }
 }

@@ -114,7 +114,7 @@ extension ClusterReport {
             "\(version) (\(Words.list(views.filter { $0.version == version }.map(\.address))))"
           }.joined(separator: ", ") + ".",
         advice: "Finish the upgrade: install \(newest) on \(Words.list(older.map(\.address))), and restart "
-          + "\(older.count == 1 ? "it" : "them, one at a time").")
+          + "\(older.count == 1 ? "it" : "them, one at a time")." + adviceOnLevel)
     ]
   }
 }

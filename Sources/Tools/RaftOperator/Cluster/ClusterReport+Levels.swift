@@ -6,6 +6,15 @@ extension ClusterReport {
     (5, "0.3"), (6, "0.4"), (7, "0.5"), (8, "0.6"),
   ]
 
+  /// The warning before the last step of an upgrade; empty if a node holds the level, or the level can't rise.
+  var adviceOnLevel: String {
+    guard views.contains(where: { !$0.levelHeldBackBy.isEmpty }),
+      !views.contains(where: { $0.heldLevel == newest.level })
+    else { return "" }
+    return
+      " The feature level then rises, and no node can go back. To keep the way back, add --hold-level \(newest.level)."
+  }
+
   /// Whether the nodes can still go back to the previous release.
   var notesOfLevel: [String] {
     let level = views.map(\.level).max() ?? newest.level

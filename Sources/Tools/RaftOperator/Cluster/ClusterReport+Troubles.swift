@@ -127,8 +127,8 @@ extension ClusterReport {
         advice: isLost
           ? "The data in the memory of \(Words.list(gone.map(\.address))) is lost: this cluster cannot come back. "
             + (rescue ?? "")
-            + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, or restore "
-            + "that file or a backup: raftnode snapshot restore --help."
+            + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, and load "
+            + "the keys of that file or a backup with raftnode import FILE. To keep users and settings too, see raftnode snapshot restore --help."
           : "Get \(names) back: run the same command as before. You need at least \(quorum - aliveVoters.count) of them. Only if "
             + "their data is lost for good, see raftnode recover --help. If they end again at each start, search their logs for "
             + "'recover --before' instead.")
@@ -375,7 +375,7 @@ extension ClusterReport {
 
   // MARK: - Notes
 
-  var notes: [String] {
+  package var notes: [String] {
     guard asked.clusterID != nil else { return [] }
     var notes: [String] = []
     if aliveVoters.count == quorum, voters.count > aliveVoters.count {
@@ -394,6 +394,7 @@ extension ClusterReport {
     if let change = newest.changeIndex {
       notes.append("A change of members is in progress, in entry \(change).")
     }
+    notes += notesOfPeers + notesOfPriorities
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

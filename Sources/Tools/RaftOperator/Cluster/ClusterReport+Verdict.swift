@@ -71,8 +71,14 @@ extension ClusterReport {
     var notes: [String] = []
     if let complete = checks.complete {
       let result = complete.groups.count == 1 ? "they agreed" : "they differed"
+      let age = Words.ago(complete.ageMilliseconds)
+      let compared = complete.members.map(\.id)
+      let added = newest.members.filter { !compared.contains($0.id) }.map(\.address).sorted()
       notes.append(
-        "The data of all members was last compared \(Words.ago(complete.ageMilliseconds)): \(result).")
+        added.isEmpty
+          ? "The data of all members was last compared \(age): \(result)."
+          : "\(Words.list(added)) joined after the last complete check of the data, \(age). To compare all members now, run raftnode verify."
+      )
     } else {
       notes.append("The data of all members has not been compared yet.")
     }

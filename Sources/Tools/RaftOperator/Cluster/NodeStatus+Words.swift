@@ -17,6 +17,12 @@ extension NodeStatus {
 
   var isLeader: Bool { role == .leader }
 
+  /// Returns whether the node is a majority by itself, and had acknowledged nothing after an entry.
+  func provesComplete(upTo index: LogIndex) -> Bool {
+    members.filter(\.isVoter).map(\.id) == [id] && changeIndex == nil && !isStoppedForConflict
+      && lastIndex <= index
+  }
+
   func member(at address: String) -> MemberStatus? { members.first { $0.address == address } }
 
   /// Returns the member with an address or id. Of several at one address, it is the one that is running.

@@ -86,6 +86,7 @@ struct RecoverCommand: OperatorCommand {
     print(
       """
       done: entry \(entry) makes \(new.node) the only voter of cluster \(new.cluster.map { "\($0)" } ?? "")
+      the node:         \(new.address) has that new id, keeps its data, and is not running yet
       \(StartAdvice.text(address: new.address, for: report))
       """)
   }
@@ -123,10 +124,12 @@ struct RecoverCommand: OperatorCommand {
   private static func consequences(_ report: VolumeReport, last: EntryID) -> String {
     let committed = max(report.commitIndex ?? .zero, report.applied?.index ?? .zero)
     let open = committed.distance(to: last.index)
+    let doubt =
+      " That includes \(Words.count(open, "entry", "entries")) that it never saw confirmed, so a write whose client got no reply may take effect."
     return """
-      - It keeps all entries of its log, up to \(last.index). Those up to \(committed) are known to be committed. \
-      The old cluster may have rejected or dropped the \(open) entries after that, but now all of them become committed.
-      - Writes that only the lost members held are gone, including acknowledged ones.
+      - It keeps everything in its log, up to entry \(last.index).\(open > 0 ? doubt : "")
+      - Writes that never reached this node are gone, including acknowledged ones.
+      - Do not recover the other members: each would form a cluster of its own. They can return with empty directories.
       """
   }
 

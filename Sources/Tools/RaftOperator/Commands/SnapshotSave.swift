@@ -53,6 +53,7 @@ extension SnapshotCommand {
       let line = ProgressLine()
       defer { line.end() }
       line.tell("\(ip) is taking a snapshot")
+      let before = stale ? try? ClusterProbe.view(of: ip, seconds: patience) : nil
       let taken = try NodeLink.takeCopy(at: ip, seconds: patience, isStale: stale).fields["data"] ?? .null
       let head = try head(taken)
       guard let id = taken["id"]?.string else { throw NodeError.unreadable(ip) }
@@ -65,10 +66,11 @@ extension SnapshotCommand {
       }
       try writer.finish()
       line.end()
-      if stale {
+      if stale, before?.provesComplete(upTo: head.last.index) != true {
         StandardError.write(
           "raftnode: warning: no majority has confirmed this data, so acknowledged writes may be missing. "
-            + "If other nodes still run, save theirs too, and compare the entries")
+            + "If other nodes still run, save theirs too, and keep the file with the highest entry. "
+            + "To load its keys into a running cluster: \(Words.command("raftnode", "import", file))")
       }
       print(
         json
