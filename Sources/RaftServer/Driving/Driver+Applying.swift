@@ -113,7 +113,7 @@ extension Driver {
       core.disk.note(changes: changes, parts: parts)
       core.disk.recentRecords = records
     }
-    core.time.adopt(job.work.timeOffset, at: job.work.last.index)
+    core.time.adopt(job.work.timeOffset, at: job.work.last)
     core.didApply(through: job.work.last, time: job.work.time)
     return true
   }

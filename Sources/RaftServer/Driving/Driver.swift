@@ -356,7 +356,7 @@ package struct Driver: Sendable {
           freeApplier = next
           core.machine.hasChanged = true
         }
-        core.time.adopt(next.timeOffset, at: next.last.index)
+        core.time.adopt(next.timeOffset, at: next.last)
         core.didInstall(installed.snapshot, time: next.time)
         core.didReplaceState(at: installed.snapshot.last, aside: installed.aside)
       }

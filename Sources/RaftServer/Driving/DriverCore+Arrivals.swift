@@ -34,6 +34,7 @@ extension DriverCore {
   mutating func note(_ arrival: Arrival) {
     let peer = arrival.peer
     beat(from: peer)
+    guard !history.shuns(peer, boot: arrival.boot) else { return }
     node.noteSignOfLife(of: peer, into: &outputs)
     if peer == node.leader, arrival.milliseconds >= Self.slowFrameMilliseconds {
       resend.postpone(at: now.ticks)

@@ -40,13 +40,30 @@ extension DriverCore {
     send(note, .history, .consensus, to: peer)
   }
 
+  /// Keeps the note of an unknown node, which must not influence this one yet.
+  ///
+  /// Counter-example to dropping it: a leader that joined while this node was away dials first. It sends no further note in
+  /// its term, so this node later takes its entries without having compared the histories.
+  mutating func holdHistory(_ frame: Frame, from peer: NodeID) {
+    var reader = frame.bodyReader()
+    guard let note = try? HistoryNote(from: &reader) else { return }
+    history.early.removeAll { $0.node == peer }
+    if history.early.count == HistoryWatch.earlyMax { history.early.removeFirst() }
+    history.early.append((peer, frame.header.boot, note))
+  }
+
   mutating func receiveHistory(_ frame: Frame, from peer: NodeID) throws(MalformedBytes) {
     var reader = frame.bodyReader()
     let note = try HistoryNote(from: &reader)
+    compareHistory(with: note, of: peer, boot: frame.header.boot)
+  }
+
+  mutating func compareHistory(with note: HistoryNote, of peer: NodeID, boot: UInt64) {
+    history.early.removeAll { $0.node == peer }
     extendLineage()
     let (wasStopped, wasRival) = (history.isStopped, history.rival(peer) != nil)
     history.compare(
-      note, from: peer, boot: frame.header.boot, written: node.isLeader ? node.lastEntry : nil,
+      note, from: peer, boot: boot, written: node.isLeader ? node.lastEntry : nil,
       voters: node.configuration.voters.count, now: now.ticks, until: deadline(in: 3_000))
     if !wasRival, let rival = history.rival(peer) {
       history.nextNote = .zero

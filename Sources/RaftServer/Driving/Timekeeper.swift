@@ -123,7 +123,7 @@ struct Timekeeper: Sendable {
   private var lastApplied: UInt64 = 0
   private(set) var offset = TimeOffset.zero
   /// The entry from which ``offset`` was taken at the start, before it was applied.
-  private var offsetIndex = LogIndex.zero
+  private var offsetEntry = EntryID.zero
 
   init(startingAt now: Moment, tickMilliseconds: Int) {
     (self.now, clock) = (now, LogClock(startingAt: now, tickMilliseconds: tickMilliseconds))
@@ -148,15 +148,18 @@ struct Timekeeper: Sendable {
         guard operation.kind == .timeOffset, let later = try? TimeOffset(from: &operation.command) else {
           continue
         }
-        (offset, offsetIndex) = (later, entry.id.index)
+        (offset, offsetEntry) = (later, entry.id)
       }
     }
     clock.advance(to: agreedMoment)
   }
 
-  /// Takes the offset of the applied state.
-  mutating func adopt(_ applied: TimeOffset, at index: LogIndex) {
-    guard applied != offset, index >= offsetIndex else { return }
+  /// Takes the offset of the applied state, unless the entry that it started with may still follow.
+  ///
+  /// Counter-example to waiting for that entry's index: the entry was never committed. The next leader's log is shorter, and
+  /// the cluster is idle, so this node keeps a correction that no other has.
+  mutating func adopt(_ applied: TimeOffset, at last: EntryID) {
+    guard applied != offset, last.index >= offsetEntry.index || last.term > offsetEntry.term else { return }
     let time = proposalTime
     offset = applied
     if clock.isSet { clock.set(to: time, at: agreedMoment) } else { clock.advance(to: agreedMoment) }

@@ -46,6 +46,19 @@ extension ReplicaHost {
     log(strangers.noteCall(of: member, from: (peer.boot, peer.address), now: loop.milliseconds))
   }
 
+  @inline(never)
+  func receive(_ frame: Frame, fromStranger peer: NodeID) {
+    guard frame.header.kind == .history else { return withCluster { $0.reportStranger(frame) } }
+    running?.driver.core.holdHistory(frame, from: peer)
+  }
+
+  /// Compares the histories of the nodes that have turned out to belong to the cluster since they sent them.
+  func compareEarlyHistories() {
+    for early in running?.driver.core.history.early ?? [] where cluster.isFellow(early.node) {
+      _ = withDriver { $0.core.compareHistory(with: early.note, of: early.node, boot: early.boot) }
+    }
+  }
+
   private var recordedAddress: String? { running?.driver.configuration.member(identity.node)?.address }
 
   /// Ends this node if another process has its ID at the address that the cluster knows.

@@ -38,6 +38,7 @@ extension ReplicaHost {
   func shareVitals() {
     measurements.sumUpTraffic(at: loop.nanoseconds)
     guard running != nil else { return }
+    compareEarlyHistories()
     let status = status
     measurements.vitals.keep { id in status.members.contains { $0.id == id } }
     let lags = status.members.compactMap { member in

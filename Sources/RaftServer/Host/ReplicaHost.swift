@@ -402,6 +402,7 @@ extension ReplicaHost: TransportDelegate {
     if let running, !isMember(peer.node) { sendAll(running) }
     didDial(peer.address)
     withCluster { $0.connected(to: peer) }
+    compareEarlyHistories()
   }
 
   func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {
@@ -424,7 +425,7 @@ extension ReplicaHost: TransportDelegate {
       if running?.driver.core.history.shuns(peer, boot: frame.header.boot) == true { return }
       return withCluster { $0.receive(frame, from: peer) }
     }
-    guard cluster.isFellow(peer) else { return withCluster { $0.reportStranger(frame) } }
+    guard cluster.isFellow(peer) else { return receive(frame, fromStranger: peer) }
     switch frame.header.kind {
     case .vitals: receiveVitals(frame, from: peer)
     case .problems: receiveProblems(frame, from: peer)

@@ -3,6 +3,7 @@ import RaftCore
 /// The news that bytes of an incomplete frame have arrived from a peer.
 package struct Arrival: Sendable {
   package let peer: NodeID
+  package let boot: UInt64
   package let trafficClass: TrafficClass
   /// The time for which this frame has kept arriving.
   package let milliseconds: UInt64

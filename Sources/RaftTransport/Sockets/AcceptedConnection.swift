@@ -228,7 +228,8 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     let now = loop.milliseconds
     guard arrivals.isDue(at: now), let peer, let trafficClass else { return }
     let milliseconds = arrivals.report(at: now, frameBegan: link?.frameBegan ?? now)
-    owner?.whileArriving?(Arrival(peer: peer.node, trafficClass: trafficClass, milliseconds: milliseconds))
+    owner?.whileArriving?(
+      Arrival(peer: peer.node, boot: peer.boot, trafficClass: trafficClass, milliseconds: milliseconds))
   }
 
   private func perform(_ effect: InboundLink.Effect) {

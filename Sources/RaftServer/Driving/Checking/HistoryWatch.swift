@@ -25,6 +25,9 @@ struct HistoryWatch: Sendable {
   var toldTerm = Term.zero
   var nextNote = Ticks.zero
   private(set) var rivals: [Rival] = []
+  /// The latest notes of nodes that aren't known to belong to the cluster yet.
+  var early: [(node: NodeID, boot: UInt64, note: HistoryNote)] = []
+  static let earlyMax = 64
 
   var isStopped: Bool { record.stoppedAt != nil }
   @inline(__always) var isDivided: Bool { !rivals.isEmpty || record.stoppedAt != nil }
