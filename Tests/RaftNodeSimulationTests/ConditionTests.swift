@@ -74,6 +74,7 @@ struct ConditionTests {
     let known = cluster.machines[1].events.count
     cluster.start([1])
     #expect(cluster.wait(atMost: 5_000) { cluster.running == [0, 2] })
+    #expect(cluster.machines[1].events.contains { "\($0)".hasPrefix("the node stops: a running member") })
     #expect(!cluster.machines[1].events[known...].contains(.memberReachable(address: cluster.address(of: 0))))
   }
 

@@ -198,6 +198,9 @@ struct ClusterReportTests {
     let thrown = try trouble(true, "Bank cannot apply a command (revision 7) in data: noAccount")
     #expect(thrown.kind == .machineFailed && !thrown.text.contains("disk") && thrown.commands.isEmpty)
     #expect(try trouble(true, "entry 7 of the log cannot be read: level 9").kind == .tooOld)
+    #expect(try trouble(true, FailureCause.tooOld.label("format 9")).kind == .tooOld)
+    #expect(
+      try trouble(true, FailureCause.machine.label("this version reads level 2")).kind == .machineFailed)
     let stopped = try trouble(false, "it was told to")
     #expect(stopped.what.contains("it was shut down 5 s ago"))
   }

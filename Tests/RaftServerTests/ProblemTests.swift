@@ -35,14 +35,14 @@ struct ProblemTests {
   }
 
   @Test(
-    "a replica of any machine shows a raised problem in its status, verdict and metrics until it is cleared",
+    "a replica of any machine shows a raised problem in its status, verdict and metrics until it ends",
     .realTime)
   func embedded() async throws {
     let replica = try await Replica.start(Register(), at: reservedAddress())
     try await replica.ready()
     let problem = Problem(.clock, at: nil, "It is late.", advice: "Set it.")
     for expected in [[problem], []] {
-      if expected.isEmpty { replica.clear(.clock) } else { replica.raise(problem) }
+      replica.raise(problem, for: expected.isEmpty ? 0 : nil)
       let (verdict, metrics) = replica.onLoop { (replica.verdict, replica.metricsText().text) }
       #expect(replica.currentStatus.problems == expected && verdict.problems == expected)
       #expect(metrics.contains(#"raftnode_problem{code="clock",severity="warning"} \#(expected.count)"#))

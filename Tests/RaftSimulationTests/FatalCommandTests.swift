@@ -63,6 +63,9 @@ struct FatalCommandTests {
     _ = ApplyWitness(in: folder, applied: .zero, end: .zero) { lines.append($0) }
     let revision = try #require(lines.first?.firstMatch(of: /--before (\d+)/).flatMap { UInt64($0.1) })
     #expect(failure.reason.contains("revision \(revision)"))
+    #expect(
+      "\(ReplicaEvent.storeFailed(reason: failure.reason))".hasPrefix(
+        "the node stops: its state machine failed"))
     let report = try VolumeCheck.report(on: folder, progress: StateProgress.lastEntry) { _ in }
     #expect(throws: VolumeRefusal.self) { try LogCut(before: revision - 1, in: report) }
     let cut = try LogCut(before: revision, in: report)

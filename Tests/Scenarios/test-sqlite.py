@@ -194,7 +194,7 @@ def full_disk(stack: ExitStack, executable: Path, root: Path) -> None:
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", small.folder], check=True)
     stack.callback(subprocess.run, ["umount", str(small.folder)])
     fill(stack, nodes, 64)
-    print(small.wait_for("the store failed.*")[0])
+    print(small.wait_for("the node stops.*")[0])
     expect(small.process.wait(PATIENCE) == 74, "the node on the full disk ends with status 74")
     expect(all(node.process.poll() is None for node in nodes[1:]), "the other nodes go on")
     subprocess.run(["mount", "-o", "remount,size=256m", small.folder], check=True)

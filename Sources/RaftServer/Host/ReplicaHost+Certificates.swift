@@ -13,8 +13,25 @@ extension ReplicaHost {
     }
   }
 
+  private var problemOfExpiry: Problem? {
+    guard transport.isProtected else { return nil }
+    let now = Int64(loop.wallMilliseconds / 1_000)
+    guard let ending = transport.certificateEndings.first(where: { $0.seconds.contains(now) }) else {
+      return nil
+    }
+    let isOwn = ending.certificate === transport.certificate
+    let left = Prose.time(UInt64(ending.seconds.upperBound - now) * 1_000)
+    return Problem(
+      .certificateExpiring, at: address,
+      "The \(isOwn ? "certificate" : "authority '\(ending.certificate.commonName)'") of \(address) ends in \(left).",
+      advice: isOwn
+        ? "Replace its file before others reject the node; it needs no restart."
+        : "Move all nodes and clients to a new authority, and remove this one. For a --key, see raftnode key renew --help."
+    )
+  }
+
   func problemsOfCertificates(at address: String) -> [Problem] {
-    var problems: [Problem] = []
+    var problems = problemOfExpiry.map { [$0] } ?? []
     if let fault = certificates?.fault {
       problems.append(
         Problem(

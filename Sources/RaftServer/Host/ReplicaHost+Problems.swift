@@ -8,7 +8,6 @@ extension ReplicaHost {
   /// Returns the problems that this node has found. It runs once a second, and for each request of the status.
   func ownProblems(_ status: NodeStatus) -> [Problem] {
     var problems = status.problems
-    if let problemOfExpiry { problems.append(problemOfExpiry) }
     problems += strangers.problems(of: status, now: loop.milliseconds)
     if let problem = problemOfTime(status) { problems.append(problem) }
     problems += problemsOfCertificates(at: status.address)
@@ -17,29 +16,10 @@ extension ReplicaHost {
     return problems
   }
 
-  private var problemOfExpiry: Problem? {
-    guard transport.isProtected else { return nil }
-    let now = Int64(loop.wallMilliseconds / 1_000)
-    guard let ending = transport.certificateEndings.first(where: { $0.seconds.contains(now) }) else {
-      return nil
-    }
-    let isOwn = ending.certificate === transport.certificate
-    let left = Prose.time(UInt64(ending.seconds.upperBound - now) * 1_000)
-    return Problem(
-      .certificateExpiring, at: address,
-      "The \(isOwn ? "certificate" : "authority '\(ending.certificate.commonName)'") of \(address) ends in \(left).",
-      advice: isOwn
-        ? "Replace its file before others reject the node; it needs no restart."
-        : "Move all nodes and clients to a new authority, and remove this one. For a --key, see raftnode key renew --help."
-    )
-  }
-
-  /// Reports a problem for some time, or until it is cleared. It replaces one of the same kind and node.
+  /// Reports a problem for some time, or until the node stops. It replaces one of the same kind and node.
   func raise(_ problem: Problem, for milliseconds: UInt64? = nil) {
     measurements.board.raise(problem, for: milliseconds, at: loop.milliseconds)
   }
-
-  func clear(_ kind: ProblemKind) { measurements.board.clear(kind) }
 
   func share(_ problems: [Problem]) {
     guard !problems.isEmpty else { return }

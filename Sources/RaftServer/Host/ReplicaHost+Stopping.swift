@@ -6,13 +6,15 @@ import RaftTransport
 
 extension ReplicaHost {
   func fail(_ error: StoreError) {
+    var words = "\(error)"
     if case .tooNew(let reason) = error {
+      words = FailureCause.tooOld.label(reason)
       report(.tooOld(reason: reason))
     } else {
-      report(.storeFailed(reason: "\(error)"))
+      report(.storeFailed(reason: words))
     }
     guard !isStopped else { return }
-    withCluster { $0.sayLastWords(isFailure: true, "\(error)") }
+    withCluster { $0.sayLastWords(isFailure: true, words) }
     stop(isFailing: true)
   }
 

@@ -70,8 +70,8 @@ extension ReplicaHost {
       return withCluster { $0.stopProbing(other) }
     }
     let reason =
-      "its directory is a copy of that of \(other), which is running; start this node with an empty directory"
-    report(.storeFailed(reason: reason))
+      "its directory is a copy of that of \(other); start this node with an empty directory"
+    report(.storeFailed(reason: FailureCause.copy.label(reason)))
     // Last words would be taken for those of the original.
     stop(isFailing: true)
   }

@@ -54,11 +54,13 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   func apply(_ command: Machine.Command, at context: ApplyContext) throws(MalformedBytes) -> Machine.Outcome {
-    try change("apply a command (revision \(context.revision))") { try machine.apply(command, at: context) }
+    try change("apply a command (revision \(context.revision))", cause: .machine) {
+      try machine.apply(command, at: context)
+    }
   }
 
   func restore(from next: () throws -> Bytes?) throws(MalformedBytes) {
-    try change("restore a snapshot") { try machine.restore(from: next) }
+    try change("restore a snapshot", cause: .machine) { try machine.restore(from: next) }
   }
 
   func commit() {
@@ -93,13 +95,15 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   /// Runs a step of a transaction. After a failure, nothing runs any more, so that no half entry is committed.
-  private func change<Value>(_ action: @autoclosure () -> String, _ body: () throws -> Value)
+  private func change<Value>(
+    _ action: @autoclosure () -> String, cause: FailureCause = .store, _ body: () throws -> Value
+  )
     throws(MalformedBytes) -> Value
   {
     do throws(StoreError) {
       if let failure = state.failure { throw failure }
       try folder.place.willChange()
-      return try Self.calling(action(), in: folder.place.path) {
+      return try Self.calling(action(), in: folder.place.path, cause: cause) {
         if !isInTransaction { try machine.begin() }
         isInTransaction = true
         return try body()
@@ -112,10 +116,11 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   private static func calling<Value>(
-    _ action: @autoclosure () -> String, in path: String, _ body: () throws -> Value
+    _ action: @autoclosure () -> String, in path: String, cause: FailureCause = .store,
+    _ body: () throws -> Value
   ) throws(StoreError) -> Value {
     do { return try body() } catch {
-      throw .failed("\(Machine.self) cannot \(action()) in \(path): \(error)")
+      throw .failed(cause.label("\(Machine.self) cannot \(action()) in \(path): \(error)"))
     }
   }
 }

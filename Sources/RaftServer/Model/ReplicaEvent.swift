@@ -83,7 +83,7 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
   case storeGoesOn
   /// The disk is almost full. The node will stop at the first write that doesn't fit.
   case diskAlmostFull(freeBytes: UInt64)
-  /// The store failed, and the node is stopping.
+  /// The node is stopping, because its store or state machine failed, or its directory is a copy of a running member's.
   case storeFailed(reason: String)
   /// The node has stopped.
   case stopped
@@ -173,7 +173,8 @@ public enum ReplicaEvent: Hashable, Sendable, CustomStringConvertible {
     case .storeGoesOn: "the store has finished what it was late with"
     case .diskAlmostFull(let bytes):
       "the disk is almost full: \(bytes / 1_000_000) MB are free, and the node stops at the first write that does not fit"
-    case .storeFailed(let reason): "the store failed, the node stops: \(reason)"
+    case .storeFailed(let reason):
+      "\(FailureCause(of: reason) == .store ? "the store failed, " : "")the node stops: \(reason)"
     case .stopped: "stopped"
     }
   }

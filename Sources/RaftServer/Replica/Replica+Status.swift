@@ -9,7 +9,7 @@ extension Replica {
     if host.measurements.clientDurations == nil { host.measurements.clientDurations = source }
   }
 
-  /// Reports a problem for some time, or until it is cleared. It replaces one of the same kind and node.
+  /// Reports a problem for some time, or until the node stops. It replaces one of the same kind and node.
   package func raise(_ problem: Problem, for milliseconds: UInt64? = nil) {
     onLoop { host.raise(problem, for: milliseconds) }
   }
@@ -22,8 +22,6 @@ extension Replica {
 
   /// Sets the function that says whether clients must log in. Call this on ``loop``.
   package func describeLogins(by source: @escaping () -> Bool?) { host.measurements.needsLogin = source }
-
-  package func clear(_ kind: ProblemKind) { onLoop { host.clear(kind) } }
 }
 
 extension Replica {

@@ -315,7 +315,7 @@ extension ClusterReport {
     let isFull = ["No space left", "Disk quota", "File too large", "disk is full"].contains {
       words.reason.contains($0)
     }
-    if words.isTooOld {
+    if words.cause == .tooOld {
       return Problem(
         .tooOld, at: address,
         "\(address) does not answer: it stopped \(time), because its version is too old for the cluster.",
@@ -323,7 +323,7 @@ extension ClusterReport {
           "Install the version that the other nodes run, and start it again with the same command. Its data is intact."
       )
     }
-    if words.isFailureOfMachine, !isFull {
+    if words.cause == .machine, !isFull {
       return Problem(
         .machineFailed, at: address,
         "\(address) does not answer: it stopped \(time), because \(words.reason).",

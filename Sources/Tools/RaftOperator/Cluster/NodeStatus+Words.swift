@@ -55,7 +55,7 @@ extension NodeStatus {
   func state(of member: MemberStatus) -> String {
     if let stopped = member.lastWords {
       return stopped.isFailure
-        ? "stopped \(Words.ago(stopped.ageMilliseconds)), \(stopped.cause)"
+        ? "stopped \(Words.ago(stopped.ageMilliseconds)), \(stopped.cause.rawValue)"
         : "shut down \(Words.ago(stopped.ageMilliseconds))"
     }
     if member.isWithdrawn == true { return "serves no clients" }
@@ -70,18 +70,17 @@ extension NodeStatus {
   }
 }
 
-// Older versions reject further kinds of last words, so only the text tells these failures apart.
 extension NodeStatus.LastWords {
-  var isFailureOfMachine: Bool {
-    [" cannot apply a command (", " cannot restore a snapshot in "].contains { reason.contains($0) }
-  }
+  /// The phrases by which versions before 0.6, which send no label, show a cause.
+  private static let unlabelled: [(phrase: String, cause: FailureCause)] = [
+    (" cannot apply a command (", .machine), (" cannot restore a snapshot in ", .machine),
+    (" of the log cannot be read: ", .tooOld), ("this version reads level", .tooOld),
+  ]
 
-  var isTooOld: Bool {
-    [" of the log cannot be read: ", "this version reads level"].contains { reason.contains($0) }
-  }
-
-  fileprivate var cause: String {
-    isTooOld ? "its version is too old" : isFailureOfMachine ? "its state machine failed" : "its store failed"
+  var cause: FailureCause {
+    let labelled = FailureCause(of: reason)
+    return labelled != .store
+      ? labelled : Self.unlabelled.first { reason.contains($0.phrase) }?.cause ?? .store
   }
 }
 
