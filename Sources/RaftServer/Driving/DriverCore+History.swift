@@ -42,8 +42,8 @@ extension DriverCore {
 
   /// Keeps the note of an unknown node, which must not influence this one yet.
   ///
-  /// Counter-example to dropping it: a leader that joined while this node was away dials first. It sends no further note in
-  /// its term, so this node later takes its entries without having compared the histories.
+  /// Counter-example to dropping it: a leader that joined while this node was away dials first. Once this node has dialed
+  /// back, it takes that leader's entries without having compared the histories.
   mutating func holdHistory(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
     guard let note = try? HistoryNote(from: &reader) else { return }
