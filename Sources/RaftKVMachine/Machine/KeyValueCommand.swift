@@ -112,7 +112,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
   }
 
   /// Returns whether an encoded command is a tick, or a change of backups without a user.
-  static func isHousekeeping(_ encoded: ByteReader) -> Bool {
+  package static func isHousekeeping(_ encoded: ByteReader) -> Bool {
     var reader = encoded
     let operation = try? reader.readOperation(format: format)
     return operation == 4 || operation == 8

@@ -6,30 +6,66 @@ import RaftStore
 // What operators read from a machine that was rebuilt from a backup, outside of any cluster.
 
 /// A key with its whole value.
-package struct SavedKey {
+package struct SavedKey: Sendable {
   package let namespace: Bytes
   package let name: Bytes
-  fileprivate let header: StoredValue.Header?
   /// The argument for RESTORE.
   package let dump: Bytes
-
+  /// The value as JSON text, if it has one and only JSON can name the namespace; otherwise empty.
+  package let json: Bytes
   /// The time of day at which the key expires.
   package let expiry: UInt64?
   /// Whether ordinary commands of Redis can create the value.
-  package var isDivisible: Bool { header?.kind != .json && header?.kind != .bloomFilter }
+  package let isDivisible: Bool
 
   /// The fields, if the value is a hash whose fields expire. Redis can't read such a dump.
   package var expiringFields: [RDBItem]? { ExpiringHashDump.items(of: dump) }
 }
 
+extension SavedKey: ByteCodable {
+  package func encode(into writer: inout ByteWriter) {
+    for field in [namespace, name, json] { writer.write(field) }
+    writer.write(expiry ?? 0)
+    writer.write(isDivisible)
+    writer.writeRaw(dump)
+  }
+
+  package init(from reader: inout ByteReader) throws(MalformedBytes) {
+    (namespace, name, json) = (try reader.readBytes(), try reader.readBytes(), try reader.readBytes())
+    let time = try reader.readUInt64()
+    (expiry, isDivisible) = (time == 0 ? nil : time, try reader.readBool())
+    dump = try reader.readRaw(reader.remaining)
+  }
+}
+
 extension KeyValueMachine {
-  /// Returns a key's value as JSON text, whatever the users may read.
-  package func json(of key: SavedKey) -> Bytes? {
-    var copy = self
-    guard case .value(let text) = copy.answer(.get(namespace: key.namespace, key: key.name)) else {
-      return nil
+  /// Returns a key's value without its payload, and with its expiry as a time of day; nil if it is absent.
+  package func savedHead(of key: Bytes, in namespace: Bytes) -> StoredValue? {
+    let stored = KeyLayout.storedKey(namespace: namespace, key: key)
+    return keyspace.backend.part(StoredValue.headRange, of: stored).flatMap { keyspace.live($0.bytes) }.map {
+      StoredValue(
+        kind: $0.kind, payload: [], expiry: $0.expiry.map(keyspace.timeOffset.date), version: $0.version)
     }
-    return text
+  }
+
+  /// Returns a key with its value, whatever the users may read; nil if it is absent.
+  package func savedKey(_ key: Bytes, in namespace: Bytes) throws -> SavedKey? {
+    guard let head = savedHead(of: key, in: namespace) else { return nil }
+    var view = keyspace
+    (view.rules, view.meter) = (keyspace.rules.forReads, .offline)
+    let reply = CommandInterpreter.execute([Bytes("DUMP".utf8), key], namespace: namespace, on: &view)
+    guard case .bulk(let dump) = reply else {
+      if reply == .null { return nil }
+      throw CommandError("\(RDBKey(key, in: 0).quoted) cannot be read: \(reply)")
+    }
+    var json: Bytes?
+    if Databases.namespace(named: namespace) != namespace {
+      var copy = self
+      if case .value(let text) = copy.answer(.get(namespace: namespace, key: key)) { json = text }
+    }
+    return SavedKey(
+      namespace: namespace, name: key, dump: dump, json: json ?? [], expiry: head.expiry,
+      isDivisible: head.kind != .json && head.kind != .bloomFilter)
   }
 
   /// Visits the keys that haven't expired, in the order of their namespaces. No limit on work applies.
@@ -38,26 +74,18 @@ extension KeyValueMachine {
   {
     let prefix =
       only.map { KeyLayout.storedKey(namespace: $0, key: pattern?.prefix ?? []) } ?? StoredTable.values.prefix
-    var (lower, view) = (prefix, keyspace)
-    view.rules = keyspace.rules.forReads
+    var lower = prefix
     while true {
-      var page: [(stored: Bytes, header: StoredValue.Header?)] = []
-      keyspace.backend.scan(from: lower, to: prefix.afterAllWithPrefix, upTo: StoredValue.headRange.count) {
-        page.append(($0, StoredValue.Header($1.bytes)))
+      var page: [Bytes] = []
+      keyspace.backend.scan(from: lower, to: prefix.afterAllWithPrefix, upTo: 0) { stored, _ in
+        page.append(stored)
         return page.count < 1_024
       }
       guard let last = page.last else { return }
-      lower = last.stored + [0]
-      for (stored, header) in page {
+      lower = last + [0]
+      for stored in page {
         guard let (namespace, key) = KeyLayout.split(stored), pattern?.matches(key) ?? true else { continue }
-        view.meter = .offline
-        switch CommandInterpreter.execute([Bytes("DUMP".utf8), key], namespace: namespace, on: &view) {
-        case .bulk(let dump):
-          let expiry = header?.expiry.map(keyspace.timeOffset.date)
-          try visit(SavedKey(namespace: namespace, name: key, header: header, dump: dump, expiry: expiry))
-        case .null: break
-        case let reply: throw CommandError("\(RDBKey(key, in: 0).quoted) cannot be read: \(reply)")
-        }
+        if let saved = try savedKey(key, in: namespace) { try visit(saved) }
       }
     }
   }

@@ -104,7 +104,7 @@ package struct BatchReader: Sendable {
   let number: UInt64
   /// The time in milliseconds since 1970, from the clock of the leader that appended the batch. It never
   /// decreases from one entry to the next.
-  let time: UInt64
+  package let time: UInt64
   private var reader: ByteReader
   private var single: Operation?
 

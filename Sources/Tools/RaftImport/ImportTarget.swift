@@ -123,6 +123,33 @@ final class ImportTarget: KeyServer {
     }
   }
 
+  // MARK: - Asking
+
+  /// Whether the connections have failed, and aren't replaced yet.
+  var isInterrupted: Bool { interruption != nil }
+
+  /// Runs commands on the first connection, which must be idle, and returns their answers.
+  func ask(_ commands: [[Bytes]]) throws -> [Reply] {
+    let link = lanes[0].link
+    let answers = try onLink {
+      let answers = try link.ask(all: commands)
+      guard let failure = answers.compactMap(\.failure).first(where: Self.isPassing) else { return answers }
+      throw NodeError.notInTime("\(link.address) answers: \(failure)")
+    }
+    guard let failure = answers.compactMap(\.failure).first(where: Self.isFinal) else { return answers }
+    throw NodeError.notInTime("\(link.address) has stopped the import: \(failure)")
+  }
+
+  /// Does the same with requests in JSON, at the same node.
+  func ask(json requests: [NodeRequest]) throws -> [NodeReply] {
+    try onLink { try NodeLink.ask(all: requests, at: lanes[0].link.address, seconds: finder.seconds) }
+  }
+
+  /// Whether an error is about the cluster, so that the following keys would fare no better.
+  private static func isFinal(_ failure: String) -> Bool {
+    ["OOM", "NOAUTH"].contains(where: failure.hasPrefix)
+  }
+
   // MARK: - Databases
 
   /// Returns the name of a database for SELECT. Nodes have only 16 numbers, but any number of names.
@@ -148,11 +175,7 @@ final class ImportTarget: KeyServer {
     if let known = databases[database] { return known }
     try drain()
     let lane = lanes[0]
-    let answers = try onLink {
-      let answers = try lane.link.ask(all: [Self.selection(database), [Bytes](command: "DBSIZE")])
-      guard let failure = answers.compactMap(\.failure).first(where: Self.isPassing) else { return answers }
-      throw NodeError.notInTime("\(lane.link.address) answers: \(failure)")
-    }
+    let answers = try ask([Self.selection(database), [Bytes](command: "DBSIZE")])
     if answers[0].failure == nil { lane.database = database }
     if needsEmptyDatabases, answers[0].failure == nil, answers[1] != .integer(0) {
       throw NodeError.senseless(
@@ -280,8 +303,7 @@ final class ImportTarget: KeyServer {
     }
     // After a gap, a command may fail only because an earlier one is missing.
     guard interruption == nil else { return }
-    // These errors are about the cluster, so the following keys would fare no better.
-    switch (purpose, ["OOM", "NOAUTH"].contains(where: failure.hasPrefix)) {
+    switch (purpose, Self.isFinal(failure)) {
     case (.selection, _), (_, true):
       throw .notInTime("\(lane.link.address) has stopped the import: \(failure)")
     case (.key(let key), _): refused(key, failure)

@@ -17,6 +17,8 @@ package final class LogReplay {
   package private(set) var failure: BackupError?
   /// Whether the log may end before the moment.
   package var mayEndEarly = false
+  /// Whether all of the stored log was applied.
+  package private(set) var isAtEndOfLog = false
   /// Receives the time that was reached, after each piece.
   package var progress: (UInt64) -> Void = { _ in }
 
@@ -45,7 +47,10 @@ package final class LogReplay {
   /// within an entry.
   ///
   /// - Parameter observe: Sees the machine after each command, and returns whether to go on.
-  func run<Machine>(on applier: inout Applier<Machine>, observe: SavedSnapshot.Observer<Machine>?)
+  func run<Machine>(
+    on applier: inout Applier<Machine>, observe: SavedSnapshot.Observer<Machine>?,
+    preview: SavedSnapshot.Preview<Machine>? = nil
+  )
     throws(StoreError)
   {
     guard applier.last.index.rawValue == base.index else {
@@ -54,8 +59,10 @@ package final class LogReplay {
     while case let entries = try nextEntries(), !entries.isEmpty {
       for entry in entries {
         let goesOn: Bool
-        do throws(MalformedBytes) { goesOn = try apply(entry, to: &applier, observe) } catch {
+        do { goesOn = try apply(entry, to: &applier, observe, preview) } catch let error as MalformedBytes {
           throw .corrupt("entry \(entry.id) of the stored log cannot be applied: \(error)")
+        } catch {
+          throw .failed("\(error)")
         }
         if let failure = applier.failure { throw failure }
         reached = (
@@ -79,6 +86,7 @@ package final class LogReplay {
     }
     do throws(BackupError) {
       let entries = try log.entries(after: reached.index, of: base.cluster)
+      isAtEndOfLog = entries.isEmpty
       if !entries.isEmpty || mayEndEarly || point.isReached(revision: reached.revision, time: reached.time) {
         return entries
       }
@@ -95,8 +103,9 @@ package final class LogReplay {
 
   /// Applies the commands of an entry that come before the moment. Returns whether later ones may do so too.
   private func apply<Machine>(
-    _ entry: Entry<Bytes>, to applier: inout Applier<Machine>, _ observe: SavedSnapshot.Observer<Machine>?
-  ) throws(MalformedBytes) -> Bool {
+    _ entry: Entry<Bytes>, to applier: inout Applier<Machine>, _ observe: SavedSnapshot.Observer<Machine>?,
+    _ preview: SavedSnapshot.Preview<Machine>?
+  ) throws -> Bool {
     let time = max(applier.time, entry.batchTime ?? 0)
     func isIncluded() -> Bool {
       point.includes(revision: applier.nextRevision(at: time).number, time: applier.timeOffset.date(of: time))
@@ -105,6 +114,7 @@ package final class LogReplay {
     try applier.begin(entry)
     defer { applier.skipRestOfEntry() }
     while isIncluded() {
+      try preview?(applier.machine, applier.nextRevision(at: time).number)
       if observe != nil { applier.record = [] }
       guard try applier.next() != nil else { return true }
       if let command = applier.record?.first, observe?(applier.machine, command) == false { break }

@@ -8,6 +8,8 @@ package struct SavedSnapshot {
   package typealias Observer<Machine: StateMachine> = (
     Machine, AppliedCommand<Machine.Command, Machine.Outcome>
   ) -> Bool
+  /// Sees a machine before a replayed command, with the lowest revision that the command can have.
+  package typealias Preview<Machine: StateMachine> = (Machine, UInt64) throws -> Void
 
   /// The entries to apply after the snapshot.
   package var replay: LogReplay?
@@ -112,13 +114,14 @@ package struct SavedSnapshot {
 
   /// Loads a machine that stores its state into a temporary folder, and lends it to `body`.
   package func examine<Machine: StateMachine>(
-    _ machine: Machine, in folder: String, observe: Observer<Machine>?, _ body: (Machine) throws -> Void
+    _ machine: Machine, in folder: String, observe: Observer<Machine>?, preview: Preview<Machine>? = nil,
+    _ body: (Machine) throws -> Void
   ) throws {
     var store = try ReplicaStore.openVolume(
       VolumeOptions(path: folder), for: Applier(machine, options: ReplicaOptions()))
     defer { withExtendedLifetime(store) {} }
     guard try store.recover() == nil, let state = try store.newState() else { throw StoreError.notEmpty }
-    try body(try load(machine, in: state, observe: observe).machine)
+    try body(try load(machine, in: state, observe: observe, preview: preview).machine)
     if let failure = state.failure { throw failure }
   }
 
@@ -127,7 +130,10 @@ package struct SavedSnapshot {
     ((try? open()()?.first) ?? 0) & 0x3F >= FeatureLevel.ofMachineVersions
   }
 
-  private func load<Machine>(_ machine: Machine, in state: MachineState?, observe: Observer<Machine>? = nil)
+  private func load<Machine>(
+    _ machine: Machine, in state: MachineState?, observe: Observer<Machine>? = nil,
+    preview: Preview<Machine>? = nil
+  )
     throws(StoreError) -> Applier<Machine>
   {
     var options = options
@@ -146,7 +152,7 @@ package struct SavedSnapshot {
     if let failure = source.failure { throw failure }
     guard let replay else { return applier }
     applier.commit()
-    try replay.run(on: &applier, observe: observe)
+    try replay.run(on: &applier, observe: observe, preview: preview)
     return applier
   }
 

@@ -10,11 +10,11 @@ package struct BackupPosition: Hashable, Sendable {
   package let time: UInt64
   package let revision: UInt64
   /// The time of the log at that command, which differs once the cluster's time has been corrected.
-  let logTime: UInt64
+  package let logTime: UInt64
 
   /// Reads the first bytes of a backup: the file's head, that of its first chunk, a label if there is one, and the
   /// start of the snapshot.
-  init(of name: String, in store: any BackupStore) throws(BackupError) {
+  package init(of name: String, in store: any BackupStore) throws(BackupError) {
     var start = Bytes()
     let enough = BackupError("the rest is not needed")
     do throws(BackupError) {

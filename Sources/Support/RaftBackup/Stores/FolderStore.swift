@@ -18,6 +18,8 @@ final class FolderStore: BackupStore {
     let hint =
       switch errno {
       case ENOENT: ". The folder has to exist on every node"
+      case EACCES where action == "read":
+        ". This user lacks the permission to read it; use the user of the nodes, or root"
       case EACCES, EPERM: ". The user of raftnode needs the right to write there"
       case EROFS: ". If raftnode runs as a service, allow the folder by ReadWritePaths in its unit"
       default: ""
@@ -67,10 +69,19 @@ final class FolderStore: BackupStore {
       if folder.hasSuffix(BackupName.suffix) || folder.hasSuffix(LogPiece.suffix) {
         names.append(folder)
       } else if folder.hasPrefix("c") {
-        names += ((try? entries(of: file(folder))) ?? []).map { "\(folder)/\($0)" }
+        names += try entries(inCluster: folder).map { "\(folder)/\($0)" }
       }
     }
     return names.filter { !$0.hasSuffix(Self.draftSuffix) }.sorted()
+  }
+
+  /// Counter-example to skipping a folder that can't be read: it passes for one without backups.
+  private func entries(inCluster folder: String) throws(BackupError) -> [String] {
+    // IDs are long, so a neighbor such as `cache` is no obstacle.
+    let (path, isCluster) = (file(folder), folder.count > 10 && ClusterID(folder) != nil)
+    if let names = SystemFile.names(in: path) { return names }
+    guard !isCluster || errno == ENOTDIR || errno == ENOENT else { throw Self.failure("read", path) }
+    return []
   }
 
   private func entries(of path: String) throws(BackupError) -> [String] {

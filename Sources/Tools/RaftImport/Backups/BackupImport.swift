@@ -10,9 +10,29 @@ import RaftText
 /// The part of `raftnode import` that takes keys from a snapshot file or a backup place.
 struct BackupImport: ParsableArguments {
   @OptionGroup var moment: MomentOptions
+  @Option(
+    help: ArgumentHelp(
+      "Undo only the changes of these revisions: FIRST, FIRST-LAST or FIRST-latest; see raftnode history. "
+        + "Keys that others have changed since are listed, and left alone.", valueName: "revisions"),
+    transform: BackupImport.revisions)
+  var undo: ClosedRange<UInt64>?
+  @OptionGroup var authors: AuthorChoice
   @OptionGroup var keys: KeyChoice
   @Flag(help: "Only say how many keys of a snapshot or backup would change, and show some.") var dryRun =
     false
+  @OptionGroup var confirmation: Confirmation
+
+  private static func revisions(_ text: String) throws -> ClosedRange<UInt64> {
+    let words = text.split { "-.: ".contains($0) }
+    guard (1...2).contains(words.count), text.hasPrefix(words[0]), let end = words.last, text.hasSuffix(end),
+      let first = UInt64(words[0]), let last = end == "latest" ? .max : UInt64(end)
+    else {
+      throw ValidationError(
+        "write revisions as raftnode history shows them: FIRST, FIRST-LAST or FIRST-latest")
+    }
+    guard first <= last else { throw ValidationError("the first revision is later than the last") }
+    return first...last
+  }
 
   /// Returns whether a source is raftnode's own. A pipe stays unread.
   static func takes(_ source: String) -> Bool {
@@ -24,9 +44,16 @@ struct BackupImport: ParsableArguments {
 
   /// Checks that the options fit a source, and returns whether it is raftnode's own.
   func check(_ source: String, hasRedisOptions: Bool) throws(UsageError) -> Bool {
+    guard undo != nil || !authors.isGiven else { throw UsageError("--by and --command need --undo") }
+    guard undo == nil || !moment.isGiven else {
+      throw UsageError("give only one of --undo, --at and --before")
+    }
     if Self.takes(source) {
       guard hasRedisOptions else { return true }
       throw UsageError("--follow, --compare, --flush and the options for certificates need a source of Redis")
+    }
+    guard undo == nil else {
+      throw UsageError("--undo needs a backup place: s3://BUCKET/PREFIX or file:///FOLDER")
     }
     guard moment.isGiven || keys.isGiven || dryRun else { return false }
     throw UsageError(
@@ -36,45 +63,48 @@ struct BackupImport: ParsableArguments {
 
   func perform(from source: String, into node: NodeOptions) throws {
     // A wrong address or password should show before the download.
-    _ = try ImportTarget(node)
-    let past = try PastState(source, at: moment, beside: nil)
+    let target = try ImportTarget(node)
+    if let undo {
+      let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
+      let intent = "This undoes \(Prose.count(plan.count, "change")), the first of \(Self.age(plan.time))."
+      return try write(into: target, json: node.json, intent, keys: plan.visitKeys)
+    }
+    let past = try PastState(source, at: moment, beside: nil, awaiting: node)
     defer { past.copy.remove() }
-    var tally = KeyRestorer.Tally()
     try past.examine(observe: nil) { machine in
       past.tellMoment()
-      let restorer = try KeyRestorer(node, isDryRun: dryRun)
+      let intent =
+        "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time)). Later writes to them are lost; "
+        + "--undo would revert only an accident."
+      try write(into: target, json: node.json, intent) { visit in
+        try machine.visitKeys(in: keys.only, matching: keys.pattern) { try visit(WantedKey($0)) }
+      }
+    }
+  }
+
+  private static func age(_ time: UInt64) -> String {
+    "\(CalendarTime.text(milliseconds: time)), \(Prose.ago(max(Timestamp.now.sinceEpoch, time) - time))"
+  }
+
+  /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
+  private func write(
+    into target: ImportTarget, json: Bool, _ intent: String, keys: ((WantedKey) throws -> Void) throws -> Void
+  ) throws {
+    func run(isDry: Bool) throws -> RestoreTally {
+      let restorer = KeyRestorer(target, RestoreTally(isDryRun: isDry, isUndo: undo != nil))
       do {
-        try machine.visitKeys(in: keys.only, matching: keys.pattern) { try restorer.add($0, of: machine) }
-        tally = try restorer.finish()
+        try keys(restorer.add)
+        return try restorer.finish()
       } catch {
-        if !dryRun { StandardError.write("raftnode: the import is incomplete; run it again") }
+        if !isDry { StandardError.write("raftnode: the import is incomplete; run it again") }
         throw error
       }
     }
-    print(node.json ? json(tally) : text(tally))
-    guard tally.failed == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
-  }
-
-  private func json(_ tally: KeyRestorer.Tally) -> String {
-    let examples = tally.examples.map {
-      JSONValue([
-        "namespace": JSONValue(name: $0.namespace), "key": JSONValue(name: $0.key), "action": $0.action,
-      ])
+    if !dryRun, confirmation.isNeeded, case let plan = try run(isDry: true), plan.changed > 0 {
+      try confirmation.ask("\(intent)\nIt \(plan.forecast).")
     }
-    return JSONLine.text([
-      "keys": tally.changed, "unchanged": tally.unchanged, "expired": tally.expired,
-      "not_imported": tally.failed,
-      "dry_run": dryRun, "examples": examples,
-    ])
-  }
-
-  private func text(_ tally: KeyRestorer.Tally) -> String {
-    let summary =
-      "\(dryRun ? "would change" : "imported"): \(Prose.count(tally.changed, "key")); already equal: \(tally.unchanged); "
-      + "expired since then: \(tally.expired); not imported: \(tally.failed)"
-    guard dryRun, !tally.examples.isEmpty else { return summary }
-    let rows = tally.examples.map { [$0.action, $0.namespace.legibleWord, $0.key.legibleWord] }
-    let counts = tally.namespaces.map { "in \($0.name.legibleWord): \($0.keys)\n" }.joined()
-    return TextTable(["FOR EXAMPLE", "NAMESPACE", "KEY"], rows).text + "\n\(counts)\(summary)"
+    let tally = try run(isDry: dryRun)
+    print(json ? tally.json : tally.text)
+    guard tally.failed == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 }

@@ -3,7 +3,7 @@ import RaftProcess
 import RaftSystem
 import RaftTransport
 
-/// Sends requests to nodes over their client protocol, one per connection. Whatever answers at an address,
+/// Sends requests to nodes over their client protocol. Whatever answers at an address,
 /// each request is limited in time and bytes.
 package enum NodeLink {
   /// The maximum size of an answer, in bytes.
@@ -75,20 +75,36 @@ package enum NodeLink {
     return reply
   }
 
+  /// Sends short requests to one node in a pipeline. It throws only if trying again can help, and returns other errors
+  /// as replies.
+  package static func ask(all requests: [NodeRequest], at address: String, seconds: Int) throws -> [NodeReply]
+  {
+    let answer = try exchange(
+      requests.flatMap(\.line), lines: requests.count, with: Endpoint(address), seconds: seconds)
+    let replies = answer.split(separator: UInt8(ascii: "\n")).compactMap { NodeReply(Bytes($0)) }
+    for failure in replies.compactMap(\.failure)
+    where isWorthAnother(failure) || failure.outcome == "unknown" || failure.code == "deadline" {
+      throw NodeError.refused(failure)
+    }
+    guard replies.count == requests.count else { throw NodeError.unreachable(address, .closed) }
+    return replies
+  }
+
   // MARK: - The connection
 
-  /// Sends bytes, and returns the line that answers them. The sending side stays open, because some proxies take its end
+  /// Sends bytes, and returns the lines that answer them. The sending side stays open, because some proxies take its end
   /// for the end of the whole connection.
   private static func exchange(
-    _ bytes: Bytes, with endpoint: Endpoint, seconds: Int
+    _ bytes: Bytes, lines: Int = 1, with endpoint: Endpoint, seconds: Int
   ) throws(NodeError) -> Bytes {
     let stream = try open(endpoint, NodeSecurity.session(to: endpoint), seconds: seconds)
-    var answer = Bytes()
+    var (answer, missing) = (Bytes(), lines)
     do throws(BlockingStream.Failure) {
       try stream.offer(bytes)
       while answer.count <= answerBytesMax, case let next = try stream.read(), !next.isEmpty {
         answer += next
-        if next.last == UInt8(ascii: "\n") { break }
+        missing -= next.count { $0 == UInt8(ascii: "\n") }
+        if missing <= 0, next.last == UInt8(ascii: "\n") { break }
       }
     } catch {
       // The node may have answered before the connection broke. A truncated answer is not valid JSON.

@@ -55,6 +55,7 @@ struct ConfigCommand: ParsableCommand {
     @OptionGroup var node: NodeOptions
     @Argument(help: "The name of the setting.", completion: .list(names)) var name: String
     @Argument(help: "The new value, such as 50ms, 2GB or allkeys-lru.") var value: String
+    @OptionGroup var confirmation: Confirmation
 
     func validate() throws { _ = try change() }
 
@@ -68,8 +69,26 @@ struct ConfigCommand: ParsableCommand {
       }
     }
 
+    /// Asks if the limit and the policy together would evict more than half of the data.
+    private func confirmEviction(_ setting: ClusterSetting, _ text: String) throws {
+      guard confirmation.isNeeded, setting == .dataLimit || setting == .evictionPolicy else { return }
+      let current = try node.ask(NodeRequest("config")).fields["data"]
+      func value(_ other: ClusterSetting) -> String? {
+        other == setting ? text : current?[other.name]?.string
+      }
+      guard let policy = value(.evictionPolicy), policy != EvictionPolicy.noEviction.name,
+        let limit = value(.dataLimit).flatMap({ Int($0) }), limit > 0,
+        let bytes = try node.ask(.status)["data_bytes"]?.integer(Int.self), limit < bytes / 2
+      else { return }
+      let share = "\(policy.hasPrefix("volatile") ? "up to" : "about") \(100 - limit * 100 / bytes)%"
+      try confirmation.ask(
+        "The data has \(Prose.bytes(UInt64(bytes))). With a maxmemory of \(Quantity.text(bytes: limit)), "
+          + "\(policy) evicts \(share) of it.")
+    }
+
     func perform() throws {
       let (setting, text) = try change()
+      try confirmEviction(setting, text)
       let reply = try node.ask(NodeRequest("config", [("name", setting.name), ("value", text)]))
       node.show(reply, "\(setting.name) is now \(text.isEmpty ? "empty" : words(text, of: setting))")
     }

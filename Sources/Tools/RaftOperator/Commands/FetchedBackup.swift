@@ -9,6 +9,8 @@ package struct FetchedBackup {
   /// The path of the file.
   let file: String
   private let isFetched: Bool
+  /// The name of the backup, if it was chosen as the newest of its place.
+  private(set) var newestName: String?
 
   /// Downloads a backup, if `source` is the address of one.
   ///
@@ -28,6 +30,7 @@ package struct FetchedBackup {
       let address = try BackupAddress(source)
       let (place, name) =
         if let single = address.splitName { single } else { (address, try Self.newest(in: address)) }
+      if address.splitName == nil { newestName = name }
       let store = try place.open()
       StandardError.write("raftnode: \(volume == nil ? "reading" : "restoring") \(place)/\(name)")
       try Self.fetch(name, from: store, as: file)
@@ -51,7 +54,7 @@ package struct FetchedBackup {
 
   /// Removes the downloaded file.
   package func remove() {
-    if isFetched { unlink(file) }
+    if isFetched { Leftovers.remove(file) }
   }
 
   private static func newest(in place: BackupAddress) throws(BackupError) -> String {
@@ -65,6 +68,7 @@ package struct FetchedBackup {
       do throws(StoreError) { return try body() } catch { throw BackupError("\(error)", code: localFailure) }
     }
     let copy = try locally { () throws(StoreError) in try WrittenFile(draft: file) }
+    Leftovers.add(file)
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     var count: UInt64 = 0
@@ -76,7 +80,7 @@ package struct FetchedBackup {
         line.tell("downloading: \(count)\(share)")
       }
     } catch {
-      unlink(file)
+      Leftovers.remove(file)
       throw error
     }
   }

@@ -36,8 +36,9 @@ struct SnapshotCommand: ParsableCommand {
       abstract: "Create the directory of a node that is the only voter of a new cluster with this data.")
 
     @Argument(
-      help:
-        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one.",
+      help: ArgumentHelp(
+        "The file, or a backup: s3://BUCKET/PREFIX/CLUSTER/NAME.snapshot, or s3://BUCKET/PREFIX for the newest one. "
+          + "To also get the writes since then, add --at latest."),
       completion: .file(), transform: TypedText.path)
     var source: String
 
@@ -65,7 +66,7 @@ struct SnapshotCommand: ParsableCommand {
       let head = try SnapshotCommand.verified(file)
       let saved = try SavedSnapshot(file: file)
       let paused = try past.withSnapshot { try fill(from: $0, identity) }
-      past.tellMoment()
+      let leftOut = past.tellMoment()
       let index = past.replay?.reached.index
       if let place = paused {
         let resume = Words.command("raftnode", "backup", "now", "--ip", address)
@@ -81,7 +82,7 @@ struct SnapshotCommand: ParsableCommand {
         return print(
           JSONLine.text([
             "volume": volume, "index": index ?? head.last.index.rawValue, "keys": report.stateKeys,
-            "addr": address,
+            "addr": address, "left_out": leftOut.json,
             "id": "\(identity.node)", "cluster": identity.cluster.map { "\($0)" } ?? "",
           ]))
       }
@@ -97,6 +98,10 @@ struct SnapshotCommand: ParsableCommand {
 
     /// Creates the directory, and returns the place of the backups that are paused in it.
     private func fill(from saved: SavedSnapshot, _ identity: NodeIdentity) throws(VolumeRefusal) -> String? {
+      // A directory that was there before may be a mount point, or hold other files.
+      var facts = stat()
+      if lstat(volume, &facts) != 0, errno == ENOENT { Leftovers.add(volume) }
+      defer { Leftovers.keep(volume) }
       guard saved.label != nil else {
         return try saved.restore(KeyValueMachine(), into: volume, as: identity)?.place
       }
@@ -111,7 +116,7 @@ struct SnapshotCommand: ParsableCommand {
 
   /// Verifies a snapshot file, and returns its head. Correct checksums don't prove who made the file, so this
   /// also checks that a node can start from the contents.
-  private static func verified(_ file: String) throws(VolumeRefusal) -> SnapshotFile.Head {
+  static func verified(_ file: String) throws(VolumeRefusal) -> SnapshotFile.Head {
     let line = ProgressLine(isLogged: true)
     defer { line.end() }
     let head = try SnapshotFile.verify(file) { line.tell("reading \(file): \($0) of \($1) bytes") }

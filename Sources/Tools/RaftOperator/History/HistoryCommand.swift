@@ -12,42 +12,59 @@ struct HistoryCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "history", abstract: "List the changes in the log that is stored with the backups.",
     discussion: """
-      Works without the cluster. It replays the log, so --since makes it faster. If a piece of the log is missing or \
+      With a place, it works without the cluster. It replays the log, so --since makes it faster. \
+      If a piece of the log is missing or \
       damaged, the command names it, and ends with status 1.
       """)
 
-  @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER.") var place: String
+  @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER. (default: that of the schedule at --ip)") var place:
+    String?
   @Argument(help: "Only the changes of this key.") var key: String?
   @OptionGroup var keys: KeyChoice
-  @Option(help: ArgumentHelp("Only these commands, such as flushall,flushdb or eval.", valueName: "name,..."))
-  var command: String?
+  @OptionGroup var authors: AuthorChoice
   @Option(help: ArgumentHelp("The earliest time: \(TypedTime.examples).", valueName: "time")) var since:
     String?
   @Option(help: ArgumentHelp("The latest time.", valueName: "time")) var until: String?
   @Option("The maximum number of changes to print; 0 for all.", valueName: "count", read: Quantity.count)
   var limit = 0
-  @Flag(help: "Print a JSON object for each change.") var json = false
+  @OptionGroup var node: NodeOptions
+
+  /// Whether the first argument is the place. A folder without `file://` gets the error for a place.
+  private var hasPlace: Bool {
+    guard let place else { return false }
+    return key != nil || place.contains("://") || place.hasPrefix("/") && access(place, F_OK) == 0
+  }
 
   func perform() throws {
-    let start = try since.map { try MomentOptions.time($0, of: "--since") } ?? 0
-    let end = try until.map { try MomentOptions.time($0, of: "--until") }
+    let start = try since.map { try MomentOptions.time($0, of: "--since").milliseconds } ?? 0
+    let end = try until.map { try MomentOptions.time($0, of: "--until").milliseconds }
     guard start <= end ?? .max else { throw UsageError("--since is later than --until") }
     // The temporary folder must be removed, also after `| head`.
     signal(SIGPIPE, SIG_IGN)
     let point = end.map { RestorePoint.at(milliseconds: $0) } ?? .latest
-    guard try PastState.reading(place, { try list(PastState.log(at: place), from: start, to: point) }) else {
-      throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
+    if let user = node.login.user, hasPlace, authors.by == nil {
+      StandardError.write(
+        "raftnode: --user is a login; to see only that user's changes, use --by \(user.shellWord)")
     }
+    let scheduled = hasPlace ? nil : try ScheduledPlace(of: node)
+    let place = scheduled?.address ?? place ?? ""
+    let isWhole = try PastState.reading(place) { try list(place, from: start, to: point) }
+    if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
+      let reason = scheduled.view.log["failure"]?.string ?? "that takes up to \(Prose.time(scheduled.lag))"
+      StandardError.write("raftnode: later changes are not stored yet: \(reason)")
+    }
+    guard isWhole else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 
   /// Prints the changes. After a gap, it continues from the next backup. Returns whether there was no gap.
-  private func list(_ log: StoredLog, from start: UInt64, to point: RestorePoint) throws -> Bool {
+  private func list(_ place: String, from start: UInt64, to point: RestorePoint) throws -> Bool {
+    let log = try PastState.log(at: place)
     guard log.hasPieces else {
       throw NodeError.notInTime(
         "\(place) has no log yet. A change takes up to a minute; raftnode backup shows whether the log is stored"
       )
     }
-    let (isWanted, countMax) = (filter, limit > 0 ? limit : .max)
+    let (isWanted, json, countMax) = (filter, node.json, limit > 0 ? limit : .max)
     var (count, isWhole) = (0, true)
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { machine, applied in
       guard applied.context.timeOfDay >= start else { return true }
@@ -70,6 +87,12 @@ struct HistoryCommand: OperatorCommand {
         fflush(nil)
         let span = start > replay.reached.time ? "the stored log ends at" : "searched from \(first) to"
         StandardError.write("raftnode: changes: \(count); \(span) \(replay.reachedText)")
+        if replay.isAtEndOfLog,
+          let newest = try log.newestBackup(where: { _, _ in true }), newest.index > replay.reached.index
+        {
+          StandardError.write(
+            "raftnode: the stored log ends before \(newest.name), which may hold later changes")
+        }
       } catch  where replay.failure?.code == StoredLog.gapCode {
         fflush(nil)
         StandardError.write("raftnode: \(error)")
@@ -81,23 +104,10 @@ struct HistoryCommand: OperatorCommand {
     return isWhole
   }
 
-  /// The test for the options. A flush counts as a change of every key that it could have removed.
   private var filter: (LoggedChange) -> Bool {
-    let (only, pattern, key) = (keys.only, keys.pattern, key.map { Bytes($0.utf8) })
-    var names = command.map { TypedText.list($0.lowercased()) }
-    // Libraries choose between the two by themselves.
-    if names?.contains("eval") == true { names?.append("evalsha") }
-    return { change in
-      guard names?.contains(where: { $0 == change.command || $0 == change.script }) ?? true else {
-        return false
-      }
-      switch change.subject {
-      case .key(let name, let namespace):
-        guard only == nil || only == namespace, key == nil || key == name else { return false }
-        return pattern?.matches(name) ?? true
-      case .keys(let namespace): return only == nil || namespace == nil || only == namespace
-      case .other: return only == nil && key == nil && pattern == nil
-      }
-    }
+    let (hasKey, hasAuthor) = (
+      keys.filter(key: (hasPlace ? key : place).map { Bytes($0.utf8) }), authors.filter
+    )
+    return { hasKey($0) && hasAuthor($0) }
   }
 }

@@ -14,12 +14,29 @@ struct LoggedChange {
     case other(Bytes)
   }
 
+  enum Cause {
+    case client, expiry, eviction
+    /// A published message, which changes no key.
+    case message
+
+    fileprivate init(_ event: KeyEvent) {
+      self =
+        switch (event.content, event.command) {
+        case (.published, _): .message
+        case (.expired, _), (_, "hexpired"): .expiry
+        case (_, Eviction.eventName): .eviction
+        default: .client
+        }
+    }
+  }
+
   let context: ApplyContext
   let user: Bytes?
   let command: String
   /// The command of the script that made the change, if one did.
   var script: String?
   let subject: Subject
+  var cause = Cause.client
 
   /// Returns the changes that a command has just made. They come from the machine, so they include those of scripts,
   /// and none of a command that failed.
@@ -48,14 +65,14 @@ struct LoggedChange {
     let script = infos.first(where: \.isScript)?.name
     let names = script == nil ? [] : Set(infos.map(\.name))
     for event in events {
-      let (name, isExpiry) = (Self.name(of: event), event.content == .expired)
+      let (name, isExpiry) = (Self.name(of: event), Cause(event) == .expiry)
       let subject: Subject =
         event.content == .cleared
         ? .keys(namespace: event.namespace) : .key(event.key, namespace: event.namespace ?? [])
       changes.append(
         Self(
           context: applied.context, user: isExpiry ? nil : user, command: name,
-          script: isExpiry || names.contains(name) ? nil : script, subject: subject))
+          script: isExpiry || names.contains(name) ? nil : script, subject: subject, cause: Cause(event)))
     }
     return changes
   }

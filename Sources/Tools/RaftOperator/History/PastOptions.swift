@@ -28,16 +28,52 @@ package struct MomentOptions: ParsableArguments {
     guard at == nil || before == nil else { throw UsageError("give either --at or --before, not both") }
   }
 
-  /// Returns the moment, and echoes a time in UTC.
-  func point() throws(UsageError) -> RestorePoint? {
-    guard let at else { return before.map { .before(revision: $0) } }
-    return TypedText.word(at) == "latest" ? .latest : .at(milliseconds: try Self.time(at, of: "--at"))
+  /// Returns the time of `--at`, and echoes it; nil for any other moment.
+  func time() throws(UsageError) -> TypedTime? {
+    guard let at, TypedText.word(at) != "latest" else { return nil }
+    return try Self.time(at, of: "--at")
   }
 
-  static func time(_ text: String, of option: String) throws(UsageError) -> UInt64 {
-    let time = try TypedTime.milliseconds(text, of: option)
-    StandardError.write("raftnode: \(option) is \(CalendarTime.text(milliseconds: time))")
+  /// Reads a time, and echoes it in UTC.
+  static func time(_ text: String, of option: String) throws(UsageError) -> TypedTime {
+    let time = try TypedTime(text, of: option)
+    StandardError.write("raftnode: \(option) is \(CalendarTime.text(milliseconds: time.milliseconds))")
+    if let zone = time.assumedZone {
+      StandardError.write(
+        "raftnode: '\(text)' has no zone, so it is read as \(zone). The status page and raftnode history show UTC; "
+          + "for such a time, add UTC")
+    }
     return time
+  }
+}
+
+/// The options that choose changes by who has made them, and how.
+package struct AuthorChoice: ParsableArguments {
+  @Option(
+    help: ArgumentHelp(
+      "Only the changes that this user has made. --user is your own login.", valueName: "user"))
+  var by: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "Only the changes of these commands, such as flushall,flushdb or eval.", valueName: "name,..."))
+  var command: String?
+
+  package var isGiven: Bool { by != nil || command != nil }
+
+  package init() {}
+
+  var filter: (LoggedChange) -> Bool {
+    let user = by.map { Bytes($0.utf8) }
+    var names = command.map { TypedText.list($0.lowercased()) }
+    // Libraries choose between the two by themselves.
+    if names?.contains("eval") == true { names?.append("evalsha") }
+    return { change in
+      let author =
+        change.cause == .expiry || change.cause == .eviction ? nil : change.user ?? User.defaultName
+      guard user == nil || user == author else { return false }
+      return names?.contains { $0 == change.command || $0 == change.script } ?? true
+    }
   }
 }
 
@@ -56,4 +92,17 @@ package struct KeyChoice: ParsableArguments {
   package var pattern: GlobPattern? { match.map { GlobPattern(Bytes($0.utf8)) } }
 
   package init() {}
+
+  /// Returns the test for the options. A flush counts as a change of every key that it could have removed.
+  func filter(key: Bytes?) -> (LoggedChange) -> Bool {
+    { [only, pattern] change in
+      switch change.subject {
+      case .key(let name, let namespace):
+        guard only == nil || only == namespace, key == nil || key == name else { return false }
+        return pattern?.matches(name) ?? true
+      case .keys(let namespace): return only == nil || namespace == nil || only == namespace
+      case .other: return only == nil && key == nil && pattern == nil
+      }
+    }
+  }
 }

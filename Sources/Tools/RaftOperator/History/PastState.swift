@@ -10,18 +10,49 @@ import RaftText
 /// A snapshot file or a backup, with the part of the stored log that brings it to a moment.
 package struct PastState {
   package let copy: FetchedBackup
-  let replay: LogReplay?
+  var replay: LogReplay?
   private let source: String
+  /// The time that was asked for, if no cluster has confirmed that the stored log has all changes up to it.
+  private var unconfirmedTime: UInt64?
 
   /// Downloads the backup that a moment needs. Remove ``copy`` afterwards.
-  package init(_ source: String, at moment: MomentOptions, beside volume: String?) throws {
-    guard let point = try moment.point() else {
-      try self.init(source, replay: nil, beside: volume)
-      return
+  ///
+  /// - Parameter node: The cluster that may still have to store the changes up to the moment.
+  package init(
+    _ source: String, at moment: MomentOptions, beside volume: String?, awaiting node: NodeOptions? = nil
+  ) throws {
+    self = try Self.reading(source) {
+      if let time = try moment.time() {
+        return try Self.state(of: source, at: time, beside: volume, awaiting: node)
+      }
+      let point = moment.before.map { RestorePoint.before(revision: $0) } ?? .latest
+      return try Self(
+        source, replay: moment.isGiven ? LogReplay(Self.log(at: source), to: point) : nil, beside: volume)
     }
-    let log = try Self.reading(source) { try Self.log(at: source) }
-    let replay = try Self.reading(source) { try LogReplay(log, to: point) }
-    try self.init(source, replay: replay, beside: volume)
+  }
+
+  private static func state(
+    of place: String, at typed: TypedTime, beside volume: String?, awaiting node: NodeOptions?
+  ) throws -> Self {
+    let time = typed.milliseconds
+    var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
+    let isPast = time <= max(Timestamp.now.sinceEpoch, scheduled?.view.now ?? 0)
+    let lacksChanges = isPast ? scheduled?.awaitChanges(through: time) : true
+    let (log, backups) = (try log(at: place), try BackupAddress(place).backups())
+    // A name has the second in which the backup began, and its data is a little later.
+    let named = backups.indices.filter { backups[$0].backup.seconds * 1_000 == time }
+    if let first = named.first, typed.backupName != nil || first == 0 || !log.hasPieces {
+      let chosen = named.first { backups[$0].name.lowercased().contains(typed.backupName ?? "") } ?? first
+      return try Self("\(place)/\(backups[chosen].name)", replay: nil, beside: volume)
+    }
+    let replay = try LogReplay(log, to: .at(milliseconds: time))
+    // An idle cluster stores nothing, so its log ends early. Counter-example to accepting every end: the log was turned
+    // off, and only a later backup has the changes.
+    replay.mayEndEarly =
+      try lacksChanges != true && log.hasPieces && log.newestBackup { _, _ in true } == replay.base
+    var past = try Self(place, replay: replay, beside: volume)
+    if lacksChanges == nil { past.unconfirmedTime = time }
+    return past
   }
 
   init(_ source: String, replay: LogReplay?, beside volume: String?) throws {
@@ -63,12 +94,14 @@ package struct PastState {
 
   /// Rebuilds the keys in a temporary folder, because they may not fit into memory.
   package func examine(
-    observe: SavedSnapshot.Observer<KeyValueMachine>?, _ body: (KeyValueMachine) throws -> Void
+    observe: SavedSnapshot.Observer<KeyValueMachine>?, preview: SavedSnapshot.Preview<KeyValueMachine>? = nil,
+    _ body: (KeyValueMachine) throws -> Void
   )
     throws
   {
     let folder = FetchedBackup.path(beside: nil)
-    defer { VolumeFolder.removeTree(folder) }
+    Leftovers.add(folder)
+    defer { Leftovers.remove(folder) }
     // The history keeps all changes of the latest command, and no others.
     let history = ChangeHistory(bytesMax: 0, eventsMax: observe == nil ? 0 : .max)
     try withSnapshot(showsProgress: observe == nil) { saved in
@@ -77,12 +110,44 @@ package struct PastState {
           "\(source) is of a program's own machine, whose data only that program can read")
       }
       try saved.examine(
-        KeyValueMachine(backend: NodeBackend(), history: history), in: folder, observe: observe, body)
+        KeyValueMachine(backend: NodeBackend(), history: history), in: folder, observe: observe,
+        preview: preview, body)
     }
   }
 
-  /// Says which moment was reached.
-  package func tellMoment() {
-    if let replay { StandardError.write("raftnode: the data is as of \(replay.reachedText)") }
+  /// The time of day of the data, once it is loaded.
+  package var time: UInt64 { replay?.reached.time ?? (try? SnapshotFileReader(copy.file).head.takenAt) ?? 0 }
+
+  var momentText: String { replay?.reachedText ?? CalendarTime.text(milliseconds: time) }
+
+  /// Says which moment was reached, and what the data lacks. Returns the latter.
+  @discardableResult
+  package func tellMoment() -> String? {
+    if source.contains("://") { StandardError.write("raftnode: the data is as of \(momentText)") }
+    let omission: String?
+    do { omission = try self.omission() } catch {
+      omission = "the stored log, which cannot be read: \(error)"
+    }
+    if let omission { StandardError.write("raftnode: left out: \(omission)") }
+    return omission
+  }
+
+  private func omission() throws -> String? {
+    if let replay {
+      guard replay.isAtEndOfLog, let unconfirmedTime, unconfirmedTime > time else { return nil }
+      return
+        "any change in the following \(Prose.time(unconfirmedTime - time)), for which the stored log has none; "
+        + "the cluster was idle, or had not stored it yet"
+    }
+    guard let name = copy.newestName else { return nil }
+    let (log, isKeyValue) = (try Self.log(at: source), try SavedSnapshot(file: copy.file).label == nil)
+    let later = LaterChanges(
+      in: log, after: try BackupPosition(of: name, in: log.store), isKeyValue: isKeyValue)
+    let changes =
+      "the writes of \(Prose.count(later.count, "revision")) in the stored log, up to \(CalendarTime.text(milliseconds: later.time))"
+    if let failure = later.failure { return "\(changes), where the log breaks off: \(failure)" }
+    let advice =
+      isKeyValue ? "add --at latest" : "let the program call Replica.restore with the place and .latest"
+    return later.count == 0 ? nil : "\(changes); to get them, \(advice)"
   }
 }

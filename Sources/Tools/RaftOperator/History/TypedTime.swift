@@ -2,45 +2,141 @@ import RaftProcess
 import RaftSystem
 import RaftText
 
-/// Reads a moment as people type it.
-enum TypedTime {
+/// A moment as people type it. Without a zone, a time is in that of this machine. Without a day, it is the last such time.
+struct TypedTime {
   static let examples =
-    "14:03, 'yesterday 14:03:20', '2026-01-31 14:03 UTC', 2026-01-31T14:03:00+01:00 or '10m ago'"
+    "14:03, 'yesterday 14:03:20', '2026-01-31 14:03 UTC', 2026-01-31T14:03:00+01:00, '10m ago' or now"
 
-  /// Returns milliseconds since 1970. Without a zone, a time is in that of this machine. Without a day, it is the last
-  /// such time.
-  static func milliseconds(_ text: String, of option: String, now: UInt64 = Timestamp.now.sinceEpoch)
-    throws(UsageError) -> UInt64
-  {
-    guard let time = read(TypedText.word(text)[...], now: Int(now)), time >= 0 else {
-      throw UsageError("\(option) is '\(text)'; write a time such as \(examples)")
+  /// The hours east of UTC of the zones that `date` may print on other machines. Names such as CST and IST have several
+  /// common meanings.
+  private static let zones = [
+    "wet": 0, "west": 1, "cet": 1, "cest": 2, "eet": 2, "eest": 3, "msk": 3, "hkt": 8, "jst": 9, "kst": 9,
+    "aest": 10,
+    "aedt": 11, "nzst": 12, "nzdt": 13, "edt": -4, "est": -5, "mdt": -6, "mst": -7, "pdt": -7, "pst": -8,
+  ]
+  private static let months = [
+    "january", "february", "march", "april", "may", "june", "july", "august", "september", "october",
+    "november", "december",
+  ]
+  private static let weekdays = [
+    "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday",
+  ]
+
+  /// The milliseconds since 1970.
+  private(set) var milliseconds: UInt64 = 0
+  /// The name of this machine's zone, if the text has none and that makes a difference.
+  private(set) var assumedZone: String?
+  /// The text in lower case, if it is the name of a backup, or the start of one.
+  private(set) var backupName: String?
+
+  init(_ text: String, of option: String, now: UInt64 = Timestamp.now.sinceEpoch) throws(UsageError) {
+    do throws(UsageError) {
+      guard let time = try read(TypedText.word(text)[...], now: Int(now)), time >= 0 else {
+        throw UsageError("write a time such as \(Self.examples)")
+      }
+      milliseconds = UInt64(time)
+    } catch {
+      throw UsageError("\(option) is '\(text)'; \(error)")
     }
-    return UInt64(time)
   }
 
-  private static func read(_ text: Substring, now: Int) -> Int? {
+  private mutating func read(_ text: Substring, now: Int) throws(UsageError) -> Int? {
+    if text == "now" { return now }
+    if let name = text.split(separator: "/").last,
+      let time = CalendarTime(compact: name.prefix { $0 != "-" }.uppercased())
+    {
+      backupName = String(name)
+      return Int(time.seconds) * 1_000
+    }
     let age = text.dropLast(text.hasSuffix("ago") ? 3 : 0).trimmingBlanks
     if age.last?.isLetter == true, let age = try? Quantity.milliseconds(age, plain: nil) { return now - age }
     // Seconds or milliseconds since 1970, as `date +%s` and replies have them.
-    if let number = Int(text) { return text.count == 10 ? number * 1_000 : text.count == 13 ? number : nil }
+    let digits = text.drop { $0 == "@" }
+    if let number = Int(digits) {
+      return digits.count == 10 ? number * 1_000 : digits.count == 13 ? number : nil
+    }
+    guard text.prefix(3).drop(while: \.isNumber).first != "/" else {
+      throw UsageError("the order of day and month is ambiguous, so write the date as 2026-01-31")
+    }
+    return try readDate(Self.numeric(text)?[...] ?? text, now: now)
+  }
+
+  /// Rewrites a date with the name of a month, such as `sat jan 31 02:03:00 pm utc 2026`. The order of its words
+  /// depends on the locale and the options of `date`.
+  private static func numeric(_ text: Substring) -> String? {
+    var words = text.split { $0.isWhitespace || $0 == "," }
+    func take(_ value: (Substring) -> Int?) -> Int? {
+      words.firstIndex { value($0) != nil }.flatMap { value(words.remove(at: $0)) }
+    }
+    func take(among names: [String]) -> Int? {
+      take { word in word.count < 3 ? nil : names.firstIndex { $0.hasPrefix(word) } }
+    }
+    func take(digits: ClosedRange<Int>) -> Int? {
+      take { digits.contains($0.count) && $0.allSatisfy(\.isNumber) ? Int($0) : nil }
+    }
+    _ = take(among: weekdays)
+    guard let month = take(among: months), let day = take(digits: 1...2), let year = take(digits: 4...4)
+    else { return nil }
+    return "\(year)-\(month + 1)-\(day) \(words.joined(separator: " "))"
+  }
+
+  private mutating func readDate(_ text: Substring, now: Int) throws(UsageError) -> Int? {
     var rest = text
     let daysBack = rest.skip("yesterday") ? 1 : rest.skip("today") ? 0 : nil
     let day = daysBack == nil && rest.dropFirst(4).first == "-" ? rest.numbers(between: "-") : nil
     _ = rest.skip("t")
-    guard day?.count ?? 3 == 3, let clock = rest.isEmpty && (day != nil || daysBack != nil) ? 0 : clock(&rest)
+    guard day?.count ?? 3 == 3,
+      let clock = rest.isEmpty && (day != nil || daysBack != nil) ? 0 : Self.clock(&rest)
     else { return nil }
-    let offset = CalendarTime.offset(ofZone: rest)
+    let (offset, zone) = (CalendarTime.offset(ofZone: rest), rest.trimmingBlanks)
     // No zone is 15 hours from UTC.
-    guard offset.map({ abs($0) < 15 * 3_600 }) ?? rest.isEmpty else { return nil }
-    if let day { return instant(day, clock, offset) }
-    func time(daysBack: Int) -> Int? {
-      var (seconds, date) = (now / 1_000 + (offset ?? 0), tm())
-      if offset == nil { localtime_r(&seconds, &date) } else { gmtime_r(&seconds, &date) }
-      date.tm_mday -= Int32(daysBack)
-      _ = timegm(&date)
-      return instant([Int(date.tm_year) + 1_900, Int(date.tm_mon) + 1, Int(date.tm_mday)], clock, offset)
+    guard offset.map({ abs($0) < 15 * 3_600 }) ?? (zone.count <= 5 && zone.allSatisfy(\.isLetter)) else {
+      return nil
     }
-    return time(daysBack: daysBack ?? (time(daysBack: 0) ?? 0 > now ? 1 : 0))
+    let (dayLength, east) = (86_400_000, offset.map { $0 * 1_000 } ?? Self.localZone(at: now).east)
+    let recent: Int = (now + east) / dayLength - (daysBack ?? 0)
+    let midnight: Int? = if let day { Self.midnight(of: day) } else { recent * dayLength }
+    guard var shown = midnight.map({ $0 + clock }) else { return nil }
+    let earliest = (offset == nil ? Self.instants(showing: shown).first : nil) ?? shown - east
+    if day == nil, daysBack == nil, earliest > now { shown -= dayLength }
+    guard offset == nil else { return shown - east }
+    return try instant(showing: shown, in: zone, hasDate: day != nil)
+  }
+
+  /// Returns the one instant at which clocks show a time, in a zone with a name, or else in that of this machine.
+  private mutating func instant(showing shown: Int, in zone: String, hasDate: Bool) throws(UsageError) -> Int
+  {
+    let instants = Self.instants(showing: shown).filter {
+      zone.isEmpty || Self.localZone(at: $0).name.lowercased() == zone
+    }
+    guard let first = instants.first else {
+      if hasDate, let hours = Self.zones[zone] { return shown - hours * 3_600_000 }
+      throw UsageError(
+        zone.isEmpty
+          ? "the clocks of this machine's zone have skipped that time; add UTC, or an offset such as +01:00"
+          : "the zone \(zone.uppercased()) is ambiguous or unknown here; write UTC, or an offset such as +01:00"
+      )
+    }
+    guard instants.count == 1 else {
+      let choices = instants.map { CalendarTime.text(milliseconds: UInt64(clamping: $0)) }.joined(
+        separator: " or ")
+      throw UsageError("that time is ambiguous, because the clocks went back; write \(choices)")
+    }
+    if zone.isEmpty, first != shown { assumedZone = Self.localZone(at: first).name }
+    return first
+  }
+
+  /// Returns the instants at which this machine's clock shows a time. Where summer time ends, there are two.
+  private static func instants(showing shown: Int) -> [Int] {
+    Set([-86_400_000, 86_400_000].map { shown - localZone(at: shown + $0).east })
+      .filter { $0 + localZone(at: $0).east == shown }.sorted()
+  }
+
+  /// Returns this machine's zone at an instant, with its milliseconds east of UTC.
+  private static func localZone(at instant: Int) -> (name: String, east: Int) {
+    var (seconds, date) = (instant / 1_000, tm())
+    localtime_r(&seconds, &date)
+    return (date.tm_zone.map { String(cString: $0) } ?? "", date.tm_gmtoff * 1_000)
   }
 
   /// Reads the milliseconds since midnight.
@@ -61,14 +157,13 @@ enum TypedTime {
     return (parts + [0, 0]).prefix(3).reduce(0) { $0 * 60 + $1 } * 1_000 + fraction
   }
 
-  private static func instant(_ day: [Int], _ clock: Int, _ offset: Int?) -> Int? {
+  /// Returns the start of a day in UTC.
+  private static func midnight(of day: [Int]) -> Int? {
     var date = tm()
     (date.tm_year, date.tm_mon, date.tm_mday) = (Int32(day[0] - 1_900), Int32(day[1] - 1), Int32(day[2]))
-    (date.tm_hour, date.tm_min, date.tm_isdst) = (Int32(clock / 3_600_000), Int32(clock / 60_000 % 60), -1)
-    let seconds = offset == nil ? mktime(&date) : timegm(&date)
-    // Both functions turn February 30 into a day of March.
-    guard Int(date.tm_mon) + 1 == day[1], Int(date.tm_mday) == day[2] else { return nil }
-    return (seconds - (offset ?? 0)) * 1_000 + clock % 60_000
+    let seconds = timegm(&date)
+    // That function turns February 30 into a day of March.
+    return Int(date.tm_mon) + 1 == day[1] && Int(date.tm_mday) == day[2] ? seconds * 1_000 : nil
   }
 }
 

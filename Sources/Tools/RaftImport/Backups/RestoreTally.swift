@@ -1,0 +1,116 @@
+import RaftCore
+import RaftKV
+import RaftOperator
+import RaftServer
+import RaftText
+
+/// The results of an import from a backup, or of an undo.
+struct RestoreTally {
+  enum Action: String { case create, replace, remove, expired }
+
+  enum Outcome {
+    case changed(Action)
+    case equal
+    /// Another client has changed the key since the accident.
+    case leftAlone
+    case refused(String)
+  }
+
+  private typealias Listed = (namespace: Bytes, key: Bytes, change: OtherChange?)
+
+  let isDryRun: Bool
+  let isUndo: Bool
+  private(set) var (changed, unchanged, failed) = (0, 0, 0)
+  private var actions: [Action: Int] = [:]
+  /// The number of keys that differ, in each namespace.
+  private var namespaces: [Bytes: Int] = [:]
+  private var examples: [(action: Action, namespace: Bytes, key: Bytes)] = []
+  private var leftAlone: [Listed] = []
+  /// The keys that went back only to another client's change.
+  private var partly: [Listed] = []
+
+  init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
+
+  subscript(action: Action) -> Int { actions[action] ?? 0 }
+
+  mutating func note(_ action: Action, _ key: WantedKey) {
+    actions[action, default: 0] += 1
+    if self[action] <= 5 { examples.append((action, key.namespace, key.name)) }
+  }
+
+  mutating func count(_ key: WantedKey, as outcome: Outcome) {
+    switch outcome {
+    case .changed(let action):
+      changed += 1
+      namespaces[key.namespace, default: 0] += 1
+      note(action, key)
+    case .equal: unchanged += 1
+    case .leftAlone: return leftAlone.append((key.namespace, key.name, key.later))
+    case .refused:
+      failed += 1
+      return
+    }
+    if key.earlier != nil { partly.append((key.namespace, key.name, key.earlier)) }
+  }
+
+  /// The numbers for the question before the import.
+  var forecast: String {
+    let counts = [Action.replace, .create, .remove].filter { self[$0] > 0 }
+      .map { "\($0.rawValue)s \(Prose.count(self[$0], "key"))" }
+    return Prose.list(
+      counts + (leftAlone.isEmpty ? [] : ["leaves \(leftAlone.count) alone that others have changed"]))
+  }
+
+  var json: String {
+    func list(_ keys: [Listed]) -> [JSONValue] {
+      keys.map {
+        JSONValue([
+          "namespace": JSONValue(name: $0.namespace), "key": JSONValue(name: $0.key),
+          "revision": ($0.change?.revision).json, "user": JSONValue(name: $0.change?.user),
+        ])
+      }
+    }
+    let examples = examples.map {
+      JSONValue([
+        "namespace": JSONValue(name: $0.namespace), "key": JSONValue(name: $0.key),
+        "action": $0.action.rawValue,
+      ])
+    }
+    var fields: [String: any JSONConvertible] = [
+      "keys": changed, "unchanged": unchanged, "expired": self[.expired], "not_imported": failed,
+      "dry_run": isDryRun, "examples": examples,
+    ]
+    if isUndo {
+      fields["removed"] = self[.remove]
+      fields["left_alone"] = list(leftAlone)
+      fields["partly_undone"] = list(partly)
+    }
+    return JSONLine.text(fields)
+  }
+
+  var text: String {
+    var lines: [String] = []
+    if isDryRun, !examples.isEmpty {
+      let rows = examples.map { [$0.action.rawValue, $0.namespace.legibleWord, $0.key.legibleWord] }
+      lines.append(TextTable(["FOR EXAMPLE", "NAMESPACE", "KEY"], rows).text)
+      lines += namespaces.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
+        "in \($0.key.legibleWord): \($0.value)"
+      }
+    }
+    for (title, keys) in [("left alone", leftAlone), ("partly undone", partly)] {
+      lines += keys.map { namespace, key, change in
+        let cause = change.map { "by \($0.user?.legibleWord ?? "default") at revision \($0.revision)" }
+        return "\(title): \(key.legibleWord) in \(namespace.legibleWord), changed \(cause ?? "since then")"
+      }
+    }
+    let verb = isDryRun ? "would change" : isUndo ? "undone" : "imported"
+    let details =
+      isUndo
+      ? " (\(changed - self[.remove]) brought back, \(self[.remove]) removed); left alone: \(leftAlone.count)"
+      : ""
+    lines.append(
+      "\(verb): \(Prose.count(changed, "key"))\(details); already equal: \(unchanged); "
+        + "expired since then: \(self[.expired]); not imported: \(failed)")
+    return lines.joined(separator: "\n")
+  }
+}

@@ -1,0 +1,157 @@
+import RaftBackup
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftText
+
+/// The values that undo an accident.
+///
+/// The keys that a command changes are known only after it has run, so the log is replayed twice. The first replay finds
+/// the keys, and the second stops before their changes. The values wait in a file, because they may not fit into memory.
+package final class UndoPlan {
+  /// Something to read before the command with a revision.
+  private enum Stop {
+    case value(Accident.Key)
+    case trace(Accident.Key)
+    case flush(namespace: Bytes?)
+  }
+
+  private let choice: KeyChoice
+  private let values: ScratchFile
+  private var accident: Accident
+  private var traces: [Accident.Key: WantedKey.Trace] = [:]
+  /// The keys that were absent before the accident.
+  private var created: [Accident.Key] = []
+
+  /// The number of changes to undo, and the time of the first.
+  package var count: Int { accident.count }
+  package var time: UInt64 { accident.time ?? 0 }
+
+  /// - Parameter node: The cluster that should first store its latest changes. A key that a client has set and removed
+  ///   again looks untouched, so only the log tells of it.
+  package init(
+    _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyChoice, authors: AuthorChoice,
+    awaiting node: NodeOptions?
+  ) throws {
+    (choice, values, accident) = (keys, try ScratchFile(), Accident(revisions, keys: keys, authors: authors))
+    var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
+    let isWhole = scheduled?.awaitChanges(through: .max) == false
+    let log = try PastState.reading(place) { try PastState.log(at: place) }
+    let base = try PastState.reading(place) {
+      try LogReplay(log, to: .before(revision: revisions.lowerBound)).base
+    }
+    let search = try LogReplay(log, from: base, to: .latest)
+    var past = try PastState(place, replay: search, beside: nil)
+    defer { past.copy.remove() }
+    try findKeys(in: past, search, isWhole: isWhole)
+    let stops = stops
+    guard let end = stops.last?.revision else { return }
+    past.replay = try LogReplay(log, from: base, to: .before(revision: end))
+    try read(stops[...], in: past)
+  }
+
+  /// Visits the keys that the accident has changed.
+  package func visitKeys(_ visit: (WantedKey) throws -> Void) throws {
+    func offer(_ key: Accident.Key, _ value: SavedKey?) throws {
+      let course = accident.course(of: key)
+      try visit(
+        WantedKey(
+          namespace: key.namespace, name: key.name, value: value, trace: traces[key] ?? WantedKey.Trace(),
+          later: course?.later, earlier: course?.earlier))
+    }
+    // Removals come first, because they make room.
+    for key in created where traces[key] != nil { try offer(key, nil) }
+    var offset: UInt64 = 0
+    while offset < values.bytes {
+      var head = ByteReader(try values.read(8, at: offset))
+      let length = try head.readUInt64()
+      let value = try SavedKey(decoding: values.read(Int(length), at: offset + 8))
+      offset += 8 + length
+      try offer(Accident.Key(namespace: value.namespace, name: value.name), value)
+    }
+  }
+
+  private func findKeys(in past: PastState, _ replay: LogReplay, isWhole: Bool) throws {
+    let (revisions, line) = (accident.revisions, ProgressLine(isLogged: true))
+    defer { line.end() }
+    replay.progress = { line.tell("searching: \(CalendarTime.text(milliseconds: $0))") }
+    let observe: SavedSnapshot.Observer<KeyValueMachine> = { [self] machine, applied in
+      if applied.revision >= revisions.lowerBound {
+        accident.take(LoggedChange.all(of: applied, in: machine))
+      }
+      return true
+    }
+    do {
+      try past.examine(observe: observe) { _ in }
+    } catch {
+      guard let gap = replay.failure, gap.code == StoredLog.gapCode else { throw error }
+      let text = "the stored log breaks off at \(replay.reachedText): \(gap)"
+      guard replay.reached.revision >= revisions.upperBound else {
+        throw VolumeRefusal.unfit("\(text); only changes up to there can be undone")
+      }
+      line.warn("warning: \(text); a key that others have set and removed since then may come back")
+    }
+    guard isWhole || revisions.upperBound == .max || replay.reached.revision >= revisions.upperBound else {
+      throw VolumeRefusal.unfit(
+        "the stored log ends earlier, at \(replay.reachedText); wait until the change is stored, or use FIRST-latest"
+      )
+    }
+    guard count > 0 else {
+      throw VolumeRefusal.unfit(
+        "no change up to \(replay.reachedText) fits the options; see raftnode history")
+    }
+    line.warn("changes to undo: \(count); searched to \(replay.reachedText)")
+    if accident.keylessCount > 0 {
+      line.warn("not undone: \(Prose.count(accident.keylessCount, "change")) of users or settings")
+    }
+  }
+
+  /// The stops of the second replay, in order.
+  private var stops: [(revision: UInt64, stop: Stop)] {
+    var stops = accident.flushed.map { (revision: $0.value.first, stop: Stop.flush(namespace: $0.key)) }
+    for (key, course) in accident.keys.sorted(by: { $0.key.name.lexicographicallyPrecedes($1.key.name) }) {
+      stops.append((course.first, .value(key)))
+      stops.append((course.last + 1, .trace(key)))
+    }
+    return stops.sorted { $0.revision < $1.revision }
+  }
+
+  private func read(_ stops: ArraySlice<(revision: UInt64, stop: Stop)>, in past: PastState) throws {
+    var stops = stops
+    let preview: SavedSnapshot.Preview<KeyValueMachine> = { [self] machine, next in
+      while let first = stops.first, first.revision <= next {
+        try read(stops.removeFirst().stop, in: machine)
+      }
+    }
+    try past.examine(observe: nil, preview: preview) { try preview($0, .max) }
+  }
+
+  private func read(_ stop: Stop, in machine: KeyValueMachine) throws {
+    switch stop {
+    case .value(let key):
+      if let value = try machine.savedKey(key.name, in: key.namespace) {
+        try keep(value)
+      } else {
+        created.append(key)
+      }
+    case .trace(let key): traces[key] = try WantedKey.Trace(of: key, in: machine)
+    case .flush(let namespace):
+      try machine.visitKeys(in: namespace ?? choice.only, matching: choice.pattern) {
+        guard accident.keys[Accident.Key(namespace: $0.namespace, name: $0.name)] == nil,
+          namespace != nil || accident.flushed[$0.namespace] == nil
+        else { return }
+        try keep($0)
+      }
+    }
+  }
+
+  private func keep(_ value: SavedKey) throws {
+    let bytes = value.encoded()
+    var head = ByteWriter()
+    head.write(UInt64(bytes.count))
+    for part in [head.bytes, bytes] { try values.append(part[...]) }
+  }
+}

@@ -1,0 +1,144 @@
+import ArgumentParser
+import RaftBackup
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftServer
+import RaftStore
+import RaftSystem
+import RaftText
+
+extension BackupCommand {
+  struct Verify: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Rehearse a restore, in a temporary folder.",
+      discussion: """
+        Reads every backup and the stored log between them, and restores the latest moment. With --at or --before, it reads \
+        only what that moment needs. It uses the credentials of this shell, and exits with status 1 if anything fails.
+        """)
+
+    @Argument(
+      help: "s3://BUCKET/PREFIX, file:///FOLDER, or one backup. (default: that of the schedule at --ip)")
+    var place: String?
+    @OptionGroup var moment: MomentOptions
+    @OptionGroup var node: NodeOptions
+
+    func validate() throws {
+      do { _ = try place.map { try BackupAddress($0) } } catch { throw ValidationError("\(error)") }
+    }
+
+    func perform() throws {
+      let scheduled = place == nil ? try ScheduledPlace(of: node) : nil
+      var rehearsal = Rehearsal(place: place ?? scheduled?.address ?? "", promise: scheduled?.view)
+      try rehearsal.run(at: moment)
+      let (problems, restored) = (rehearsal.problems, rehearsal.restored)
+      if node.json {
+        print(
+          JSONLine.text([
+            "place": rehearsal.place, "sound": problems.isEmpty, "backups": rehearsal.backupCount,
+            "restored": restored.json, "problems": problems, "notes": rehearsal.notes,
+          ]))
+      } else {
+        print("read       \(Prose.count(rehearsal.backupCount, "sound backup")) at \(rehearsal.place)")
+        print("restored   \(restored ?? "nothing")")
+        for note in rehearsal.notes { print("note       \(note)") }
+        for problem in problems { print("problem    \(problem)") }
+        print(problems.isEmpty ? "\nsound" : "\nfailed")
+      }
+      guard problems.isEmpty else { throw ExitCode(ExitStatus.negative.rawValue) }
+    }
+  }
+}
+
+/// The findings of `raftnode backup verify`.
+private struct Rehearsal {
+  let place: String
+  /// The cluster's report on its backups; nil if no cluster was asked.
+  let promise: BackupView?
+  var backupCount = 0
+  var restored: String?
+  var problems: [String] = []
+  var notes: [String] = []
+
+  mutating func run(at moment: MomentOptions) throws {
+    do {
+      guard !moment.isGiven, try BackupAddress(place).splitName == nil else {
+        return try restore(PastState(place, at: moment, beside: nil))
+      }
+      let log = try readAll()
+      if !log.hasPieces {
+        notes.append("there is no stored log, so only the moments of the backups can be restored")
+      }
+      try restore(PastState(place, replay: log.hasPieces ? LogReplay(log, to: .latest) : nil, beside: nil))
+    } catch  where !(error is UsageError) {
+      problems.append("\(error)")
+    }
+  }
+
+  private mutating func restore(_ past: PastState) throws {
+    defer { past.copy.remove() }
+    _ = try SnapshotCommand.verified(past.copy.file)
+    backupCount = max(backupCount, 1)
+    guard try SavedSnapshot(file: past.copy.file).label == nil else {
+      return notes.append("the data is of a program's own machine, so only its checksums were verified")
+    }
+    var keys = 0
+    try past.examine(observe: nil) { keys = $0.keyspace.figures.keys }
+    restored = "\(Prose.count(keys, "key")), as of \(past.momentText)"
+  }
+
+  /// Reads each backup, and the log up to the next one. Returns the log as it is afterwards.
+  private mutating func readAll() throws -> StoredLog {
+    let address = try BackupAddress(place)
+    let names = try address.backupsOfOneCluster().map(\.name)
+    let log = try StoredLog(at: address)
+    let positions = names.map { try? BackupPosition(of: $0, in: log.store) }
+    var found: [(name: String, problem: String)] = []
+    for (number, name) in names.enumerated() {
+      do {
+        let copy = try FetchedBackup("\(address)/\(name)", beside: nil)
+        defer { copy.remove() }
+        _ = try SnapshotFile.verify(copy.file)
+        backupCount += 1
+      } catch {
+        found.append((name, "\(name) cannot be restored: \(error)"))
+      }
+      let next = positions.dropFirst(number + 1).compactMap { $0 }.first
+      if let base = positions[number], let gap = gap(in: log, from: base, to: next) {
+        found.append((name, gap))
+      }
+    }
+    // The rotation may have deleted old backups and their log in the meantime.
+    let left = try address.backups().map(\.name)
+    problems += found.filter { left.contains($0.name) }.map(\.problem)
+    if let last = promise?.last?.name, !names.contains(where: { last.hasSuffix($0) }) {
+      problems.append("the cluster's last backup, \(last), is not there")
+    }
+    if let from = promisedFrom, let oldest = positions[0], oldest.time > from {
+      problems.append(
+        "the cluster reports moments from \(CalendarTime.text(milliseconds: from)) on, but the oldest backup is \(oldest.name)"
+      )
+    }
+    return try StoredLog(at: address)
+  }
+
+  private var promisedFrom: UInt64? { promise?.log["from"]?.integer(UInt64.self) }
+
+  /// Returns the problem with the log between two backups. A gap that the cluster has already reported is only noted.
+  private mutating func gap(in log: StoredLog, from base: BackupPosition, to next: BackupPosition?) -> String?
+  {
+    let later = LaterChanges(in: log, after: base, through: next?.index ?? .max)
+    let promised = promisedFrom == nil ? nil : promise?.log["index"]?.integer(UInt64.self)
+    guard let failure = later.failure else {
+      if let next, log.hasPieces, later.index < next.index {
+        notes.append("the stored log does not reach from \(base.name) to the next backup")
+      }
+      guard next == nil, let promised, later.index < promised else { return nil }
+      return "the cluster has stored its log through entry \(promised), but here it ends with \(later.index)"
+    }
+    let text = "the stored log after \(base.name) breaks off: \(failure)"
+    guard promise != nil, let next, next.time <= promisedFrom ?? .max else { return text }
+    notes.append("before the restorable span, \(text)")
+    return nil
+  }
+}

@@ -1,0 +1,286 @@
+"""The commands of an operator after an accident: history, undo, import, restore and verify."""
+
+import json
+import os
+import pty
+import random
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from threading import Thread
+from typing import Any
+
+import pytest
+from harness.clients import RedisClient
+from harness.cluster import Cluster, Node
+from harness.load import Load
+from harness.place import Place
+
+SPOIL = "for _, k in ipairs(redis.call('keys', 'user:*')) do redis.call('set', k, 0) end redis.call('set', 'made', 1)"
+LONG = [random.Random(number).randbytes(10_000) for number in range(110)]
+
+
+@pytest.fixture
+def place(raftnode: Path) -> Iterator[Place]:
+    with Cluster(raftnode, 1, store="memory") as cluster:
+        place = Place(cluster)
+        place.schedule("--log-lag", "1s")
+        yield place
+
+
+@pytest.fixture
+def client(place: Place) -> Iterator[RedisClient]:
+    with place.cluster.nodes[0].redis() as client:
+        yield client
+
+
+def send(client: RedisClient, lines: str) -> None:
+    for line in lines.split(";"):
+        client.insist(*line.split())
+
+
+@contextmanager
+def deploy(node: Node) -> Iterator[RedisClient]:
+    with node.redis() as client:
+        send(client, "ACL SETUSER deploy on >secret ~* &* +@all; AUTH deploy secret")
+        yield client
+
+
+def contents(client: RedisClient, pattern: str = "*") -> dict[bytes, object]:
+    keys = [item.text for item in client.insist("KEYS", pattern).items]
+    return {key: client.pipeline([["DUMP", key], ["PEXPIRETIME", key]]) for key in keys}
+
+
+def undoing(place: Place, *choice: str) -> list[str]:
+    """Returns the command that undoes the changes which `history` lists."""
+    place.await_stored()
+    found = [json.loads(line)["revision"] for line in place.run("history", *choice, "--json").stdout.splitlines()]
+    return ["import", place.address, "--undo", f"{found[0]}-{found[-1]}", *choice]
+
+
+def result(place: Place, *words: object, status: int = 0) -> Any:
+    return json.loads(place.run(*words, "--json", status=status).stdout)
+
+
+def names(keys: list[dict[str, str]]) -> list[str]:
+    return sorted(key["key"] for key in keys)
+
+
+def start(place: Place, *words: str, zone: str = "UTC", **options: Any) -> subprocess.Popen[bytes]:
+    node = place.cluster.nodes[0]
+    environment = {"RAFTNODE_ADDRS": node.address, "TMPDIR": str(place.cluster.folder), "TZ": zone}
+    return subprocess.Popen([node.executable, *words], env=environment, **options)
+
+
+def at_terminal(place: Place, answer: bytes, *words: str) -> tuple[int, str]:
+    """Returns the exit status, and what the terminal shows."""
+    ours, theirs = pty.openpty()
+    os.write(ours, answer)
+    with start(place, *words, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        shown = b""
+        with suppress(OSError):
+            while more := os.read(ours, 4096):
+                shown += more
+    os.close(ours)
+    return process.returncode, shown.decode()
+
+
+@contextmanager
+def intercepting(node: Node, mark: bytes, action: Callable[[], object]) -> Iterator[str]:
+    """Yields the address of a proxy, which runs `action` before it forwards the first request with `mark`."""
+    actions = [action]
+
+    def relay(peer: socket.socket) -> None:
+        with suppress(OSError), peer, socket.create_connection(("127.0.0.1", node.port)) as server:
+            while data := (source := select.select([peer, server], [], [])[0][0]).recv(65536):
+                if source is peer and mark in data and actions:
+                    actions.pop()()
+                (server if source is peer else peer).sendall(data)
+
+    def accept() -> None:
+        with suppress(OSError):
+            while True:
+                Thread(target=relay, args=(listener.accept()[0],), daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        Thread(target=accept, daemon=True).start()
+        yield f"127.0.0.1:{listener.getsockname()[1]}"
+    assert not actions
+
+
+def test_ten_keys_come_back_while_clients_write_and_the_leader_dies(raftnode: Path) -> None:
+    with Cluster(raftnode) as cluster:
+        place, leader = Place(cluster), cluster.await_leader()
+        follower = next(node for node in cluster.nodes if node is not leader)
+        place.schedule("--log-lag", "1s")
+        with Load(cluster) as load, follower.redis() as client, deploy(follower) as script:
+            send(client, "SET user:1 Ada EX 86400; HSET user:2 a 1 b 2; HEXPIRE user:2 86400 FIELDS 1 a")
+            send(client, "ZADD user:3 1.5 a; SADD user:4 a; BF.ADD user:5 a; PFADD user:6 a; SET user:mended 1")
+            send(client, "XADD user:7 * a 1; XGROUP CREATE user:7 g 0; XREADGROUP GROUP g r STREAMS user:7 >")
+            client.insist("RPUSH", "user:8", *LONG)
+            client.insist("SET", b"user:\xff", b"\xff")
+            place.run("put", "user:10", '{"a":[1]}')
+            good = contents(client, "user:*")
+            script.insist("EVAL", SPOIL, 0)
+            send(client, "SET user:mended 2;" + ";".join(f"SET user:more:{number} 1" for number in range(50)))
+            good |= contents(client, "user:m*")
+            undo = undoing(place, "--by", "deploy")
+            with intercepting(leader, b"RPUSH", leader.kill) as proxy:
+                done = result(place, *undo, "--ip", f"{proxy},{follower.address}")
+            assert (done["keys"], done["removed"], names(done["left_alone"])) == (11, 1, ["user:mended"])
+            assert contents(client, "user:*") == good
+            assert not contents(client, "made")
+            load.await_writes()
+        load.check_writes(follower)
+
+
+def test_every_kind_of_change_is_undone(place: Place, client: RedisClient) -> None:
+    send(client, "SELECT shop; SET a 1 EX 9999; RPUSH b 1 2; SELECT 0; MSET a 1 b 2 brief 3 moved 4 flushed 5")
+    send(client, "SET lasting 1 EX 9999; XADD s * a 1; XGROUP CREATE s g 0")
+    place.run("put", "json", "[1]", "-n", "1001")
+
+    def everything() -> object:
+        found = [contents(client) for name in ("shop", 1, 0) if client.insist("SELECT", name)]
+        return found, place.run("scan", "-n", "1001").stdout
+
+    good = everything()
+    with deploy(place.cluster.nodes[0]) as script:
+        send(script, "RENAME a b; PEXPIRE brief 1; PERSIST lasting; MOVE moved 1; XGROUP DESTROY s g")
+        send(script, "MULTI; INCR b; SET made 1; EXEC; SELECT shop; FLUSHDB; SET a 2; FLUSHALL; SET c 3")
+    client.insist("PUBLISH", "a", "no change")
+    undo, spoiled = undoing(place, "--by", "deploy"), everything()
+    assert result(place, *undo, "--dry-run", "-n", "shop")["keys"] == 3
+    assert everything() == spoiled
+    for count in (11, 0):
+        done = result(place, *undo)
+        assert (done["keys"], done["left_alone"]) == (count, [])
+        assert everything() == good
+
+
+def test_no_write_of_another_client_is_lost(place: Place, client: RedisClient) -> None:
+    node = place.cluster.nodes[0]
+    send(client, "MSET free 1 same 1 racing 1 gone 1 unstored 1 absent 1; HSET between a 1")
+    send(client, "XADD s 1 a 1; XGROUP CREATE s g 0; XREADGROUP GROUP g r STREAMS s >")
+    with deploy(node) as script:
+        send(script, "MSET free 0 same 0 racing 0 unstored 0; DEL gone absent; HSET between a 0; XADD s 2 a 0")
+        send(client, "SET same 0; SET gone 2; DEL gone; HSET between b 2; XACK s g 1")
+        send(script, "HSET between c 0")
+    undo = undoing(place, "--by", "deploy")
+    copy = Path(shutil.copytree(place.folder, place.cluster.folder / "copy", ignore=shutil.ignore_patterns("*.partial")))
+    send(client, "SET unstored 0")
+    with intercepting(node, b"EXEC", lambda: send(client, "MSET racing 0 absent 2")) as proxy:
+        done = result(place, "import", copy.as_uri(), *undo[2:], "--ip", proxy)
+    assert names(done["left_alone"]) == ["absent", "gone", "racing", "s", "same", "unstored"]
+    assert names(done["partly_undone"]) == ["between"]
+    values = client.insist("MGET", "free", "same", "racing", "unstored", "absent", "gone").items
+    assert [value.text for value in values] == [b"1", b"0", b"0", b"0", b"2", b"-1"]
+    assert [item.text for item in client.insist("HGETALL", "between").items] == [b"a", b"0", b"b", b"2"]
+
+
+def test_only_a_terminal_is_asked(place: Place, client: RedisClient) -> None:
+    client.insist("SET", "a", bytes(100_000))
+    place.run("backup", "now")
+    client.insist("APPEND", "a", "x")
+    status, shown = at_terminal(place, b"\n", "import", place.address)
+    assert (status, client.insist("STRLEN", "a").text) == (1, b"100001")
+    assert " ago." in shown
+    assert "replaces 1 key" in shown
+    assert at_terminal(place, b"y\n", "import", place.address)[0] == 0
+    assert client.insist("STRLEN", "a").text == b"100000"
+    limit, policy = ["config", "set", "maxmemory", "1kb"], ["config", "set", "maxmemory-policy", "allkeys-lru"]
+    for harmless, evicting in ((limit, policy), (policy, limit)):
+        place.run("config", "set", "maxmemory", 0)
+        assert at_terminal(place, b"n\n", *harmless)[0] == 0
+        status, shown = at_terminal(place, b"n\n", *evicting)
+        assert (status, "evicts about" in shown) == (1, True)
+    assert "Continue" not in place.run(*limit).stderr
+
+
+def test_an_import_outlasts_its_node_and_a_signal_leaves_nothing(place: Place, client: RedisClient) -> None:
+    node = place.cluster.nodes[0]
+    client.insist("RPUSH", "long", *range(5_000), *LONG)
+    client.insist("MSET", *range(4_000))
+    place.await_stored()
+    with start(place, "history", place.address, stdout=subprocess.PIPE) as listing:
+        # The rest of the output doesn't fit into the pipe.
+        assert listing.stdout
+        listing.stdout.read(1)
+        assert list(place.cluster.folder.glob("raftnode-*"))
+        listing.terminate()
+        assert listing.wait() == -signal.SIGTERM
+    place.run("snapshot", "save", saved := str(place.cluster.folder / "saved"))
+    client.insist("FLUSHALL")
+    with intercepting(node, b"RPUSH", lambda: process.send_signal(signal.SIGTERM)) as proxy:
+        process = start(place, "import", saved, "--match", "long", "--yes", "--ip", proxy)
+        assert process.wait() == -signal.SIGTERM
+    assert not contents(client, "*raftnode-import*")
+    assert not list(place.cluster.folder.glob("raftnode-*"))
+
+    def restart() -> None:
+        node.kill()
+        place.cluster.start()
+
+    with intercepting(node, b"RESTORE", restart) as proxy:
+        assert result(place, "import", saved, "--match", "?", "--ip", proxy)["keys"] == 5
+
+
+def test_times_and_what_a_restore_leaves_out(place: Place, client: RedisClient) -> None:
+    def restore(*moment: object) -> Any:
+        shutil.rmtree(volume := place.cluster.folder / "new", ignore_errors=True)
+        return result(place, "snapshot", "restore", place.address, "--volume", volume, "--ip", "127.0.0.1:1", *moment)
+
+    assert restore()["left_out"] is None
+    client.insist("SET", "a", 1)
+    # The import waits until that change is stored.
+    assert result(place, "import", place.address, "--at", "now")["unchanged"] == 1
+    plain, latest = restore(), restore("--at", "latest")
+    assert "1 revision" in plain["left_out"]
+    assert (latest["left_out"], latest["keys"] > plain["keys"]) == (None, True)
+    [backup] = place.folder.glob("*/*.snapshot")
+    assert restore("--at", backup.name.split("-")[0])["index"] == plain["index"]
+    place.cluster.kill()
+    idle = restore("--at", time.time_ns() // 1_000_000)
+    assert (idle["keys"], "idle" in idle["left_out"]) == (latest["keys"], True)
+    for text, said in (
+        ("2025-10-26 02:30", "ambiguous, because the clocks went back; write 2025-10-26T00:30:00.000Z or"),
+        ("2025-03-30 02:30", "skipped"),
+        ("Sun Oct 26 02:30:00 CET 2025", "is 2025-10-26T01:30:00.000Z"),
+        ("Sun Oct 26 02:30:00 IST 2025", "IST is ambiguous"),
+        ("2025-07-01 04:18", "read as CEST"),
+    ):
+        words = ["history", f"{place.address}/none", "--since", text]
+        process = start(place, *words, zone="CET-1CEST,M3.5.0,M10.5.0/3", stderr=subprocess.PIPE)
+        assert said in process.communicate()[1].decode()
+
+
+def test_verify_and_undo_name_what_is_damaged(place: Place, client: RedisClient) -> None:
+    client.insist("SET", "a", 1)
+    undo = undoing(place, "--command", "set")
+    piece = next(piece for piece in place.pieces() if b"SET" in piece.read_bytes())
+    place.run("backup", "now")
+    assert result(place, "backup", "verify")["restored"].startswith("2 keys")
+    for path in [piece, *place.folder.glob("*/*.snapshot")]:
+        whole = path.read_bytes()
+        path.write_bytes(whole[:-1])
+        assert path.name in place.run("backup", "verify", place.address, status=1).stdout
+        assert path != piece or piece.name in place.run(*undo, status=1).stderr
+        path.write_bytes(whole)
+    place.folder.rename(place.cluster.folder / "away")
+    assert not result(place, "backup", "verify", status=1)["sound"]
+
+
+def test_an_unreadable_folder_names_the_permission(raftnode: Path, tmp_path: Path) -> None:
+    (folder := tmp_path / "c1234567890abc").mkdir(mode=0)
+    # Root reads every folder, unless it gives up that right.
+    prefix = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+    for command in (["backup", "list"], ["history"], ["snapshot", "inspect"]):
+        done = subprocess.run([*prefix, raftnode, *command, tmp_path.as_uri()], capture_output=True, check=False)
+        assert (done.returncode, b"permission to read" in done.stderr) == (64, True)
+    folder.rmdir()
