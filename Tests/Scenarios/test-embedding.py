@@ -202,7 +202,7 @@ def check_operations(servers: list[Server], texts: list[str], backups: Path) -> 
 
     for server in servers:
         server.lose_disk()
-        # The new cluster counts its terms from that of the backup.
+        # Only the leaders of the new cluster count.
         server.log.write_text("")
     restored = operate("snapshot", "restore", backups.as_uri(), "--volume", first.volume, *ip)
     expect("your own program" in restored.stdout and "are paused" in restored.stderr, f"wrong advice: {restored}")

@@ -12,29 +12,7 @@ from harness.cluster import Cluster, Node, eventually
 
 DAY = 86_400
 # Adds the seconds in the file that CALENDAR names to a process's time of day.
-SHIM = """
-#define _GNU_SOURCE
-#include <fcntl.h>
-#include <stdlib.h>
-#include <sys/mman.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-static volatile long *error;
-__attribute__((constructor)) static void map(void) {
-  error = mmap(0, 8, PROT_READ, MAP_SHARED, open(getenv("CALENDAR"), O_RDONLY), 0);
-}
-int clock_gettime(clockid_t clock, struct timespec *now) {
-  int result = syscall(SYS_clock_gettime, clock, now);
-  if (clock == CLOCK_REALTIME && error) now->tv_sec += *error;
-  return result;
-}
-time_t time(time_t *place) {
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
-  return place ? *place = now.tv_sec : now.tv_sec;
-}
-"""
+SHIM = Path(__file__).with_name("moved_calendar.c")
 
 
 class Calendar:
@@ -42,7 +20,7 @@ class Calendar:
 
     def __init__(self, folder: Path, error: int) -> None:
         library, self.file = folder / "calendar.so", folder / "calendar"
-        subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=SHIM.encode(), check=True)
+        subprocess.run(["cc", "-shared", "-fPIC", SHIM, "-o", library], check=True)
         self.file.touch()
         self.set(error)
         self.environment = {"LD_PRELOAD": str(library), "CALENDAR": str(self.file)}
@@ -103,6 +81,7 @@ def test_a_corrected_time_reaches_backups_and_exports(raftnode: Path, tmp_path: 
             eventually("that moment has passed", lambda: time.time() > moment + 1)
             client.insist("SET", "new", "accident")
             ask("verify")
+            last = other.ask({"type": "session"})["session"]
         eventually(
             "the log is stored",
             lambda: (json.loads(ask("backup", "--json"))["data"]["log"]["through"] or 0) > moment * 1_000,
@@ -115,6 +94,8 @@ def test_a_corrected_time_reaches_backups_and_exports(raftnode: Path, tmp_path: 
             ask("snapshot", "restore", f"file://{place}", "--volume", str(node.volume), *at)
             restored.start()
             ask("export", str(tmp_path / "past.rdb"))
+            with node.json() as other:
+                assert other.ask({"type": "session"})["session"] > last
             assert struct.pack("<Q", end * 1_000) + b"\0\3new\6wanted" in (tmp_path / "past.rdb").read_bytes()
             with node.redis() as client:
                 client.insist("SET", "fresh", "v", "EXAT", end)

@@ -159,7 +159,10 @@ struct DriverCore: Sendable {
       switch frame.header.kind {
       case .message:
         let received = try MessageCodec.decode(frame)
-        guard received.message.term.rawValue <= node.term.rawValue + Self.missedTermsMax else {
+        guard
+          received.message.term.rawValue <= node.term.rawValue + Self.missedTermsMax
+            || isFirstTerm(received.message.term)
+        else {
           throw MalformedBytes("a jump to \(received.message.term), which no cluster makes", offset: 0)
         }
         guard received.message.to == id, canInstall(received) else { return }
@@ -203,6 +206,12 @@ struct DriverCore: Sendable {
   /// Counter-example to accepting any term: after a single message with the highest term, no other term can
   /// follow, and the cluster never has a leader again.
   static let missedTermsMax: UInt64 = 1 << 24
+
+  /// Returns whether this node is new, and may have joined a restored cluster in that term.
+  @inline(never)
+  private mutating func isFirstTerm(_ term: Term) -> Bool {
+    node.term == .zero && term.rawValue <= 2 * SuccessorTerm.highest
+  }
 
   private func decode<Value: ByteCodable>(_ type: Value.Type, from frame: Frame) throws(MalformedBytes)
     -> Value

@@ -114,7 +114,11 @@ extension ReplicaHost {
   /// Resumes where the node stopped, if it was a member of a cluster.
   func resume<Machine>(_ opened: OpenedStore<Machine>, since start: UInt64) {
     loop.preconditionOnLoop()
-    guard let recovered = opened.recovered, let cluster = opened.identity.cluster,
+    let recovered = opened.recovered.map {
+      SuccessorTerm.raising(
+        $0, of: identity.node, announcing: options.announcedLevel, at: loop.wallMilliseconds)
+    }
+    guard let recovered, let cluster = opened.identity.cluster,
       beginDriver(
         opened.applier, recovered, in: cluster, keepsLog: opened.keepsLogBehindSnapshot,
         history: opened.history)

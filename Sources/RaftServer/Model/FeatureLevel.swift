@@ -41,4 +41,6 @@ extension FeatureLevel {
   @inlinable package static var ofSharedSteps: UInt8 { 8 }
   /// The level from which an operator can correct the cluster's time.
   static var ofTimeOffsets: UInt8 { 8 }
+  /// The level at which a new member accepts a term that counts milliseconds.
+  static var ofDatedTerms: UInt8 { 8 }
 }

@@ -17,11 +17,15 @@ package struct Revision: Hashable, Sendable {
   private static let beginning: UInt64 = 1_735_689_600_000
   /// The number of identifiers per millisecond.
   private static let share: UInt64 = 1_000
-  private static let millisecondsMax: UInt64 = 1 << 43
+  static let millisecondsMax: UInt64 = 1 << 43
+
+  /// Returns the time since the count began.
+  @inline(__always)
+  static func milliseconds(until time: UInt64) -> UInt64 { min(time - min(time, beginning), millisecondsMax) }
 
   /// Returns the next identifier, assigned at `time`.
   func next(at time: UInt64) -> Revision {
-    let passed = min(time - min(time, Self.beginning), Self.millisecondsMax)
+    let passed = Self.milliseconds(until: time)
     return Revision(max(number + 1, passed * Self.share))
   }
 }

@@ -48,7 +48,8 @@ extension Replica {
   /// A leader that is suspended or cut off learns late that it was replaced, so for a while, two bodies can run.
   /// The argument of `body` is therefore a fencing token: the leader's term, which is higher for every later
   /// leader of the cluster. Send it along with each effect, and let the receiver reject tokens below the highest
-  /// that it has seen.
+  /// that it has seen. After a restore or a recovery, the token rises to about 11 digits; see
+  /// <doc:RunningForMonths#Fencing-tokens>.
   public func whileLeader(_ body: @escaping @Sendable (_ fencingToken: UInt64) async throws -> Void)
     -> LeaderWorker
   {
