@@ -74,21 +74,27 @@ extension Applier: StorableApplier {
   private func checkFit(_ recovered: RecoveredState<Bytes>?) throws(StoreError) {
     guard let recovered else {
       guard last == .zero else {
-        throw .corrupt("there is a state, and the log to which it belongs is missing")
+        throw misfit("there is a state, and the log to which it belongs is missing")
       }
       return
     }
     let end = recovered.entries.last?.id ?? recovered.base
     guard last.index >= recovered.base.index, last.index <= end.index else {
-      throw .corrupt(
+      throw misfit(
         "the state ends at entry \(last), and the log holds what is behind entry \(recovered.base), through \(end)"
       )
     }
     let offset = recovered.base.index.distance(to: last.index)
     let here = offset == 0 ? recovered.base : recovered.entries[offset - 1].id
     guard here == last else {
-      throw .corrupt("the state ends at entry \(last), and the log holds entry \(here) there")
+      throw misfit("the state ends at entry \(last), and the log holds entry \(here) there")
     }
+  }
+
+  private func misfit(_ reason: String) -> StoreError {
+    let files = state?.folder.map { "the machine's files in \($0.place.path)" } ?? "the files of the state"
+    let cause = last == .zero ? "were deleted or emptied" : "do not belong to this log"
+    return .corrupt("\(files) \(cause): \(reason). \(FileOrigin.adviceOnFiles)")
   }
 
   /// Restores a snapshot from a store. Call this on an applier in its initial state.

@@ -37,6 +37,9 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   private let state: MachineState
   private let folder: MachineFolder
   private var isInTransaction = false
+  /// Whether the files had a state when they were opened.
+  private let hadState: Bool
+  private var hasNamedCluster = false
   private(set) var dataBytes: Int
 
   init(in state: MachineState, _ open: (String) throws -> Machine) throws(StoreError) {
@@ -45,7 +48,13 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
     let path = folder.place.path
     let machine = try Self.calling("open its files", in: path) { try open(path) }
     (self.machine, dataBytes) = (machine, machine.dataBytes)
-    folder.attach(try Self.calling("read its records", in: path, machine.records)) { () throws(StoreError) in
+    let records = try Self.calling("read its records", in: path, machine.records)
+    hadState = records.contains { $0.key != FileOrigin.key }
+    if let clusters = folder.clusters {
+      try Self.calling("run", in: path) { try FileOrigin.expectOwnFiles(of: machine, in: path, open) }
+      try FileOrigin.expect(records.first { $0.key == FileOrigin.key }?.value, among: clusters, in: path)
+    }
+    folder.attach(records.filter { $0.key != FileOrigin.key }) { () throws(StoreError) in
       try Self.calling("sync", in: path, machine.sync)
     }
     // Counter-example to trusting what was found: a killed process has left commits in the page cache. The log is
@@ -60,12 +69,22 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
   }
 
   func restore(from next: () throws -> Bytes?) throws(MalformedBytes) {
+    // Counter-example to going on: the snapshot's 180 rows are added to the 30 that the machine has.
+    if hadState {
+      let reason = "\(Machine.self) finds data in the new folder \(folder.place.path)"
+      state.fail(.failed(FailureCause.machine.label("\(reason); \(FileOrigin.adviceOnPaths)")))
+    }
     try change("restore a snapshot", cause: .machine) { try machine.restore(from: next) }
   }
 
   func commit() {
     state.spill()
-    for (key, value) in folder.takeChanges() {
+    var changes = folder.takeChanges()
+    if !hasNamedCluster, let cluster = folder.clusters?.current {
+      changes.append((FileOrigin.key, Bytes(cluster.utf8)))
+      hasNamedCluster = true
+    }
+    for (key, value) in changes {
       try? change("store a record") { try machine.setRecord(value, for: key) }
     }
     try? change("commit") {

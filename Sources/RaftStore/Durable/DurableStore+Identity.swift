@@ -20,5 +20,12 @@ extension DurableStore {
     try expectNoFailure()
     batch.put(StoredRecord.write(StoredKey.identity) { identity.encode(into: &$0) }, for: StoredKey.identity)
     try commitBatch()
+    try tellStatesOfCluster()
+  }
+
+  func tellStatesOfCluster() throws(StoreError) {
+    if let home = states as? any ClusterStateHome, let cluster = try identity()?.cluster {
+      try home.enter(cluster)
+    }
   }
 }

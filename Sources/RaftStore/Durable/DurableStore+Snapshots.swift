@@ -50,6 +50,7 @@ extension DurableStore: SnapshotStore {
   /// - Throws: ``StoreError``.
   public mutating func openState() throws(StoreError) -> MachineState? {
     guard let states else { return nil }
+    try tellStatesOfCluster()
     let generation = max(base.state, 1)
     base.state = generation
     lastState = generation

@@ -18,12 +18,16 @@ package protocol FolderPlace: Sendable {
 package final class MachineFolder: StateDevice, @unchecked Sendable {
   private var sync: (@Sendable () throws(StoreError) -> Void)?
   package let place: any FolderPlace
+  /// The clusters whose files may be here; nil in a simulation.
+  package let clusters: VolumeClusters?
   private var records = MemoryBackend()
   /// The changes that the machine doesn't have yet. Counter-example to passing them on at once: they arise while the
   /// machine reads a snapshot, and it is called from within its own call.
   private var changes: [(key: Bytes, value: Bytes?)] = []
 
-  package init(_ place: any FolderPlace) { self.place = place }
+  package init(_ place: any FolderPlace, clusters: VolumeClusters? = nil) {
+    (self.place, self.clusters) = (place, clusters)
+  }
 
   /// Takes the records that the machine has found in its files, and the way to make those files durable.
   package func attach(

@@ -1,10 +1,13 @@
+import RaftCore
+import RaftSystem
 import Synchronization
 
 /// The states of a machine that lives in its own files, each in a folder of the volume: `machine-1`, and so on.
-final class MachineFolders: StateHome {
+final class MachineFolders: ClusterStateHome {
   static let prefix = "machine-"
 
   private let volume: VolumeFolder
+  private let clusters = VolumeClusters()
   private let opened = Mutex<[Weak]>([])
 
   private struct Weak {
@@ -31,11 +34,21 @@ final class MachineFolders: StateHome {
 
   init(in volume: VolumeFolder) { self.volume = volume }
 
+  func enter(_ cluster: ClusterID) throws(StoreError) {
+    let path = "\(volume.path)/CLUSTERS"
+    var names = (SystemFile.text(of: path) ?? "").split(separator: "\n").map(String.init)
+    if names.last != cluster.description {
+      names = names.suffix(63) + [cluster.description]
+      try PrivateFile.replace(path, with: names.joined(separator: "\n") + "\n")
+    }
+    clusters.names.withLock { [names] in $0 = names }
+  }
+
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
     let place = Place("\(volume.path)/\(Self.prefix)\(generation)", in: volume)
     try VolumeFolder.makePrivateFolder(place.path)
     opened.withLock { $0.append(Weak(place: place)) }
-    return MachineFolder(place)
+    return MachineFolder(place, clusters: clusters)
   }
 
   func removeAll(but generation: UInt64) throws(StoreError) {

@@ -1,0 +1,52 @@
+import RaftCore
+import RaftStore
+
+/// The checks that a ``DurableStateMachine`` has opened the files of its own replica.
+enum FileOrigin {
+  /// The key of the record that names the cluster. No key of a state begins with its first byte, so version 0.5 ignores it.
+  static let key: Bytes = [0xFF] + "cluster".utf8
+
+  static let adviceOnPaths = "keep all its files in the folder that the closure of DurableMachine receives"
+  static let adviceOnFiles =
+    "Put this member's current files back, or start it with an empty folder and run raftnode member replace. "
+    + "Without other members, restore a backup"
+
+  /// Throws if the record is that of another cluster. Files of version 0.5 have none.
+  static func expect(_ record: Bytes?, among clusters: VolumeClusters, in path: String) throws(StoreError) {
+    let name = String(decoding: record ?? [], as: UTF8.self)
+    guard !name.isEmpty, !clusters.contains(name) else { return }
+    throw .corrupt(
+      "the files in \(path) belong to another cluster, \(name), and this replica is in \(clusters.current ?? "none yet"). \(adviceOnFiles)"
+    )
+  }
+
+  /// Throws if a machine has the same data whichever folder it gets.
+  ///
+  /// An empty folder is only a hint. Counter-example to refusing that: a machine has a schema on a server for each folder.
+  static func expectOwnFiles<Machine: DurableStateMachine>(
+    of machine: Machine, in path: String, _ open: (String) throws -> Machine
+  ) throws {
+    let probe = "raft-probe"
+    func isUnused() throws -> Bool { try VolumeFolder.names(in: path).allSatisfy { $0 == probe } }
+    func store(_ record: Bytes?) throws {
+      try machine.begin()
+      try machine.setRecord(record, for: key)
+      try machine.commit()
+    }
+    guard try isUnused() else { return }
+    let isNew = try machine.records().isEmpty
+    if isNew { try store([]) }
+    var sign: String?
+    if try isUnused() {
+      try VolumeFolder.makeFolder("\(path)/\(probe)")
+      do {
+        if try !open("\(path)/\(probe)").records().isEmpty { sign = "finds the same data in a new one" }
+      } catch {
+        sign = "fails in a second one (\(error))"
+      }
+      try FolderImage.remove("\(path)/\(probe)")
+    }
+    if isNew { try store(nil) }
+    if let sign { throw StoreError.failed("it leaves that folder empty, and \(sign); \(adviceOnPaths)") }
+  }
+}
