@@ -3,14 +3,12 @@ import RaftTransport
 // The renewal of this node's certificate, and the problems with it.
 
 extension ReplicaHost {
-  /// Switches to new certificates, unless others would reject them.
+  /// Switches to new certificates.
+  ///
+  /// Counter-example to only offering them: a program gives all its replicas a new key because the old one has leaked,
+  /// and each of them keeps the old one for the sake of the others.
   func protect(by security: TransportSecurity) {
-    if let certificates {
-      certificates.offer(security)
-    } else {
-      let host = (try? Endpoint(identity.address))?.host
-      certificates = CertificateKeeper(security, of: transport, at: host)
-    }
+    certificates = CertificateKeeper(security, of: transport, at: (try? Endpoint(identity.address))?.host)
   }
 
   private var problemOfExpiry: Problem? {

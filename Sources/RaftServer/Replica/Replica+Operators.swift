@@ -77,7 +77,7 @@ extension Replica: OperatedReplica {
     await withCheckedContinuation { done in
       loop.async { [self] in
         switch security {
-        case .success(let security): host.protect(by: security)
+        case .success(let security): host.certificates?.offer(security)
         case .failure(let error): host.certificates?.reject(because: error.description)
         }
         done.resume(returning: host.certificates?.rejection)

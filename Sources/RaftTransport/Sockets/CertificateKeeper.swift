@@ -14,7 +14,7 @@ package final class CertificateKeeper {
   /// The seconds since 1970 during which the last judgment holds. A clock may leave them in both directions.
   private var judged: Range<Int64> = 0..<0
 
-  /// Protects the transport, even with a faulty certificate, because there is no other.
+  /// Protects the transport, even with a faulty certificate, because the program has chosen it.
   ///
   /// - Parameter host: The host at which the other nodes reach this one.
   package init(_ security: TransportSecurity, of transport: DispatchTransport, at host: String?) {
@@ -23,6 +23,7 @@ package final class CertificateKeeper {
     judge()
   }
 
+  /// Switches to the certificates of files that have changed, unless others would reject them.
   package func offer(_ security: TransportSecurity) {
     candidate = security
     judge()
