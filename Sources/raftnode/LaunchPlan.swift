@@ -50,32 +50,14 @@ struct NodeSettings: Settings, Hashable {
   /// The memory beyond the first GiB, which clients and long commands may need.
   private static func spare(of memory: Int) -> Int { max(memory - 1 << 30, 0) }
 
-  /// Sets the defaults of buffers to shares of the memory, in bytes, that the node may use.
-  fileprivate mutating func fit(into memory: Int) {
-    replica.logBytesMax = min(replica.logBytesMax, UInt64(memory / 8))
+  /// Sets the defaults of buffers to shares of the memory that the node may use, and of its disk, both in bytes.
+  fileprivate mutating func fit(into memory: Int, disk: UInt64?) {
+    let limits = BufferLimits(memory: memory, disk: disk)
+    limits.fit(&replica)
+    limits.fit(&volume)
     // Entries that every member holds are rarely needed again. With 64 MiB of them, a large value is in memory once more.
-    replica.retainedBytesMax = min(16 << 20, UInt64(memory / 16))
-    replica.snapshotBytes = min(replica.snapshotBytes, memory / 16)
-    volume.cacheBytes = max(min(volume.cacheBytes, memory / 16), min(Self.spare(of: memory) / 8, 1 << 40))
-    writeBufferBytes = min(writeBufferBytes, max(1 << 20, memory / 64))
-  }
-
-  /// The volume's folder, or the nearest one above it.
-  fileprivate var existingFolder: String {
-    // The folder may not exist yet.
-    var path = volume.path[...]
-    while access(String(path), F_OK) != 0, let slash = path.lastIndex(of: "/") { path = path[..<slash] }
-    return access(String(path), F_OK) == 0 ? String(path) : volume.path.hasPrefix("/") ? "/" : "."
-  }
-
-  /// Lowers the defaults of buffers to shares of the disk that holds the volume. Counter-example: on a disk of 200 MiB, the log
-  /// and four new files take all the space.
-  fileprivate mutating func fit(intoDisk total: UInt64) {
-    let disk = max(Int(clamping: total), 64 << 20)
-    replica.logBytesMax = min(replica.logBytesMax, UInt64(disk / 8))
-    replica.retainedBytesMax = min(replica.retainedBytesMax, UInt64(disk / 32))
-    replica.snapshotBytes = min(replica.snapshotBytes, disk / 32)
-    writeBufferBytes = min(writeBufferBytes, disk / 64)
+    replica.retainedBytesMax = min(16 << 20, replica.retainedBytesMax)
+    volume.cacheBytes = max(volume.cacheBytes, min(Self.spare(of: memory) / 8, 1 << 40))
   }
 
   /// Doubles the write buffer as often as the memory, the disk and the log have room for, because larger files need fewer
@@ -167,9 +149,8 @@ struct LaunchPlan: Hashable, Sendable {
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
     settings.showsKeysToAll = options.browseKeys
-    settings.fit(into: memory)
-    let disk = settings.store == .durable ? space(settings.existingFolder) : nil
-    if let disk, disk.total > 0 { settings.fit(intoDisk: disk.total) }
+    let disk = settings.store == .durable ? space(BufferLimits.existingFolder(at: settings.volume.path)) : nil
+    settings.fit(into: memory, disk: disk?.total)
     try options.set(&settings)
     if let disk, options.writeBufferBytes == nil {
       settings.growWriteBuffer(memory: memory, freeDisk: disk.free)

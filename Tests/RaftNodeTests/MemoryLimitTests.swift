@@ -1,5 +1,6 @@
 import Foundation
 import RaftServer
+import RaftSystem
 import Testing
 
 @testable import RaftProcess

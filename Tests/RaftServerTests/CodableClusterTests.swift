@@ -74,16 +74,28 @@ struct CodableClusterTests {
     #expect(try cluster.status(roles[0]).difference == nil && cluster.values == [4, 4, 4])
   }
 
+  @Test("checks that only report wait while the members run different versions of the machine")
+  func upgrade() throws {
+    var cluster = try CheckedNetwork { $0.checks?.stopsOutvotedReplica = false }
+    for position in try cluster.roles.reversed() {
+      #expect(try cluster.status(position).latest == nil)
+      cluster.network.options[position].machineVersion = 2
+      try cluster.restart(position)
+      try cluster.run(3_400)
+    }
+    #expect(try cluster.status(0).complete != nil && cluster.status(0).difference == nil)
+  }
+
   @Test("a program keeps the checks that it has chosen, and may have none")
   func chosenChecks() throws {
     let machine = CodableMachine(Ledger())
     var options = ReplicaOptions()
-    #expect(options.completed(for: nil).checks == nil)
+    #expect(try options.completed(for: UnknownMachine()).checks == nil)
     _ = try options.completed(for: machine).placingChecks(in: .custom(.durable, open: { MemoryLogStore() }))
     options.checksCodableMachine = false
-    #expect(options.completed(for: machine).checks == nil)
+    #expect(try options.completed(for: machine).checks == nil)
     (options.checksCodableMachine, options.checks) = (true, StateCheckOptions())
-    #expect(options.completed(for: machine).checks?.stopsOutvotedReplica == true)
+    #expect(try options.completed(for: machine).checks?.stopsOutvotedReplica == true)
   }
 
   @Test(

@@ -5,9 +5,17 @@ protocol DescribedMachine {
   /// The names by which it recognizes its folder and its peers; nil if it has no fields.
   var outline: MachineOutline? { get }
   var emptiedFields: EmptiedFields { get }
+  /// The reason why no replica can run it; nil if there is none.
+  var fault: String? { get }
 }
 
 extension CodableMachine: DescribedMachine {
+  var fault: String? {
+    guard State.self is AnyClass else { return nil }
+    return
+      "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"
+  }
+
   var outline: MachineOutline? {
     guard case .open(let draft)? = try? ValueDraft.part(state, at: .root, isDeferring: true),
       draft.whole == nil, draft.elements == nil
@@ -19,12 +27,16 @@ extension CodableMachine: DescribedMachine {
 }
 
 extension ReplicaOptions {
-  /// Returns the options with what a ``CodableStateMachine`` gets without asking.
-  func completed(for machine: (any DescribedMachine)?) -> ReplicaOptions {
-    guard let machine else { return self }
+  /// Returns the options with what a ``CodableStateMachine`` or a ``DurableStateMachine`` gets without asking.
+  ///
+  /// Other machines aren't checked, because they have never had to write equal states as equal bytes.
+  func completed<Machine: StateMachine>(for machine: Machine) throws(ReplicaOptionsError) -> ReplicaOptions {
+    let described = machine as? any DescribedMachine
+    if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
     var options = self
-    options.machineOutline = machine.outline
-    guard checks == nil, checksCodableMachine else { return options }
+    options.machineOutline = described?.outline
+    let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine
+    guard checks == nil, isChecked else { return options }
     options.checks = StateCheckOptions()
     // Counter-example to stopping: a type calls `set.encode(to:)`, so equal states have different bytes. Its program
     // has worked for a year, and loses a replica with a new version of this library.

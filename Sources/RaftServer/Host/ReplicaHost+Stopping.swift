@@ -35,6 +35,17 @@ extension ReplicaHost {
     drain()
   }
 
+  /// Stops gracefully. Unless `awaitsMachine`, also calls the handler if only the state machine keeps the store open.
+  func stop(within milliseconds: UInt64, awaitsMachine: Bool, then done: @escaping @Sendable () -> Void) {
+    let handler = Parcel(done)
+    stopGracefully(within: milliseconds) { handler.open()?() }
+    if !awaitsMachine {
+      shutdown.watch(from: min(milliseconds, 1 << 40) + 1_000, on: loop) { [weak self] in
+        if let self, isStopped, isMachineBusy || longReads.count > 0 { handler.open()?() }
+      }
+    }
+  }
+
   private func drain() {
     flush(mayUseMachine: false)
     scheduleFlush()

@@ -34,5 +34,14 @@ final class Shutdown {
     timer?.cancel()
   }
 
+  /// Calls `look` after some milliseconds, and then every second until the store is closed.
+  func watch(from delay: UInt64, on loop: EventLoop, _ look: @escaping () -> Void) {
+    loop.schedule(after: delay) { [weak self, weak loop] in
+      guard let self, let loop, waiting != nil else { return }
+      look()
+      watch(from: 1_000, on: loop, look)
+    }
+  }
+
   func didClose() { for done in waiting.take() ?? [] { done() } }
 }

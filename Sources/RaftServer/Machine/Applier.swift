@@ -393,8 +393,9 @@ extension Applier {
   /// read.
   func frozen() -> (applier: Applier, view: MachineStateView?)? {
     precondition(isBetweenEntries, "a copy holds whole entries")
-    guard let state, let stored = machine as? any StoredStateMachine else { return (self, nil) }
     var copy = self
+    if let own = (machine as? any SharingMachine)?.unshared() as? Machine { copy.machine = own }
+    guard let state, let stored = machine as? any StoredStateMachine else { return (copy, nil) }
     guard let view = state.view(), let machine = stored.frozen(in: view) as? Machine else { return nil }
     copy.machine = machine
     copy.state = nil

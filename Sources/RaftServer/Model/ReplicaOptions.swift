@@ -2,6 +2,9 @@ import RaftCore
 import RaftTransport
 
 /// The options of a replica. ``validated()`` reports all errors at once.
+///
+/// With little memory or a small disk, a replica lowers those sizes of its log and buffers that have their default; see
+/// <doc:RunningForMonths>.
 public struct ReplicaOptions: Hashable, Sendable {
   /// The options of the Raft protocol, in ticks.
   public var raft = RaftOptions()
@@ -53,6 +56,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// on disk writes them, 1 or more. The hard limit is six times as much, without the parts of large
   /// commands. Default 16 MiB.
   public var stateBytes = 16 << 20
+  /// Whether the sizes are final. An operator may have chosen one that equals its default.
+  var areBuffersFitted = false
   /// The rules for writing changes before they reach ``stateBytes``.
   package var flushes = FlushPacing()
   /// The data size in bytes beyond which clients of this node can't make the data grow, 1 or more. The
@@ -103,11 +108,13 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// The names in the node's state machine; nil unless it is `Codable`. The shell sets them.
   var machineOutline: MachineOutline?
   /// The options of the checks by which replicas prove that their states are equal. Set them on all replicas or
-  /// on none. With the default, nil, only ``checksCodableMachine`` causes checks.
+  /// on none. With the default, nil, only ``checksCodableMachine`` and ``checksDurableMachine`` cause checks.
   public var checks: StateCheckOptions?
   /// Whether a ``CodableStateMachine`` is checked every hour although ``checks`` is nil. Such a check reports a
   /// difference, and stops no replica. Default true.
   public var checksCodableMachine = true
+  /// The same for a ``DurableStateMachine``. Turn it off if equal data can have different chunks. Default true.
+  public var checksDurableMachine = true
   /// The `Member.priority` that this node asks its leader for, 0 to 255; nil leaves it to the program.
   package var priority: Int?
   /// The program version to show in the status.

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftStore
 import RaftTransport
+import Synchronization
 
 /// The consistency of a read.
 public enum ReadConsistency: Hashable, Sendable {
@@ -21,6 +22,8 @@ public enum ReadConsistency: Hashable, Sendable {
 ///
 /// If a task is cancelled, its call ends at once, as if its deadline had passed. The error's reason is
 /// ``ReplicaError/Reason/deadline``, and ``ReplicaError/mayHaveRun`` says whether a write may still take effect.
+///
+/// If the program releases a replica that still runs, it stops in the background.
 public final class Replica<Machine: StateMachine>: Sendable {
   /// The address at which peers and clients reach the replica, as `host:port`.
   public let address: String
@@ -32,6 +35,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
   let host: ReplicaHost
   let access: MachineAccess<Machine>
   private let splitter = Machine.splitter
+  /// Whether it has started on real sockets. A simulated replica ends with its world.
+  private let isListening = Atomic(false)
 
   /// Starts a replica.
   ///
@@ -80,18 +85,19 @@ public final class Replica<Machine: StateMachine>: Sendable {
       ])
     }
     let described = machine as? any DescribedMachine
-    var options = try options.validated().completed(for: described).placingChecks(in: store)
+    var options = try options.validated().completed(for: machine).placingChecks(in: store)
     options.machineVersion = version
     options.transport.asksHTTPClients = options.servesOperators
     // Without clients, only frozen peers keep a stopping node waiting, and they need nothing from it.
     if clients == nil, options.transport.stopMillisecondsMax == TransportOptions().stopMillisecondsMax {
       options.transport.stopMillisecondsMax = 200
     }
+    let fitted = BufferLimits.fit(&options, store)
     var random = RandomSource(seed: options.seed ?? SystemRandomNumberGenerator().drawn())
     let blank = Applier(machine, options: options)
     var memberFile: MemberFile?
     if case .memory(let path?) = store { memberFile = try MemberFile(at: path, for: endpoint.description) }
-    let opened = try await store.open(
+    let opened = try await fitted.open(
       blank: blank, address: endpoint.description, newNode: NodeID(max(random.next(), 1)), options: options)
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: memberFile, options: options,
@@ -121,6 +127,10 @@ public final class Replica<Machine: StateMachine>: Sendable {
     }
   }
 
+  deinit {
+    if isListening.load(ordering: .relaxed) { loop.async { [host] in host.stopGracefully {} } }
+  }
+
   private func listen(
     on endpoint: Endpoint, _ opened: OpenedStore<Machine>, since start: UInt64,
     _ security: TransportSecurity?,
@@ -132,8 +142,11 @@ public final class Replica<Machine: StateMachine>: Sendable {
           try host.start(
             on: endpoint, security: security,
             accept: addingOperators(
-              to: clients.map { clients in { [unowned self] in clients(self, $0, $1) } }))
+              to: clients.map { clients in
+                { [weak self] connection, bytes in self.flatMap { clients($0, connection, bytes) } }
+              }))
           host.resume(opened, since: start)
+          isListening.store(true, ordering: .relaxed)
           done.resume()
         } catch {
           done.resume(throwing: error)
@@ -146,7 +159,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Switches to new certificates. Closes connections whose certificate is no longer accepted.
   ///
-  /// If other nodes would reject the new certificate, the replica keeps the former one, and `raftnode status` says why.
+  /// The switch happens even if other nodes reject the new certificate, because they may be about to switch too.
   public func protect(by security: TransportSecurity) {
     loop.async { [self] in host.protect(by: security) }
   }
@@ -222,13 +235,17 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   /// Begins to stop, and waits until the store is closed. That wait can't be cancelled, because the caller may
   /// reopen the folder next.
-  func end(_ begin: @escaping @Sendable (@escaping @Sendable () -> Void) -> Void) async {
+  ///
+  /// - Parameter awaitsMachine: Whether a cancelled call also waits for a state machine that hangs.
+  func end(awaitsMachine: Bool = true, _ begin: @escaping @Sendable (@escaping @Sendable () -> Void) -> Void)
+    async
+  {
     let (stopped, done) = AsyncStream.makeStream(of: Void.self)
     loop.async { begin { done.finish() } }
     for await _ in stopped {}
     guard Task.isCancelled else { return }
     await withCheckedContinuation { done in
-      loop.async { [host] in host.stopGracefully(within: 50) { done.resume() } }
+      loop.async { [host] in host.stop(within: 50, awaitsMachine: awaitsMachine) { done.resume() } }
     }
   }
 

@@ -40,6 +40,7 @@ struct CheckPlan: Sendable {
     guard node.applied.term == node.term, node.applied >= requested, !checks.isRunning(in: node) else {
       return false
     }
+    guard !checks.awaitsUpgrade(in: node) else { return false }
     // After a difference, the level waits for more than a check.
     let raiseAfter = checks.record.ledger.differing == nil ? startOfRaise(in: node) : nil
     if isUrgent(after: checks, raiseAfter: raiseAfter, in: node) { return true }

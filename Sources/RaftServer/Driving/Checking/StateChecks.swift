@@ -6,6 +6,8 @@ import RaftText
 struct StateChecks: Sendable {
   /// The time for which a state stays available for comparisons after its last use, in milliseconds.
   private static var keptMilliseconds: Int { 60_000 }
+  /// The text in ``version`` before the version of the machine.
+  private static var machineMark: String { "/machine " }
 
   private let id: NodeID
   /// The version whose change calls for a check.
@@ -28,9 +30,26 @@ struct StateChecks: Sendable {
   private(set) var nextNote = Ticks.zero
 
   init(id: NodeID, options: ReplicaOptions) {
-    (self.id, version) = (id, "\(options.version)/\(options.featureLevel)")
     intervalMilliseconds = options.checks?.intervalMilliseconds
     isEnforced = options.checks?.stopsOutvotedReplica ?? false
+    let machine =
+      isEnforced || options.machineVersion == 1 ? "" : "\(Self.machineMark)\(options.machineVersion)"
+    (self.id, version) = (id, "\(options.version)/\(options.featureLevel)\(machine)")
+  }
+
+  /// Returns whether checks that only report should wait, because the members run different versions of the machine.
+  ///
+  /// Counter-example to checking then: the new version writes another format, and each upgrade reports different data.
+  func awaitsUpgrade(in node: CheckSituation) -> Bool {
+    func machine(in version: String) -> Substring? {
+      version.split(separator: Self.machineMark).dropFirst().last
+    }
+    return !isEnforced
+      && node.configuration.members.contains { member in
+        note(of: member.id, in: node).map {
+          $0.version != version && machine(in: $0.version) != machine(in: version)
+        } ?? false
+      }
   }
 
   var isOn: Bool { intervalMilliseconds != nil }

@@ -1,6 +1,3 @@
-import RaftKV
-import RaftSystem
-
 /// The memory available to this process: that of the machine, or less if control groups or `ulimit -d` limit it.
 package struct MemoryLimit {
   /// The root of the system's files: `/`, or a folder of a test.
@@ -55,17 +52,5 @@ package struct MemoryLimit {
       // "max" isn't a number. It means that there is no limit.
       return text.flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
     }
-  }
-}
-
-extension NodeUsage.Process {
-  /// The current resource usage of this process.
-  package static var current: Self {
-    let time = SystemUsage.microseconds
-    var process = Self(
-      id: Int(getpid()), residentBytes: SystemUsage.residentBytes, userMicroseconds: time.user,
-      systemMicroseconds: time.system)
-    (process.openFiles, process.openFilesMax) = (SystemUsage.openFiles, OpenFileLimit.current?.now)
-    return process
   }
 }
