@@ -63,8 +63,8 @@ struct NodeSettings: Settings, Hashable {
   /// Doubles the write buffer as often as the memory, the disk and the log have room for, because larger files need fewer
   /// compactions. The log can't be cut between flushes.
   ///
-  /// The node sets disk space aside for each buffer. Counter-example to going by the size of the disk: other programs fill
-  /// most of it, and the buffers take a third of the room for data.
+  /// The node sets no more disk space aside for the larger files. Counter-example to going by the size of the disk: other
+  /// programs fill most of it, and the new files take the rest.
   fileprivate mutating func growWriteBuffer(memory: Int, freeDisk: UInt64) {
     let room = min(Self.spare(of: memory) / 96, Int(min(freeDisk / 256, replica.logBytesMax / 8)), 64 << 20)
     guard 2 * writeBufferBytes <= room else { return }

@@ -9,6 +9,9 @@ struct DiskRoomTests {
   @Test("the limits in the manual", arguments: [(200, 44), (10 << 10, 4_565), (1 << 20, 696_789)])
   func sizes(disk: Int, limit: Int) {
     #expect(DiskRoom.dataBytes(fitting: disk << 20, ReplicaOptions()) >> 20 == limit)
+    var grown = ReplicaOptions()
+    (grown.flushes.earlyBytes, grown.stateBytes) = (grown.stateBytes, 64 << 20)
+    #expect(DiskRoom.dataBytes(fitting: disk << 20, grown) >> 20 == limit)
   }
 
   @Test("files of other programs lower the room after a quarter of an hour, or once the disk is almost full")

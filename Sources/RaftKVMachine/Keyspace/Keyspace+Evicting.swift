@@ -48,8 +48,7 @@ extension Keyspace {
     stored.lend {
       erase((found, total), at: $0, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
     }
-    let indexBytes =
-      rules.evictionsCountExpiries && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
+    let indexBytes = rules.countsIndexes && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
     return stored.count + total + max(indexBytes, Eviction.overheadBytes)
   }
 }

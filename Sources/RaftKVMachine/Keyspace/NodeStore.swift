@@ -170,9 +170,21 @@ struct NodeStore: Sendable {
   }
 
   /// Saves statistics in the node's own store, together with the pairs.
-  func keep(_ counts: borrowing KeyspaceCounts, at time: UInt64) {
+  ///
+  /// The size that the indexes had before they counted stays exempt until no key is left. Counter-example to counting
+  /// all of it from a level on: a full cache of short sessions evicts half of them when its upgrade ends.
+  func keep(_ counts: borrowing KeyspaceCounts, at time: UInt64, by rules: Rules) {
     guard let state else { return }
     counts.write(into: &state.counts, at: time)
     state.indexBytes = counts.indexBytes
+    if !rules.countsIndexes { state.exemptIndexBytes = counts.indexBytes }
+    if counts.indexBytes == 0 { state.exemptIndexBytes = 0 }
+  }
+
+  /// Returns the size that the limits on the data apply to.
+  @inline(__always)
+  func dataBytes(_ counts: borrowing KeyspaceCounts) -> Int {
+    guard let state else { return memory.bytes - removalBytes }
+    return max(counts.bytes &+ max(counts.indexBytes &- state.exemptIndexBytes, 0), 0)
   }
 }

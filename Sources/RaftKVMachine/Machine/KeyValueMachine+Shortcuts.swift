@@ -93,6 +93,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
 
   package func resume(_ machine: inout KeyValueMachine, at level: UInt8) {
     machine.keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level))
+    machine.keepCounts()
   }
 }
 

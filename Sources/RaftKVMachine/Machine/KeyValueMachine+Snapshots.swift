@@ -28,7 +28,7 @@ extension KeyValueMachine {
     keyspace.loadTime()
     users = UserTable(in: keyspace.backend)
     settings = StoredSettings.read(from: keyspace.backend)
-    keyspace.backend.store.keep(keyspace.counts, at: keyspace.time)
+    keepCounts()
   }
 }
 

@@ -58,7 +58,7 @@ public struct KeyValueMachine: StateMachine {
 
   /// Applies a command to the store.
   public mutating func apply(_ command: KeyValueCommand, at context: ApplyContext) -> KeyValueOutcome {
-    defer { keyspace.backend.store.keep(keyspace.counts, at: keyspace.time) }
+    defer { keepCounts() }
     keyspace.touched.isWanted = settings.policy.followsUse
     defer { use.note(logged: exchange(&keyspace.touched, with: TouchedKeys()).digests, at: context.revision) }
     keyspace.revision = context.revision
@@ -111,7 +111,10 @@ public struct KeyValueMachine: StateMachine {
   }
 
   /// The approximate size of the data in bytes, either in memory or as stored.
-  public var dataBytes: Int { keyspace.backend.memoryBytes ?? max(keyspace.counts.totalBytes, 0) }
+  public var dataBytes: Int { keyspace.backend.store.dataBytes(keyspace.counts) }
+
+  @inline(__always)
+  mutating func keepCounts() { keyspace.backend.store.keep(keyspace.counts, at: keyspace.time, by: keyspace.rules) }
 
   /// Continues from existing data that includes all commands up to `revision`. Earlier changes are unknown.
   public mutating func resume(after revision: UInt64) {
@@ -130,8 +133,9 @@ extension KeyValueMachine: StoredStateMachine {
     self = KeyValueMachine(backend: NodeBackend(in: state), history: keyspace.history)
     if let counts = state.storedCounts.flatMap({ KeyspaceCounts($0, at: keyspace.time) }) {
       keyspace.counts = counts
-      keyspace.counts.indexBytes =
-        state.storedIndexBytes ?? KeyspaceCounts.measureIndexes(in: keyspace.backend)
+      let stored = state.storedIndexBytes
+      keyspace.counts.indexBytes = stored?.all ?? KeyspaceCounts.measureIndexes(in: keyspace.backend)
+      state.exemptIndexBytes = stored?.exempt ?? keyspace.counts.indexBytes
       keyspace.counts.recountNamed(in: keyspace.backend, fileBytes: state.estimatedBytes)
     } else {
       keyspace.counts =

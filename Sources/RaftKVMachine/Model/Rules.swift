@@ -144,8 +144,8 @@ struct Rules: Hashable, Sendable {
 
   // MARK: - Since version 0.6
 
-  /// Whether an eviction counts the expiry record of a long key as freed. Before, it removed too many such keys.
-  var evictionsCountExpiries: Bool { level >= 8 }
+  /// Whether the indexes of keys count as data, and an eviction counts the expiry record of a long key as freed.
+  var countsIndexes: Bool { level >= 8 }
   /// Whether OBJECT HELP describes what a node does. Before, it described Redis.
   var hasOwnHelp: Bool { level >= 8 }
   /// Whether changing a part of a long string or Bloom filter makes it a ``PagedValue``. Before, all of it was rewritten.

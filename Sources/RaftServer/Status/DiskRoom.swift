@@ -30,7 +30,10 @@ struct DiskRoom {
   /// - Parameter capacity: The size of the folder and the free space together.
   static func dataBytes(fitting capacity: Int, _ options: ReplicaOptions) -> Int {
     let log = min(Int(clamping: options.logBytesMax), capacity) + 2 * min(options.snapshotBytes, capacity)
-    let usable = capacity - min(log + 12 * min(options.stateBytes, capacity), capacity / 3)
+    // A buffer grows by itself only where it is a tiny share of the disk. Counter-example to setting more aside for it: a
+    // node restarts with more memory or a newer version, and its full cache evicts keys.
+    let buffer = min(options.stateBytes, options.flushes.earlyBytes, capacity)
+    let usable = capacity - min(log + 12 * buffer, capacity / 3)
     return max(usable / 3, (usable - 2 << 30) / 3 * 2)
   }
 

@@ -47,6 +47,8 @@ public final class MachineState: @unchecked Sendable {
   /// The size of the state machine's indexes, which is stored with the ``counts``. It has a record of its own, because
   /// version 0.5 discards counts of another length.
   package var indexBytes: Int?
+  /// The size up to which those indexes don't count as data. It is stored with them.
+  package var exemptIndexBytes = 0
   /// The failure that makes the device unreliable, or nil if there is none.
   public private(set) var failure: StoreError?
   /// The first failure to write sealed changes. Nothing is written after it. Otherwise, the record of the
@@ -207,13 +209,14 @@ public final class MachineState: @unchecked Sendable {
     return counts
   }
 
-  /// The ``indexBytes`` stored last. Its record repeats the counts, so it's nil once an older version has changed them.
-  package var storedIndexBytes: Int? {
+  /// The sizes of the indexes stored last. Their record repeats the counts, so they are nil once an older version has changed them.
+  package var storedIndexBytes: (all: Int, exempt: Int)? {
     guard let counts = value(of: [], .counts), let record = value(of: [1], .counts),
       record.starts(with: counts)
     else { return nil }
     var reader = ByteReader(Bytes(record.dropFirst(counts.count)))
-    return (try? reader.readUInt64()).map { Int(truncatingIfNeeded: $0) }
+    guard let all = try? reader.readUInt64(), let exempt = try? reader.readUInt64() else { return nil }
+    return (Int(truncatingIfNeeded: all), Int(truncatingIfNeeded: exempt))
   }
 
   /// The approximate size of the data on the device, in bytes.
@@ -225,7 +228,7 @@ public final class MachineState: @unchecked Sendable {
     for count in counts { writer.write(UInt64(truncatingIfNeeded: count)) }
     set(writer.bytes, for: [], .counts)
     guard let indexBytes else { return }
-    writer.write(UInt64(truncatingIfNeeded: indexBytes))
+    for size in [indexBytes, exemptIndexBytes] { writer.write(UInt64(truncatingIfNeeded: size)) }
     set(writer.bytes, for: [1], .counts)
   }
 

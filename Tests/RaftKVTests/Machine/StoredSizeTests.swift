@@ -76,7 +76,39 @@ struct StoredSizeTests {
       state.didFlush()
       log.machine.keep(in: state)
       #expect((state.storedIndexBytes == nil) == isOlder)
-      #expect(log.machine.dataBytes == storedBytes(log.machine))
+      #expect(log.machine.keyspace.countedBytes == storedBytes(log.machine))
     }
+  }
+
+  @Test("except for the indexes from before level 8, so an upgrade changes no size", arguments: [false, true])
+  func upgrade(fromSnapshot: Bool) throws {
+    var (device, log) = (MemoryDevice(), MachineLog())
+    func start() {
+      log.machine.keep(in: MachineState(device, generation: 1))
+      KeyValueShortcuts().resume(&log.machine, at: log.level)
+    }
+    log.level = 7
+    start()
+    log.run((0..<100).map { "SET session:\($0) v EX 9" })
+    let size = log.machine.keyspace.counts.bytes
+    #expect(log.machine.dataBytes == size)
+    if fromSnapshot {
+      var reader = SnapshotReader(log.snapshot)
+      device = MemoryDevice()
+      log.machine.keep(in: MachineState(device, generation: 1))
+      try log.machine.restore(from: &reader)
+      KeyValueShortcuts().resume(&log.machine, at: 7)
+    }
+    log.level = 8
+    log.run(["DEL session:1", "SET session:1 w EX 9"])
+    #expect(log.machine.dataBytes == size)
+
+    let exempt = storedBytes(log.machine) - size
+    log.run("SET further v EX 9")
+    try log.machine.keyspace.backend.store.state?.flush()
+    start()
+    #expect(exempt > 2_000 && log.machine.dataBytes == storedBytes(log.machine) - exempt)
+    for line in ["FLUSHALL", "SET new v EX 9"] { log.run(line) }
+    #expect(log.machine.dataBytes == storedBytes(log.machine))
   }
 }
