@@ -83,7 +83,8 @@ struct UndoLog: Sendable {
   mutating func close() {
     isOpen = false
     if places.count > 256 { places = [] } else { while places.popLast() != nil {} }
-    packed.removeAll()
+    // That is enough for the pages that BF.ADD changes.
+    packed.removeAll(keepingUpTo: 48 << 10)
     if !unpacked.isEmpty { unpacked = [] }
   }
 

@@ -114,7 +114,9 @@ public struct KeyValueMachine: StateMachine {
   public var dataBytes: Int { keyspace.backend.store.dataBytes(keyspace.counts) }
 
   @inline(__always)
-  mutating func keepCounts() { keyspace.backend.store.keep(keyspace.counts, at: keyspace.time, by: keyspace.rules) }
+  mutating func keepCounts() {
+    keyspace.backend.store.keep(keyspace.counts, at: keyspace.time, by: keyspace.rules)
+  }
 
   /// Continues from existing data that includes all commands up to `revision`. Earlier changes are unknown.
   public mutating func resume(after revision: UInt64) {

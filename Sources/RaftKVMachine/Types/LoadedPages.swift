@@ -1,25 +1,31 @@
 import RaftCore
 
+import struct RaftSystem.ByteFiller
+
 /// The pages of a ``PagedValue`` that one command has used, with its changes to them.
+///
+/// They share one array. With one for each page, BF.ADD would spend most of its time on allocations.
 final class LoadedPages {
   private struct Page {
     let number: Int
-    let former: Bytes
-    var content: Bytes
-
-    var isChanged: Bool { !content.lend { content in former.lend(content.equals) } }
+    var isWritten = false
   }
 
   private static let zeros = Bytes(repeating: 0, count: PagedValue.pageBytes)
+  /// The number of first pages that are found without ``laterPlaces``.
+  private static var searchedMax: Int { 32 }
 
   let value: PagedValue
   private let prefix: Bytes
   private let storedCount: Int
   /// The source of the pages; nil once they are being saved, because a shared tree would be copied for each change.
   private var backend: NodeBackend?
-  /// The pages in the order of their first use, and their places by number.
+  /// The pages in the order of their first use, and their bytes in that order.
   private var pages: [Page] = []
-  private var places: [Int: Int] = [:]
+  private var contents: Bytes = []
+  /// The bytes as they were loaded. A filter needs none, because no watch shows its bits, and no command clears one.
+  private var former: Bytes = []
+  private var laterPlaces: [Int: Int] = [:]
   private var chargedCount = 0
 
   init(of value: PagedValue, in namespace: Bytes, _ backend: NodeBackend) {
@@ -27,36 +33,45 @@ final class LoadedPages {
     prefix = PagedValue.prefix(of: value.id, in: namespace)
     storedCount = PagedValue.pages(of: 0..<value.count).count
     // A usual filter has its counts in one page, and the bits of an element in eight more.
-    if value.header.kind == .bloomFilter {
-      pages.reserveCapacity(12)
-      places.reserveCapacity(12)
-    }
+    let expected = value.header.kind == .string ? 1 : 12
+    contents.reserveCapacity(expected * PagedValue.pageBytes)
+    pages.reserveCapacity(expected)
+  }
+
+  private var isString: Bool { value.header.kind == .string }
+
+  private func knownPlace(of number: Int) -> Int? {
+    for place in 0..<min(pages.count, Self.searchedMax) where pages[place].number == number { return place }
+    return pages.count > Self.searchedMax ? laterPlaces[number] : nil
   }
 
   /// Returns the place of a page, and loads it if necessary.
-  private func place(of number: Int) -> Int {
-    if !pages.isEmpty, pages[pages.count - 1].number == number { return pages.count - 1 }
-    if let place = places[number] { return place }
-    var content = Self.zeros
+  private func place(of number: Int) -> Int { knownPlace(of: number) ?? load(number) }
+
+  @inline(never)
+  private func load(_ number: Int) -> Int {
+    let (place, size) = (pages.count, PagedValue.pageBytes)
     if number < storedCount {
-      backend?.lend(PagedValue.stored(page: number, after: prefix)) { found, _ in
-        content = found.part(upTo: PagedValue.pageBytes).array
-        content.extend(to: PagedValue.pageBytes)
+      PagedValue.stored(page: number, after: prefix).lend { key in
+        backend?.seek(key) { found, _ in contents += found.part(upTo: size).elements }
       }
     }
-    places[number] = pages.count
-    pages.append(Page(number: number, former: content, content: content))
-    return pages.count - 1
+    contents.extend(to: (place + 1) * size)
+    if isString { former += contents.page(at: place) }
+    if place >= Self.searchedMax { laterPlaces[number] = place }
+    pages.append(Page(number: number))
+    return place
   }
 
   subscript(offset: Int) -> UInt8 {
     get {
       let place = place(of: offset / PagedValue.pageBytes)
-      return pages[place].content[offset % PagedValue.pageBytes]
+      return contents[place * PagedValue.pageBytes + offset % PagedValue.pageBytes]
     }
     set {
       let place = place(of: offset / PagedValue.pageBytes)
-      pages[place].content[offset % PagedValue.pageBytes] = newValue
+      let position = place * PagedValue.pageBytes + offset % PagedValue.pageBytes
+      if contents[position] != newValue { (contents[position], pages[place].isWritten) = (newValue, true) }
     }
   }
 
@@ -65,12 +80,18 @@ final class LoadedPages {
     for number in PagedValue.pages(of: offset..<offset + patch.count) {
       let (place, start) = (place(of: number), max(offset - number * PagedValue.pageBytes, 0))
       let part = rest.prefix(PagedValue.pageBytes - start)
-      pages[place].content.replaceSubrange(start..<start + part.count, with: part)
+      _ = contents.overwrite(from: place * PagedValue.pageBytes + start) { $0.append(string: part) }
+      pages[place].isWritten = true
       rest = rest.dropFirst(part.count)
     }
   }
 
-  var isChanged: Bool { pages.contains { $0.isChanged } }
+  var isChanged: Bool { pages.indices.contains { isChanged(at: $0) } }
+
+  private func isChanged(at place: Int) -> Bool {
+    guard pages[place].isWritten, isString else { return pages[place].isWritten }
+    return !contents.page(at: place).lend { former.page(at: place).lend($0.equals) }
+  }
 
   /// Charges for the pages that were loaded since the last call.
   func charge(_ store: inout Keyspace) throws(CommandError) {
@@ -84,15 +105,22 @@ final class LoadedPages {
   func save(count: Int, _ store: inout Keyspace) throws(CommandError) {
     backend = nil
     try charge(&store)
-    for page in pages where page.number < storedCount && page.isChanged {
-      if value.header.kind == .string {
-        store.formerPages.add(page.former, ofPage: page.number, of: value.id, at: store.moment)
+    for (place, page) in pages.enumerated() where page.number < storedCount && isChanged(at: place) {
+      if isString {
+        let content = former.page(at: place).array
+        store.formerPages.add(content, ofPage: page.number, of: value.id, at: store.moment)
       }
-      try store.setMember(PagedValue.stored(page: page.number, after: prefix), to: page.content)
+      try store.setMember(PagedValue.stored(page: page.number, after: prefix), to: contents.page(at: place))
     }
     for number in storedCount..<PagedValue.pages(of: 0..<count).count {
-      let content = places[number].map { pages[$0].content } ?? Self.zeros
+      let content = knownPlace(of: number).map { contents.page(at: $0) } ?? Self.zeros[...]
       try store.addMember(PagedValue.stored(page: number, after: prefix), content)
     }
+  }
+}
+
+extension Bytes {
+  fileprivate func page(at place: Int) -> ArraySlice<UInt8> {
+    self[place * PagedValue.pageBytes..<(place + 1) * PagedValue.pageBytes]
   }
 }

@@ -51,9 +51,9 @@ import RaftCore
   }
 
   /// Removes all bytes. It keeps its memory for the next ones, unless that is large.
-  @inlinable package mutating func removeAll() {
+  @inlinable package mutating func removeAll(keepingUpTo bytesMax: Int = 8 << 10) {
     filled = 0
-    if storage.count > 8 << 10 { storage = [] }
+    if storage.count > bytesMax { storage = [] }
   }
 
   @usableFromInline @inline(never)

@@ -80,7 +80,8 @@ struct StoredSizeTests {
     }
   }
 
-  @Test("except for the indexes from before level 8, so an upgrade changes no size", arguments: [false, true])
+  @Test(
+    "except for the indexes from before level 8, so an upgrade changes no size", arguments: [false, true])
   func upgrade(fromSnapshot: Bool) throws {
     var (device, log) = (MemoryDevice(), MachineLog())
     func start() {
