@@ -32,10 +32,11 @@ final class VictimChooser: Sendable {
   private let patience: Int
   /// The number of visits in one call. It grows with the number of victims that are needed.
   private let visitRange: ClosedRange<Int>
+  private let sampledFrom: Int
   private let search = Mutex(Search(sweep: VictimSweep(.noEviction)))
 
-  init(visits: ClosedRange<Int> = 8_192...32_768, patience: Int = 64) {
-    (visitRange, self.patience) = (visits, patience)
+  init(visits: ClosedRange<Int> = 8_192...32_768, patience: Int = 64, sampledFrom: Int = 200_000) {
+    (visitRange, self.patience, self.sampledFrom) = (visits, patience, sampledFrom)
   }
 
   /// Looks for victims that free some bytes, or a part of them, to get below a limit.
@@ -45,7 +46,9 @@ final class VictimChooser: Sendable {
     let needed = 2 * wanted * VictimSweep.visitsPerVictim
     return search.withLock { search in
       var (ranking, visits) = (ranking, min(max(needed, visitRange.lowerBound), visitRange.upperBound))
-      if search.sweep.policy != ranking.policy { search = Search(sweep: VictimSweep(ranking.policy)) }
+      if search.sweep.policy != ranking.policy {
+        search = Search(sweep: VictimSweep(ranking.policy, sampledFrom: sampledFrom))
+      }
       while true {
         let victims = search.pool.victims(freeing: bytes, &ranking, in: store)
         guard victims.isEmpty else { return search.decide(.victims(victims)) }

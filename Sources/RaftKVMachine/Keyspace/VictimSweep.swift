@@ -3,7 +3,7 @@ import RaftStore
 
 /// Goes round all keys in short steps, and collects those with the lowest ranks. Each lap learns where the lowest sixth
 /// of the remaining keys ends, and the next lap collects the keys up to that rank. A victim thus costs six visits.
-/// Visits in a database are dear, so there a lap collects up to half of the keys.
+/// Visits in a database are dear, so there a lap collects up to half of the keys, and the first lap only takes a sample.
 ///
 /// The stores can visit keys only in order. Counter-example to taking the oldest among neighbours: all keys `active:*`
 /// are in use, and some of them go while the unused `old:*` stay.
@@ -14,15 +14,24 @@ struct VictimSweep {
     let revision: UInt64
     /// The stored key at which the next step starts.
     var hand: Bytes
+    /// The number of keys that each one in ``remaining`` stands for, and the number passed so far.
+    var stride = 1
+    var passed = 0
     var remaining = RankSample()
     var remainingLoad = VictimPool.Load()
     var hasEvictable = false
     /// The number of records that the policy spares.
     var spared = 0
 
+    /// Passes a key, and returns whether it belongs to the sample.
+    mutating func pass() -> Bool {
+      passed += 1
+      return passed % stride == 0
+    }
+
     mutating func leave(_ stored: Bytes, rank: UInt64, valueBytes: Int) {
       remaining.add(rank)
-      remainingLoad.add(stored, valueBytes: valueBytes)
+      for _ in 0..<stride { remainingLoad.add(stored, valueBytes: valueBytes) }
     }
 
     /// Returns the highest rank for the next lap. In a database, it goes beyond the sixth while one pool can sort all the
@@ -43,7 +52,11 @@ struct VictimSweep {
   private static var lookupVisits: Int { 6 }
   /// The bytes that take as long to load as a visit takes.
   private static var visitBytes: Int { 1_024 }
+  /// The distance between the keys of a sample. It is prime, because neighbouring keys often come in groups of a few kinds.
+  private static var sampleStride: Int { 17 }
 
+  /// The number of keys from which the first lap takes a sample.
+  private let sampledFrom: Int
   let policy: EvictionPolicy
   /// The highest rank to collect; nil until a lap has found it.
   private var cutoff: UInt64?
@@ -53,8 +66,8 @@ struct VictimSweep {
   /// The revision at the start of the last lap, if that found no key that the policy may evict.
   private(set) var barrenSince: UInt64?
 
-  init(_ policy: EvictionPolicy) {
-    self.policy = policy
+  init(_ policy: EvictionPolicy, sampledFrom: Int = .max) {
+    (self.policy, self.sampledFrom) = (policy, sampledFrom)
     if !policy.followsUse { cutoff = .max }
   }
 
@@ -67,6 +80,10 @@ struct VictimSweep {
     visits: inout Int, wanted: Int, isHurried: Bool, _ ranking: inout VictimRanking, in store: Keyspace
   ) -> VictimPool? {
     var lap = self.lap.take() ?? newLap(in: store)
+    if lap.stride > 1, !isHurried, let state = store.backend.store.state {
+      sample(lap, visits: &visits, &ranking, in: state)
+      return nil
+    }
     let (backend, takesAll) = (store.backend, isHurried && found.count == 0)
     let loadsValues = backend.memoryBytes == nil
     if policy.isRandom { cutoff = .max / UInt64(loadsValues ? 2 : Self.visitsPerVictim) }
@@ -97,13 +114,13 @@ struct VictimSweep {
       }
       lap.hasEvictable = true
       let isLow = cutoff.map { rank <= $0 } ?? false
-      if !isLow { lap.leave(stored, rank: rank, valueBytes: head.total) }
+      if !isLow, lap.pass() { lap.leave(stored, rank: rank, valueBytes: head.total) }
       guard isLow || takesAll else { return true }
       found.add(stored, rank: rank, header: header, valueBytes: head.total)
       state?.note(head: head, of: stored)
       return true
     }
-    barrenSince = isOver && !lap.hasEvictable ? lap.revision : nil
+    barrenSince = isOver && !lap.hasEvictable && lap.stride == 1 ? lap.revision : nil
     if !isOver {
       self.lap = lap
     } else if policy.followsUse {
@@ -114,11 +131,39 @@ struct VictimSweep {
     return exchange(&found, with: VictimPool())
   }
 
+  /// Runs a step of a lap that only learns the cutoff.
+  private mutating func sample(
+    _ start: Lap, visits: inout Int, _ ranking: inout VictimRanking, in state: MachineState
+  ) {
+    var (lap, isOver) = (start, true)
+    visits -= Self.lookupVisits
+    state.sample(from: start.hand, to: start.table.end, upTo: StoredValue.headRange.count) { bytes in
+      visits -= 1 + bytes / Self.visitBytes
+      return lap.pass() || visits <= 0
+    } _: { key, head in
+      if lap.passed % lap.stride == 0, let header = StoredValue.Header(head.bytes),
+        let rank = ranking.rank(of: key, header, seed: 0)
+      {
+        lap.leave(key, rank: rank, valueBytes: head.total)
+      }
+      if visits <= 0 { (lap.hand, isOver) = (key + [0], false) }
+      return isOver
+    }
+    if isOver { cutoff = lap.cutoff(inDatabase: true) } else { self.lap = lap }
+  }
+
   /// Starts a lap. The index of expiries needs a lookup for each key, so it's better only if few keys expire.
   private mutating func newLap(in store: borrowing Keyspace) -> Lap {
     lapCount += 1
     let areFew = store.counts.expiring.reduce(0, &+) < store.counts.keys / Self.lookupVisits
     let table: StoredTable = policy == .volatileTTL || policy.isVolatile && areFew ? .expiries : .values
-    return Lap(table: table, revision: store.revision, hand: table.prefix)
+    var lap = Lap(table: table, revision: store.revision, hand: table.prefix)
+    // A sample lacks the recent changes, so they must be a small part of the keys.
+    if lapCount == 1, cutoff == nil, table == .values, let state = store.backend.store.state, state.canSample,
+      store.counts.keys >= max(sampledFrom, 4 * state.recentRecords)
+    {
+      lap.stride = Self.sampleStride
+    }
+    return lap
   }
 }

@@ -75,7 +75,7 @@ struct CheckedScan {
   ///
   /// - Parameter isBroken: Checked repeatedly. Returns whether to end with an error.
   func readBlocks(from lower: Bytes, unless isBroken: () -> Bool) throws(StoreError) {
-    let cursor = RocksCursor(database, at: instant, before: upper, isRaw: true)
+    let cursor = RocksCursor(database, at: instant, before: upper, isRaw: true, fillsCache: false)
     var steps = 0
     cursor.seek(lower)
     while cursor.isValid {

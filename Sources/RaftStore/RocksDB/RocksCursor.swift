@@ -15,8 +15,12 @@ final class RocksCursor {
   /// - Parameters:
   ///   - instant: The snapshot to read, or nil for the current contents.
   ///   - upper: The exclusive upper bound, or nil for none.
-  ///   - isRaw: Whether to pass through removed ranges as if they still existed, and to bypass the cache.
-  init(_ database: RocksDatabase, at instant: OpaquePointer?, before upper: Bytes?, isRaw: Bool = false) {
+  ///   - isRaw: Whether to pass through removed ranges as if they still existed.
+  ///   - fillsCache: Whether the blocks that it reads enter the cache.
+  init(
+    _ database: RocksDatabase, at instant: OpaquePointer?, before upper: Bytes?, isRaw: Bool = false,
+    fillsCache: Bool = true
+  ) {
     self.database = database
     options = rocksdb_readoptions_create()
     if let instant { rocksdb_readoptions_set_snapshot(options, instant) }
@@ -28,10 +32,8 @@ final class RocksCursor {
     } else {
       bound = nil
     }
-    if isRaw {
-      rocksdb_readoptions_set_ignore_range_deletions(options, 1)
-      rocksdb_readoptions_set_fill_cache(options, 0)
-    }
+    if isRaw { rocksdb_readoptions_set_ignore_range_deletions(options, 1) }
+    if !fillsCache { rocksdb_readoptions_set_fill_cache(options, 0) }
     iterator = rocksdb_create_iterator(database.handle, options)
   }
 
@@ -50,6 +52,13 @@ final class RocksCursor {
     var count = 0
     let start = rocksdb_iter_key(iterator, &count)
     return Bytes(UnsafeRawBufferPointer(start: start, count: count))
+  }
+
+  /// The size of the current key and value. The cursor must be at a pair.
+  var pairBytes: Int {
+    var (key, value) = (0, 0)
+    _ = (rocksdb_iter_key(iterator, &key), rocksdb_iter_value(iterator, &value))
+    return key + value
   }
 
   /// Returns the first bytes of the current value. The cursor must be at a pair.

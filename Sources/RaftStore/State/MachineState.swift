@@ -20,7 +20,7 @@ public final class MachineState: @unchecked Sendable {
   public let generation: UInt64
   private let device: any StateDevice
   /// The device, if it is a database. That takes and lends bytes without arrays.
-  private let database: RocksDatabase?
+  let database: RocksDatabase?
   /// The device's cache; nil if it has none.
   package let cache: DeviceCache?
   /// The function that passes records to the threads that fetch them.

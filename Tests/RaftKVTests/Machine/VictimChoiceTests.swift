@@ -1,3 +1,4 @@
+import Foundation
 import RaftCore
 import RaftServer
 import RaftStore
@@ -58,6 +59,27 @@ struct VictimChoiceTests {
     log.revision = 100
     log.apply(.tick)
     let evicted = log.evictedPrefixes(percent: 20)
+    #expect(evicted == ["old"])
+  }
+
+  @Test(
+    "a sample finds the old keys, or leaves them to the next lap",
+    arguments: [EvictionPolicy.allKeysLRU, .volatileLRU])
+  func sample(policy: EvictionPolicy) throws {
+    let database = try RocksDatabase(
+      at: NSTemporaryDirectory() + "/raftnode-test-\(UUID().uuidString)",
+      .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 256 << 10))
+    database.leave()
+    var log = MachineLog()
+    let state = MachineState(database, generation: 1)
+    log.machine.keep(in: state)
+    log.machine.victims = VictimChooser(visits: 64...64, sampledFrom: 1)
+    log.set(.evictionPolicy, policy.rawValue)
+    // No key of the sample has an expiry.
+    log.run((1...600).map { "SET old:\(1_000 + $0) v" + ($0 % 17 == 0 ? "" : " EX 9") })
+    log.run((1...340).map { "SET active:\($0) v" })
+    try state.flush()
+    let evicted = log.evictedPrefixes(percent: 30)
     #expect(evicted == ["old"])
   }
 

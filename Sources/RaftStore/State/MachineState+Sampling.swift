@@ -1,0 +1,30 @@
+import RaftCore
+
+extension MachineState {
+  /// Whether ``sample(from:to:upTo:isWanted:_:)`` finds anything.
+  package var canSample: Bool { database != nil }
+
+  /// Goes through the flushed pairs of a range for an estimate. It takes about half the time of a scan, and leaves the
+  /// caches alone. No result may depend on it, because it lacks the recent changes, and doesn't notice damage.
+  ///
+  /// - Parameters:
+  ///   - length: The number of bytes to read of each value.
+  ///   - isWanted: Gets the size of each pair, and returns whether to visit it.
+  ///   - visit: Returns whether to go on.
+  package func sample(
+    from lower: Bytes, to upper: Bytes, upTo length: Int, isWanted: (Int) -> Bool,
+    _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    #if RocksDB
+    guard let database else { return }
+    let cursor = RocksCursor(database, at: nil, before: StateKey.machineEnd(upper), fillsCache: false)
+    cursor.seek(StateKey.Owner.machine.stored(lower))
+    while cursor.isValid {
+      if isWanted(cursor.pairBytes), let key = cursor.key {
+        guard visit(StateKey.content(of: key), cursor.value(upTo: length)) else { return }
+      }
+      cursor.advance()
+    }
+    #endif
+  }
+}
