@@ -65,27 +65,25 @@ private struct Cursor {
 
   mutating func move(to offset: UInt64) { self.offset = offset }
 
-  /// Skips what the replica writes before the machine's records: level, last entry, time, revision, sessions, and
-  /// the parts of large commands. The two highest bits of the level say whether it has a revision and such parts.
+  /// Skips what the replica writes before the machine's records: the head, the sessions, and the parts of large commands.
   mutating func skipHead() throws(VolumeRefusal) {
-    let mark = try number(1)
+    let mark = UInt8(try number(1))
     guard mark != SnapshotLabel.mark else {
       throw .unfit(
         "the data is of a program's own state machine, which has no keys; to copy it, use raftnode snapshot save"
       )
     }
-    guard mark & 0x3F <= FeatureLevel.highest else {
+    let level = SnapshotHead.level(in: mark)
+    guard level <= FeatureLevel.highest else {
       throw .unfit(
-        "the data is of feature level \(mark & 0x3F); use the version of raftnode that the nodes run")
+        "the data is of feature level \(level); use the version of raftnode that the nodes run")
     }
-    _ = try take(24)
-    // Bit 62 of the revision announces the offset of the time.
-    if mark & 0x80 != 0, try number(8) & (1 << 62) != 0 { _ = try take(8) }
+    let head = try SnapshotHead(mark: mark) { () throws(VolumeRefusal) in try number(8) }
     for _ in 0..<(try number(8)) {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = (try take(8), try take(try number(4))) }
     }
-    for _ in 0..<(mark & 0x40 == 0 ? 0 : try number(8)) {
+    for _ in 0..<(head.hasChains ? try number(8) : 0) {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = try take(try number(4)) }
     }

@@ -61,7 +61,12 @@ extension ReplicaHost {
         if operation.kind == .command { records += machine.wantedRecords(of: operation.command) }
       }
     }
-    _ = fetch(records, then: nil)
+    if let cache = readAhead.cache { readAhead.pool.add(missing(records, in: cache, running), to: cache) }
+  }
+
+  private func missing(_ records: [WantedRecord], in cache: DeviceCache, _ running: Running) -> [WantedRecord]
+  {
+    cache.missing(records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)
   }
 
   /// Starts to fetch those records that aren't in memory. Returns whether there are any; only then does it call `resume`.
@@ -71,8 +76,7 @@ extension ReplicaHost {
     guard let running else { return false }
     noticeDiskSpeed(running)
     guard let cache = readAhead.cache else { return false }
-    let missing = cache.missing(
-      records, above: running.driver.isMachineBusy ? nil : running.driver.ownApplier.state)
+    let missing = missing(records, in: cache, running)
     guard !missing.isEmpty else { return false }
     guard let resume else { return readAhead.pool.add(missing, to: cache) }
     let waiter = Parcel(resume)

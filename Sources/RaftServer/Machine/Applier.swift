@@ -234,26 +234,14 @@ extension Applier {
   /// The highest term, index, and time that a snapshot may have. This is half of what peers accept, so that a
   /// cluster can continue from there.
   private static var highestNumber: UInt64 { 1 << 61 }
-  /// A flag in the level's byte. If it is set, a revision follows. Version 0.2 had none and used the index
-  /// instead.
-  private static var revisionFlag: UInt8 { 0x80 }
-  /// Another flag in that byte. If it is set, the parts of large commands follow the sessions.
-  private static var chainsFlag: UInt8 { 0x40 }
-  /// A flag in the revision. If it is set, the backup state comes before the machine.
-  private static var backupsFlag: UInt64 { 1 << 63 }
-  /// Another flag in the revision. If it is set, the ``TimeOffset`` follows.
-  private static var offsetFlag: UInt64 { 1 << 62 }
 
-  /// Writes everything that later entries depend on: the level, the last applied entry, the time, the
-  /// sessions, and the machine. The level comes first because it determines which versions can read the rest.
-  /// The snapshot includes the last entry so that it can't be mistaken for another one.
+  /// Writes everything that later entries depend on.
   func snapshot(into writer: inout SnapshotWriter) {
-    writer.write(raw: level | Self.revisionFlag | (chains.isEmpty ? 0 : Self.chainsFlag))
-    writer.write(last)
-    writer.write(time)
-    let offsetFlag = timeOffset == .zero ? 0 : Self.offsetFlag
-    writer.write(revision.number | offsetFlag | (backups.current == nil ? 0 : Self.backupsFlag))
-    if timeOffset != .zero { writer.write(timeOffset) }
+    var head = SnapshotHead(level: level, last: last, time: time, revision: revision.number)
+    (head.hasChains, head.hasBackups) = (!chains.isEmpty, backups.current != nil)
+    if timeOffset != .zero { head.timeOffset = timeOffset.milliseconds }
+    writer.write(raw: head.mark)
+    for number in head.numbers { writer.write(number) }
     sessions.encode(into: &writer)
     if !chains.isEmpty { chains.encode(into: &writer) }
     if let backups = backups.current { writer.write(backups) }
@@ -280,29 +268,27 @@ extension Applier {
   /// - Throws: `MalformedBytes` if the snapshot can't be read, or ends at an entry other than `last`.
   mutating func restore(from reader: inout SnapshotReader, last: EntryID) throws(MalformedBytes) {
     let mark = try reader.readByte()
-    level = mark & ~(Self.revisionFlag | Self.chainsFlag)
+    level = SnapshotHead.level(in: mark)
     guard (FeatureLevel.lowest...levelRead).contains(level) else {
       throw MalformedBytes(StateProgress.isTooOld(for: level, levelRead), offset: 0)
     }
-    self.last = try reader.read()
+    let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.read(UInt64.self) }
+    (self.last, time, revision) = (head.last, head.time, Revision(head.revision))
     guard self.last == last else {
       throw MalformedBytes("a snapshot of entry \(self.last) in the place of one of entry \(last)", offset: 1)
     }
-    time = try reader.read()
-    var number = mark & Self.revisionFlag == 0 ? last.index.rawValue : try reader.read(UInt64.self)
-    if level >= FeatureLevel.ofTimeOffsets, number & Self.offsetFlag != 0 {
-      number -= Self.offsetFlag
-      store(try reader.read(TimeOffset.self))
-    }
-    let hasBackups = level >= FeatureLevel.ofReplicaBackups && number & Self.backupsFlag != 0
-    revision = Revision(hasBackups ? number - Self.backupsFlag : number)
-    guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber else {
+    if let offset = head.timeOffset { store(TimeOffset(milliseconds: offset)) }
+    guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
+      head.timeOffset == nil
+        || level >= FeatureLevel.ofTimeOffsets,
+      !head.hasBackups || level >= FeatureLevel.ofReplicaBackups
+    else {
       throw MalformedBytes(
         "a snapshot of entry \(last) at time \(time), which no cluster can reach", offset: 1)
     }
     try sessions.restore(from: &reader, last: last.index)
-    if mark & Self.chainsFlag != 0 { try chains.restore(from: &reader, in: state) }
-    if hasBackups { backups.set(try reader.read(), in: state) }
+    if head.hasChains { try chains.restore(from: &reader, in: state) }
+    if head.hasBackups { backups.set(try reader.read(), in: state) }
     try machine.restore(from: &reader)
     machine.resume(after: revision.number)
     Machine.makeKnownShortcuts()?.resume(&machine, at: level)

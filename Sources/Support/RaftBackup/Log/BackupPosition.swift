@@ -1,4 +1,5 @@
 import RaftCore
+import RaftStore
 
 /// The point of a cluster's history that a backup holds. Its name tells only when its run began.
 package struct BackupPosition: Hashable, Sendable {
@@ -32,16 +33,14 @@ package struct BackupPosition: Hashable, Sendable {
       let last = try EntryID(from: &reader)
       cluster = ClusterID(try reader.readUInt64())
       _ = try reader.readRaw(28 + 8)
-      if try reader.readUInt8() == 0 { _ = try reader.readRaw(6) }
-      guard try EntryID(from: &reader) == last else {
+      var mark = try reader.readUInt8()
+      if mark == 0 { (_, mark) = (try reader.readRaw(5), try reader.readUInt8()) }
+      let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.readUInt64() }
+      guard head.last == last else {
         throw MalformedBytes("it names two last entries", offset: reader.offset)
       }
-      index = last.index.rawValue
-      logTime = try reader.readUInt64()
-      // The highest two bits are flags. The lower one announces the offset of the time.
-      let number = try reader.readUInt64()
-      revision = number & (.max >> 2)
-      time = logTime &+ (number & (1 << 62) == 0 ? 0 : try reader.readUInt64())
+      (index, logTime, revision) = (last.index.rawValue, head.time, head.revision)
+      time = head.time &+ UInt64(bitPattern: head.timeOffset ?? 0)
     } catch {
       throw BackupError("\(name) is damaged: \(error)")
     }
