@@ -110,8 +110,10 @@ final class ReplicaHost: @unchecked Sendable {
     first = opened.applier
     (folder, strangers) = (opened.folder, Strangers(options.transport))
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
+    // Two lives of a real node must differ, even with a fixed seed.
+    let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : self.random.next()
     cluster = Cluster(
-      opened.identity, boot: self.random.next(), store: opened.kind, isMember: opened.recovered != nil,
+      opened.identity, boot: boot, store: opened.kind, isMember: opened.recovered != nil,
       peers: peers, file: memberFile.map { Cluster.Record(note: $0.note, isDamaged: $0.isDamaged) },
       options: options, seed: self.random.next())
     transport = DispatchTransport(loop: loop, options: options.transport, seed: self.random.next())

@@ -131,7 +131,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// Without `security`, anyone who reaches the address can copy the state and change the members. See
   /// <doc:OperatingYourCluster>.
   public var servesOperators = false
-  /// The seed for all random choices; nil takes one from the system. A fixed seed is meant for tests.
+  /// The seed that, with the replica's address, decides its random timeouts; nil takes one from the system. A replica's ID is
+  /// always random. To repeat a whole run, use `TestCluster` of RaftTesting.
   public var seed: UInt64?
 
   public init() {}

@@ -43,7 +43,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// - Parameters:
   ///   - machine: The state machine in its initial state, which must be the same on all replicas.
   ///   - address: The address at which peers and clients reach the replica, as `host:port`. Must match what
-  ///     the peers call it.
+  ///     the peers call it. With port 0, the system chooses a free port, which ``address`` then names.
   ///   - place: The address to listen on, if it differs from `address`, for example behind NAT or in a
   ///     container.
   ///   - peers: The addresses of the other nodes; may include this node's own. If empty, the replica is a
@@ -63,8 +63,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
     security: TransportSecurity? = nil,
     clients: (@Sendable (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?)? = nil
   ) async throws -> Replica<Machine> {
-    let endpoint = try Endpoint(address)
-    let listening = try place.map { try Endpoint($0) } ?? endpoint
+    let port = try FreePort(for: address, listeningAt: place ?? address)
+    let endpoint = try port?.endpoint ?? Endpoint(address)
+    let listening = try port?.endpoint ?? Endpoint(place ?? address)
     let peers = try peers.map { try Endpoint($0).description }
     guard peers.count < Configuration.memberLimit else {
       throw ReplicaOptionsError(
@@ -93,16 +94,19 @@ public final class Replica<Machine: StateMachine>: Sendable {
       options.transport.stopMillisecondsMax = 200
     }
     let fitted = BufferLimits.fit(&options, store)
-    var random = RandomSource(seed: options.seed ?? SystemRandomNumberGenerator().drawn())
+    // With equal seeds, the replicas would all have the same election timeouts.
+    let seed = options.seed.map { endpoint.description.utf8.reduce($0) { RandomSource.mix($0 ^ UInt64($1)) } }
+    let random = RandomSource(seed: seed ?? .random(in: 0 ... .max))
     let blank = Applier(machine, options: options)
     var memberFile: MemberFile?
     if case .memory(let path?) = store { memberFile = try MemberFile(at: path, for: endpoint.description) }
     let opened = try await fitted.open(
-      blank: blank, address: endpoint.description, newNode: NodeID(max(random.next(), 1)), options: options)
+      blank: blank, address: endpoint.description, newNode: NodeID(.random(in: 1 ... .max)), options: options)
     let replica = Replica(
       opened, blank, endpoint: endpoint, peers: peers, memberFile: memberFile, options: options,
       random: random, loop: loop)
     described?.emptiedFields.warn { [notices = replica.host.observers.checks] in notices.send($0) }
+    loop.async { replica.host.transport.freePort = port }
     try await replica.listen(on: listening, opened, since: start, security, clients: clients)
     if case .durable(let volume) = store { replica.host.watchSpace(of: volume.path) }
     return replica
@@ -444,11 +448,4 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// Runs `body` on the loop, and waits for it. Servers call this for every request, from the loop itself.
   @inline(__always)
   func onLoop<Value>(_ body: () -> Value) -> Value { loop.isCurrent ? body() : loop.run(body) }
-}
-
-extension SystemRandomNumberGenerator {
-  fileprivate func drawn() -> UInt64 {
-    var generator = self
-    return generator.next()
-  }
 }

@@ -84,6 +84,9 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// The number of accepted connections from peers.
   public var peerConnections: Int { peers.count }
 
+  /// The open port that ``listen(on:)`` takes instead of opening one.
+  package var freePort: FreePort?
+
   /// Starts to listen for peers and clients. Raises the process's file descriptor limit as far as the system
   /// allows, and lowers the client limit to fit.
   ///
@@ -92,7 +95,8 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   public func listen(on endpoint: Endpoint) throws(TransportError) {
     loop.preconditionOnLoop()
     precondition(listener == nil && !isStopping, "a transport listens once")
-    listener = try StreamListener(loop: loop, endpoint: endpoint) { [weak self] descriptor, remote in
+    listener = try StreamListener(loop: loop, endpoint: endpoint, port: freePort.take()) {
+      [weak self] descriptor, remote in
       guard let self else {
         RaftSystem.close(descriptor)
         return

@@ -25,13 +25,16 @@ final class StreamListener: PollTarget, @unchecked Sendable {
   ///
   /// - Throws: ``TransportError`` for the last address tried.
   init(
-    loop: EventLoop, endpoint: Endpoint, accepted: @escaping (Int32, SocketAddress) -> Void
+    loop: EventLoop, endpoint: Endpoint, port: FreePort? = nil,
+    accepted: @escaping (Int32, SocketAddress) -> Void
   ) throws(TransportError) {
     loop.preconditionOnLoop()
     self.loop = loop
     self.accepted = accepted
     descriptor =
-      if let world = loop.world { world.listen(on: endpoint) } else { try Self.listen(on: endpoint) }
+      if let world = loop.world { world.listen(on: endpoint) } else if let open = port?.take() { open } else {
+        try Self.listen(host: endpoint.host, port: endpoint.port, named: "\(endpoint)")
+      }
     token = loop.poller.add(descriptor, .reading, for: self)
     guard token != nil else {
       RaftSystem.close(descriptor)
@@ -85,20 +88,20 @@ final class StreamListener: PollTarget, @unchecked Sendable {
     }
   }
 
-  private static func listen(on endpoint: Endpoint) throws(TransportError) -> Int32 {
-    var failure = TransportError.cannotResolve(host: endpoint.host, reason: "it has no address")
-    for address in try SocketAddress.resolve(endpoint) {
+  static func listen(host: String, port: UInt16, named name: String) throws(TransportError) -> Int32 {
+    var failure = TransportError.cannotResolve(host: host, reason: "it has no address")
+    for address in try SocketAddress.resolve(host: host, port: port) {
       let descriptor = SystemSocket.make(family: address.family, isBlocking: false)
       guard descriptor >= 0 else {
-        failure = TransportError(operation: "socket", address: "\(endpoint)", errorNumber: errno)
+        failure = TransportError(operation: "socket", address: name, errorNumber: errno)
         continue
       }
       // A restarted node must not have to wait until old connections on its port have timed out.
       SystemSocket.set(SO_REUSEADDR, of: SOL_SOCKET, to: 1, on: descriptor)
       if address.withPointer({ bind(descriptor, $0, $1) }) != 0 {
-        failure = TransportError(operation: "bind", address: "\(endpoint)", errorNumber: errno)
+        failure = TransportError(operation: "bind", address: name, errorNumber: errno)
       } else if RaftSystem.listen(descriptor, backlog) != 0 {
-        failure = TransportError(operation: "listen", address: "\(endpoint)", errorNumber: errno)
+        failure = TransportError(operation: "listen", address: name, errorNumber: errno)
       } else {
         return descriptor
       }
