@@ -103,6 +103,7 @@ let package = Package(
     .library(name: "RaftService", targets: ["RaftService"]),
     .library(name: "RaftKV", targets: ["RaftKV"]),
     .library(name: "RaftSimulation", targets: ["RaftSimulation"]),
+    .library(name: "RaftTesting", targets: ["RaftTesting"]),
     .library(name: "RaftBench", targets: ["RaftBench"]),
     .executable(name: "raftnode", targets: ["raftnode"]),
     .executable(name: "raftsim", targets: ["raftsim"]),
@@ -208,6 +209,7 @@ let package = Package(
     ),
 
     program("Benchmarks/bench-codable", "RaftCore RaftStore RaftServer RaftSystem"),
+    program("Benchmarks/bench-failover", "RaftCore RaftTransport RaftServer RaftTesting"),
     program("Benchmarks/bench-sketches", "RaftCore RaftKV RaftKVMachine RaftJSON ArgumentParser"),
     program("Benchmarks/bench-store", "RaftCore RaftStore RaftBench ArgumentParser"),
 
@@ -223,13 +225,13 @@ let package = Package(
     tests("RaftCoreTests", "RaftCore", exclude: ["Scripts"]),
     tests("RaftStoreTests", "RaftCore RaftStore RaftSystem RaftStoreConformance"),
     tests("RaftTransportTests", "RaftCore RaftTransport RaftSystem"),
-    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON"),
+    tests("RaftServerTests", "RaftCore RaftStore RaftTransport RaftServer RaftJSON RaftTesting"),
     tests(
       "RaftServiceTests",
       "RaftCore RaftServer RaftService CoreMetrics Logging MetricsTestKit ServiceLifecycle"),
     tests(
       "RaftKVTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin",
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftRDB RaftBackup RaftDigest RaftSystem RaftTwin RaftTesting",
       isLarge: true),
     tests(
       "RaftNodeTests",
@@ -245,7 +247,8 @@ let package = Package(
     ),
     tests(
       "RaftSimulationTests",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftExplorer"),
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftSimulation RaftTesting RaftExplorer"
+    ),
     tests(
       "RaftNodeSimulationTests",
       "RaftCore RaftServer RaftKVMachine RaftJSON RaftSimulation RaftTesting RaftNodeSimulation"),

@@ -10,7 +10,16 @@ import subprocess
 import sys
 
 SITE = ".build/docs"
-LIBRARIES = ["RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftService", "RaftKV", "RaftSimulation"]
+LIBRARIES = [
+    "RaftCore",
+    "RaftStore",
+    "RaftTransport",
+    "RaftServer",
+    "RaftService",
+    "RaftKV",
+    "RaftSimulation",
+    "RaftTesting",
+]
 GUIDES = ["README.md", "Docs/README.md"]
 FOLDERS = ["operating", "reference", "internals"]
 PAGE = """<!doctype html>

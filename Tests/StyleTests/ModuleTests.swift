@@ -9,7 +9,7 @@ struct ModuleTests {
     ("Dispatch", "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz"),
     (
       "Synchronization",
-      "RaftSystem RaftStore RaftTransport RaftServer RaftKVMachine RaftKV RaftProcess RaftOperator RaftImport"
+      "RaftSystem RaftStore RaftTransport RaftServer RaftKVMachine RaftKV RaftProcess RaftOperator RaftImport RaftTesting"
     ),
   ]
 

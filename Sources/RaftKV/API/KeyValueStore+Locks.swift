@@ -20,7 +20,7 @@ extension KeyValueStore {
     _ body: @escaping @Sendable (FencingToken) async throws -> Outcome
   ) async throws -> Outcome {
     let lock = try LeasedLock(name, in: self, lease: lease)
-    let hold = try await lock.acquire(until: patience.map { Deadline(after: $0) } ?? .never)
+    let hold = try await lock.acquire(until: patience.map { deadline($0) } ?? .never)
     return try await lock.run(holding: hold, body)
   }
 

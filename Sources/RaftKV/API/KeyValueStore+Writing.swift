@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 extension KeyValueStore {
   /// Sets a key to a value, which is stored as JSON.
@@ -70,7 +71,7 @@ extension KeyValueStore {
     timeout: Duration? = nil, _ change: @Sendable (Value?) throws -> Value?
   ) async throws -> Value? {
     let deadline = deadline(timeout)
-    var pauseMax = 1
+    var pauseMax: UInt64 = 1
     while true {
       let found = try await lookUp(key, until: deadline)
       let unchanged = KeyValueCondition.version(found["version"]?.integer() ?? 0)
@@ -86,7 +87,7 @@ extension KeyValueStore {
         guard error.code == .conditionFailed else { throw error }
       }
       // Without a pause, all who lost would collide again. The next read reports a cancellation.
-      try? await Task.sleep(for: min(.milliseconds(Int.random(in: 0...pauseMax)), deadline.remaining))
+      await sleep(for: min(.milliseconds(client.loop.draw(in: 0...pauseMax)), deadline.remaining))
       pauseMax = min(2 * pauseMax, 128)
     }
   }

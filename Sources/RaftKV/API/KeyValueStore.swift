@@ -33,7 +33,7 @@ public struct KeyValueStore: Sendable {
     /// Creates the default options.
     public init() { replica.checks = StateCheckOptions() }
 
-    fileprivate func validate() throws(KeyValueError) {
+    package func validate() throws(KeyValueError) {
       for (name, value) in [("timeout", timeout), ("failoverTimeout", failoverTimeout)] where value <= .zero {
         throw KeyValueError(.invalidArgument, "\(name) is \(value) and must be more than zero")
       }
@@ -48,6 +48,8 @@ public struct KeyValueStore: Sendable {
 
     deinit { client.abandon() }
   }
+
+  private static let loopLabel = "raftnode.store"
 
   private let lifetime: Lifetime
   /// The timeout of a call that names none.
@@ -96,10 +98,14 @@ public struct KeyValueStore: Sendable {
       KeyValueMachine(), at: address, listeningAt: place, peers: peers, store: store,
       options: options.replica,
       security: security, clients: clients)
+    return KeyValueStore(embedding: replica, port: port, options: options, on: EventLoop(label: loopLabel))
+  }
+
+  package init(embedding replica: KeyValueReplica, port: ClientPort, options: Options, on loop: EventLoop) {
     let client = StoreClient(
-      EmbeddedNode(replica, port: port), patience: options.failoverTimeout,
+      EmbeddedNode(replica, port: port), on: loop, patience: options.failoverTimeout,
       window: min(StoreClient.windowMax, options.replica.sessionOutcomesMax))
-    return KeyValueStore(client, options: options)
+    self.init(client, options: options)
   }
 
   /// Connects to a running cluster.
@@ -114,6 +120,15 @@ public struct KeyValueStore: Sendable {
   public static func connect(
     to addresses: [String], security: Security? = nil, user: String? = nil, password: String = "",
     options: Options = Options()
+  ) async throws(KeyValueError) -> KeyValueStore {
+    try await connect(
+      to: addresses, security: security, user: user, password: password, options: options,
+      on: EventLoop(label: loopLabel))
+  }
+
+  package static func connect(
+    to addresses: [String], security: Security?, user: String?, password: String, options: Options,
+    on loop: EventLoop
   ) async throws(KeyValueError) -> KeyValueStore {
     try options.validate()
     var endpoints: [Endpoint] = []
@@ -130,7 +145,8 @@ public struct KeyValueStore: Sendable {
     }
     let ping = StoreRequest("ping", on: .local)
     let nodes = RemoteNodes(endpoints: endpoints, security: security, login: user.map { ($0, password) })
-    let store = KeyValueStore(StoreClient(nodes, patience: options.failoverTimeout), options: options)
+    let store = KeyValueStore(
+      StoreClient(nodes, on: loop, patience: options.failoverTimeout), options: options)
     _ = try await store.perform(ping, until: store.deadline(nil))
     return store
   }
@@ -152,7 +168,14 @@ public struct KeyValueStore: Sendable {
     return store
   }
 
-  func deadline(_ timeout: Duration?) -> Deadline { Deadline(after: timeout ?? self.timeout) }
+  func deadline(_ timeout: Duration?) -> Deadline {
+    Deadline(after: timeout ?? self.timeout, on: client.loop)
+  }
+
+  /// Waits for a time, or until the task is cancelled.
+  func sleep(for duration: Duration) async {
+    await client.loop.sleep(milliseconds: duration.millisecondsRoundedUp)
+  }
 
   func perform(
     _ request: StoreRequest, about key: String? = nil, until deadline: Deadline

@@ -42,6 +42,8 @@ public struct LeaderWorker: Sendable {
 }
 
 extension Replica {
+  package var leadingTerm: Term? { onLoop { host.leadingTerm } }
+
   /// Returns a worker that runs `body` whenever this replica becomes the leader, and cancels it when the replica
   /// stops leading. By the time `body` starts, the replica has applied everything that earlier leaders committed.
   ///
@@ -54,7 +56,7 @@ extension Replica {
     -> LeaderWorker
   {
     LeaderWorker(
-      leadership: host.observers.leadership, leadingTerm: { [self] in onLoop { host.leadingTerm } },
+      leadership: host.observers.leadership, leadingTerm: { [self] in leadingTerm },
       body: body)
   }
 }

@@ -1,4 +1,3 @@
-import Dispatch
 import RaftTransport
 import Synchronization
 
@@ -81,9 +80,7 @@ final class LoopCall<Value: Sendable, Failure: Error>: @unchecked Sendable {
     loop.async { self.withdraw?() }
     guard let maybeWithEffect else { return end(.failure(withoutEffect)) }
     // Only the loop knows whether the request has left the node. A slow state machine may keep it from answering.
-    DispatchQueue.global().asyncAfter(deadline: .now() + .milliseconds(50)) {
-      self.end(.failure(maybeWithEffect))
-    }
+    loop.afterDelay(milliseconds: 50) { self.end(.failure(maybeWithEffect)) }
   }
 
   private func end(_ result: Result<Value, Failure>) {

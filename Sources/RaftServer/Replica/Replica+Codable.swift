@@ -11,12 +11,7 @@ extension Replica {
     store: ReplicaStore = .memory(), options: ReplicaOptions = ReplicaOptions(),
     security: TransportSecurity? = nil
   ) async throws -> Replica where Machine == CodableMachine<State> {
-    guard StoredOutcome<State.Outcome>.isPossible else {
-      throw ReplicaOptionsError(
-        faults: [
-          "\(State.self).apply returns \(State.Outcome.self), which must be Codable, Void, or a Result of those"
-        ])
-    }
+    try Machine.checkTypes()
     return try await start(
       CodableMachine(state), at: address, listeningAt: place, peers: peers, store: store, options: options,
       security: security, clients: nil)
@@ -59,6 +54,18 @@ extension Replica {
     let erased: Machine.Query = { Found(answer: query($0)) }
     let (found, changes) = try await follow(erased, timeout: timeout, buffering: limit) { $0.unwrapped() }
     return (try Found.answer(in: found), changes)
+  }
+}
+
+extension CodableMachine {
+  /// Throws if no replica can run the machine.
+  package static func checkTypes() throws {
+    guard StoredOutcome<State.Outcome>.isPossible else {
+      throw ReplicaOptionsError(
+        faults: [
+          "\(State.self).apply returns \(State.Outcome.self), which must be Codable, Void, or a Result of those"
+        ])
+    }
   }
 }
 

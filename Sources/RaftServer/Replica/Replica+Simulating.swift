@@ -11,7 +11,7 @@ extension Replica {
     kind: StoreKind, options: ReplicaOptions, seed: UInt64, on loop: EventLoop,
     clients: @escaping (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?
   ) throws -> Replica<Machine> {
-    var (options, random) = (try options.validated(), RandomSource(seed: seed))
+    var (options, random) = (try options.validated().completed(for: machine), RandomSource(seed: seed))
     options.machineVersion = UInt32(clamping: Machine.version)
     let blank = Applier(machine, options: options)
     let opened = try OpenedStore(

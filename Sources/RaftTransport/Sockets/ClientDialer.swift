@@ -39,8 +39,8 @@ package final class ClientDialer: @unchecked Sendable {
     _ other: EventLoop, accept: @escaping @Sendable (StreamConnection) -> Void
   ) throws(TransportError) -> StreamConnection {
     let name = "this process"
-    var ends: [Int32] = [-1, -1]
-    guard socketpair(AF_UNIX, SystemSocket.stream, 0, &ends) == 0 else {
+    var ends: [Int32] = loop.world?.makeSocketPair() ?? [-1, -1]
+    guard loop.world != nil || socketpair(AF_UNIX, SystemSocket.stream, 0, &ends) == 0 else {
       throw .system(operation: "socketpair", address: name, errorNumber: errno)
     }
     for end in ends { SystemSocket.prepare(end, isBlocking: false) }

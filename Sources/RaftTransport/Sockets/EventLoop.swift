@@ -66,6 +66,7 @@ public final class EventLoop: @unchecked Sendable {
     return try withoutActuallyEscaping(body) { (body) throws(Failure) -> Result in
       let errand = Errand(body)
       thread.post { errand.run() }
+      world?.turnForCaller()
       return try errand.wait()
     }
   }
@@ -137,6 +138,23 @@ public final class EventLoop: @unchecked Sendable {
   public func schedule(after milliseconds: UInt64, _ action: @escaping () -> Void) -> LoopTimer {
     schedule(at: self.milliseconds &+ milliseconds, action)
   }
+
+  /// Runs `body` on another thread after a time, even if the loop is held up. Any thread may call this.
+  package func afterDelay(milliseconds: UInt64, _ body: @escaping @Sendable () -> Void) {
+    if let world { return world.after(milliseconds: milliseconds, body) }
+    DispatchQueue.global().asyncAfter(deadline: .now() + .milliseconds(Int(milliseconds)), execute: body)
+  }
+
+  /// Suspends the calling task for a time of the loop's clock, or until it is cancelled.
+  package func sleep(milliseconds: UInt64) async {
+    guard let world else { return (try? await Task.sleep(for: .milliseconds(milliseconds))) ?? () }
+    let (alarm, bell) = AsyncStream.makeStream(of: Void.self)
+    world.after(milliseconds: milliseconds) { bell.finish() }
+    for await _ in alarm {}
+  }
+
+  /// Returns a random number. In a simulation, it follows from the seed.
+  package func draw(in range: ClosedRange<UInt64>) -> UInt64 { world?.draw(in: range) ?? .random(in: range) }
 
   /// Passes bytes to `body` as an array. Unless `body` keeps the array, its memory serves the next call too.
   @inline(__always)

@@ -20,6 +20,17 @@ package protocol LoopWorld: ReadinessQueue {
   /// Runs the work of ``stepAside(for:standIn:)`` now, unless it has ended.
   func awaitWorkAside()
 
+  /// The executor of the tasks that use the loop; nil if there are none.
+  var executor: (any TaskExecutor)? { get }
+  /// Runs a turn now, if the caller would otherwise wait for it on the world's only thread.
+  func turnForCaller()
+  /// Runs `body` after a time, off the loop.
+  func after(milliseconds: UInt64, _ body: @escaping @Sendable () -> Void)
+  /// Returns a number that follows from the world's seed.
+  func draw(in range: ClosedRange<UInt64>) -> UInt64
+
+  /// Returns both ends of a connection inside the process.
+  func makeSocketPair() -> [Int32]
   /// Returns a socket that listens at an address.
   func listen(on endpoint: Endpoint) -> Int32
   /// Returns a connection that waits at a listening socket, and the numeric address of its other side.

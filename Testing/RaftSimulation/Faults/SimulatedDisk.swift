@@ -1,12 +1,19 @@
 import RaftCore
 import RaftStore
 
-/// A ``SimulatedDevice`` that keeps a state, for the simulation of whole nodes.
+/// A ``SimulatedDevice`` for the simulation of whole nodes.
 package final class SimulatedDisk {
   private let device: SimulatedDevice
   private let seed: UInt64
 
-  package init(seed: UInt64) { (device, self.seed) = (SimulatedDevice(keepsState: true, seed: seed), seed) }
+  /// - Parameter folder: The place for the real files of a `DurableMachine`.
+  package init(seed: UInt64, keepsState: Bool = true, folder: String? = nil) {
+    (device, self.seed) = (SimulatedDevice(keepsState: keepsState, seed: seed), seed)
+    if let folder { device.folders = SimulatedFolders(in: folder, on: device, seed: seed) }
+  }
+
+  /// Removes the real files, once no machine has them open.
+  package func removeFolders() { device.folders?.erase() }
 
   /// The number of syncs that have begun.
   package var syncCount: Int { device.syncCount }

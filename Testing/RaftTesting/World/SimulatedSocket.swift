@@ -14,6 +14,8 @@ package final class SocketNetwork {
   package var routes: [[SimulatedRoute]]
   /// The directions in which nothing arrives.
   package var cuts: [(from: Int, to: Int)] = []
+  /// The scheduler of the tasks that use the nodes; nil if there are none.
+  var scheduler: TaskScheduler?
 
   package init(_ plan: NodePlan, on timeline: Timeline) {
     (self.plan, self.timeline) = (plan, timeline)
@@ -190,11 +192,16 @@ package final class SimulatedSocket {
   private func open() {
     guard !isClosed, let listener = network.listeners[remoteHost], !listener.isClosed, listener.error == 0
     else { return fail(ECONNREFUSED) }
+    listener.backlog.append(makePeer())
+    listener.onReady?()
+    onReady?()
+  }
+
+  /// Returns the other end, connected to this one.
+  func makePeer() -> SimulatedSocket {
     let accepted = SimulatedSocket(on: remoteHost, in: network, capacity: capacity, random: random.split())
     (accepted.remoteHost, accepted.peer, accepted.isConnected) = (host, self, true)
     (peer, isConnected) = (accepted, true)
-    listener.backlog.append(accepted)
-    listener.onReady?()
-    onReady?()
+    return accepted
   }
 }

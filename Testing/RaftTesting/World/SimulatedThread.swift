@@ -4,7 +4,9 @@ import RaftSystem
 import RaftTransport
 
 /// The thread of one production `EventLoop`, with the system calls that it makes.
-package final class SimulatedThread: LoopWorld {
+///
+/// `@unchecked Sendable` because calls from other threads go through the ``TaskScheduler``.
+package final class SimulatedThread: LoopWorld, @unchecked Sendable {
   package let system: SimulatedSystem
   private let timeline: Timeline
   /// The feature that its turns count as, if it is a thread for long work.
@@ -43,6 +45,7 @@ package final class SimulatedThread: LoopWorld {
 
   /// Schedules a turn. A late one finds the requests of several clients.
   package func wake() {
+    if let remoteScheduler { return remoteScheduler.perform { self.wake() } }
     // Counter-example to drawing again: the second client's request brings a late turn forward, and few steps are shared.
     guard !isOccupied, !isWoken else { return }
     isWoken = true
@@ -52,7 +55,7 @@ package final class SimulatedThread: LoopWorld {
 
   private func turn(after delay: UInt64) {
     let time = timeline.now + delay
-    guard time < nextTurn else { return }
+    guard time < nextTurn || timeline.hasDroppedEvents else { return }
     nextTurn = time
     timeline.at(time) { if self.nextTurn == time { self.turn() } }
   }
@@ -67,6 +70,24 @@ package final class SimulatedThread: LoopWorld {
     if let feature { return timeline.count(feature) }
     if pause == 0 || watched.contains(where: { readiness(of: $0) != nil }) { return wake() }
     turn(after: .milliseconds(Int(pause)))
+  }
+
+  // MARK: - Tasks
+
+  package var executor: (any TaskExecutor)? { system.network.scheduler }
+
+  /// The scheduler, if the caller isn't on its thread.
+  private var remoteScheduler: TaskScheduler? { system.network.scheduler.flatMap { $0.isCurrent ? nil : $0 } }
+
+  package func turnForCaller() { if remoteScheduler == nil { turn() } }
+
+  package func after(milliseconds: UInt64, _ body: @escaping @Sendable () -> Void) {
+    if let remoteScheduler { return remoteScheduler.perform { self.after(milliseconds: milliseconds, body) } }
+    timeline.after(milliseconds * 1_000_000, body)
+  }
+
+  package func draw(in range: ClosedRange<UInt64>) -> UInt64 {
+    remoteScheduler == nil ? .random(in: range, using: &system.random) : .random(in: range)
   }
 
   // MARK: - Other threads
@@ -173,6 +194,11 @@ package final class SimulatedThread: LoopWorld {
       socket.reset()
     }
     return system.descriptor(for: socket)
+  }
+
+  package func makeSocketPair() -> [Int32] {
+    let socket = system.makeSocket()
+    return [socket, socket.makePeer()].map(system.descriptor)
   }
 
   package func pendingError(_ descriptor: Int32) -> Int32 { system[descriptor].error }

@@ -24,6 +24,7 @@ package final class Timeline {
   /// A binary heap.
   private var events: [Event] = []
   private var lastNumber = 0
+  private(set) var hasDroppedEvents = false
 
   package init() {}
 
@@ -53,18 +54,31 @@ package final class Timeline {
   @discardableResult
   package func run(until end: UInt64, or isDone: () -> Bool = { false }) -> Bool {
     while !isDone() {
-      guard let time = events.first?.time, time <= end else {
+      guard runNext(until: end) else {
         now = max(now, end)
         return false
       }
-      now = max(now, time)
-      removeFirst().action()
     }
     return true
   }
 
+  /// Runs the next event, unless it comes after a time. Returns whether it has.
+  func runNext(until end: UInt64) -> Bool {
+    guard let time = events.first?.time, time <= end else { return false }
+    now = max(now, time)
+    removeFirst().action()
+    return true
+  }
+
   /// Drops all future events, and what they hold.
-  package func end() { events = [] }
+  package func end() {
+    hasDroppedEvents = true
+    // A loop that is released here wakes its thread, which adds an event.
+    while !events.isEmpty {
+      let dropped = exchange(&events, with: [])
+      withExtendedLifetime(dropped) {}
+    }
+  }
 
   private func removeFirst() -> Event {
     events.swapAt(0, events.count - 1)

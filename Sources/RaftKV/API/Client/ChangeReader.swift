@@ -73,7 +73,7 @@ struct ChangeReader {
   }
 
   private mutating func subscribe(on onlyNode: Int?, until deadline: Deadline) async throws(KeyValueError) {
-    let reader = Subscription.Reader()
+    let reader = Subscription.Reader(id: store.client.newWatchID())
     let call = StoreCall(
       request.with("id", reader.subscription.id).with("from", position?.from), until: deadline)
     (call.subscription, call.onlyNode) = (reader.subscription, onlyNode)

@@ -1,17 +1,30 @@
-/// The time by which a call must end.
+import RaftTransport
+
+/// The time by which a call must end, on the clock of the store's loop.
 struct Deadline: Sendable {
-  let instant: ContinuousClock.Instant
+  private var instant = Duration.zero
+  /// The loop; nil if the time never comes.
+  private var loop: EventLoop?
 
   /// The longest wait. A longer one means the same, and would overflow the clocks.
   static let longest = Duration.seconds(100 * 365 * 86_400)
 
-  init(after timeout: Duration) { instant = .now + min(max(timeout, .zero), Self.longest) }
+  static var never: Deadline { Deadline() }
 
-  init(at instant: ContinuousClock.Instant) { self.instant = instant }
+  private init() {}
 
-  static var never: Deadline { Deadline(after: longest) }
+  init(after timeout: Duration, on loop: EventLoop) {
+    instant = .nanoseconds(loop.nanoseconds) + min(max(timeout, .zero), Self.longest)
+    self.loop = loop
+  }
 
-  var remaining: Duration { instant - .now }
+  func extended(by duration: Duration) -> Deadline {
+    var later = self
+    later.instant += duration
+    return later
+  }
+
+  var remaining: Duration { loop.map { instant - .nanoseconds($0.nanoseconds) } ?? Self.longest }
   var hasPassed: Bool { remaining <= .zero }
 }
 

@@ -1,10 +1,12 @@
+import RaftTransport
+
 /// A lock as a key that expires. A client acquires it by creating the key, and keeps it by writing it again.
 struct LeasedLock: Sendable {
   /// A lock that was acquired.
   struct Hold: Sendable {
     let token: FencingToken
     /// The time when the last successful write was first sent. The lease began no earlier.
-    var since: ContinuousClock.Instant
+    var since: Deadline
   }
 
   private let store: KeyValueStore
@@ -28,9 +30,9 @@ struct LeasedLock: Sendable {
   }
 
   /// The time until which no other client can have the lock. The time in the log can run a tenth fast.
-  private func end(of hold: Hold) -> Deadline { Deadline(at: hold.since + lease * 0.9) }
+  private func end(of hold: Hold) -> Deadline { hold.since.extended(by: lease * 0.9) }
 
-  private func renewal(of hold: Hold) -> Deadline { Deadline(at: hold.since + lease / 3) }
+  private func renewal(of hold: Hold) -> Deadline { hold.since.extended(by: lease / 3) }
 
   /// Writes the lock's keys, and returns their version.
   private func write(
@@ -56,10 +58,10 @@ struct LeasedLock: Sendable {
   func acquire(until limit: Deadline) async throws(KeyValueError) -> Hold {
     var lapses = 0
     while true {
-      let holder = UInt64.random(in: 1..<(1 << 53))
+      let holder = store.client.loop.draw(in: 1...(1 << 53) - 1)
       var hold: Hold
       do {
-        let since = ContinuousClock.now
+        let since = store.deadline(.zero)
         let version = try await write(holder, isRenewal: false, until: store.deadline(nil))
         let token = FencingToken(number: version, lock: name, namespace: store.namespace, holder: holder)
         hold = Hold(token: token, since: since)
@@ -96,11 +98,11 @@ struct LeasedLock: Sendable {
         do {
           while try await changes.next()["value"] != nil {}
         } catch {
-          try? await Task.sleep(for: .milliseconds(100))
+          await store.sleep(for: .milliseconds(100))
         }
       }
       // A watch waits out an outage, but the caller must learn of one.
-      group.addTask { try? await Task.sleep(for: min(limit.remaining, store.timeout)) }
+      group.addTask { await store.sleep(for: min(limit.remaining, store.timeout)) }
       await group.next()
       group.cancelAll()
     }
@@ -112,9 +114,10 @@ struct LeasedLock: Sendable {
   func run<Outcome: Sendable>(
     holding hold: Hold, _ body: @escaping @Sendable (FencingToken) async throws -> Outcome
   ) async throws -> Outcome {
-    let work = Task { try await body(hold.token) }
+    let executor = store.client.loop.world?.executor
+    let work = Task(executorPreference: executor) { try await body(hold.token) }
     // This is no child task, because a cancelled body still needs the lock while it cleans up.
-    let keeper = Task {
+    let keeper = Task(executorPreference: executor) {
       let loss = await keep(hold)
       if loss != nil { work.cancel() }
       return loss
@@ -143,7 +146,7 @@ struct LeasedLock: Sendable {
     var reason = "this process didn't run in time to renew it"
     var next = renewal(of: hold)
     while true {
-      try? await Task.sleep(until: min(next.instant, end(of: hold).instant), clock: .continuous)
+      await store.sleep(for: min(next.remaining, end(of: hold).remaining))
       guard !end(of: hold).hasPassed else { return hold.token.loss(reason) }
       guard !Task.isCancelled else { return nil }
       do {
@@ -153,13 +156,13 @@ struct LeasedLock: Sendable {
         guard error.code != .conditionFailed else { return hold.token.loss("it has expired or was removed") }
         reason = "it couldn't be renewed: \(error.message)"
         guard error.code != .closed else { return hold.token.loss(reason) }
-        next = Deadline(after: lease / 20)
+        next = store.deadline(lease / 20)
       }
     }
   }
 
   private func renew(_ hold: inout Hold, until deadline: Deadline) async throws(KeyValueError) {
-    let since = ContinuousClock.now
+    let since = store.deadline(.zero)
     _ = try await write(hold.token.holder, isRenewal: true, until: deadline)
     hold.since = since
   }
@@ -170,7 +173,7 @@ struct LeasedLock: Sendable {
     var writes = [KeyValueWrite.delete(LockKeys.lock(name), if: .value(holder))]
     if candidate != nil { writes.append(.delete(LockKeys.leader(name))) }
     guard let request = try? store.batch(writes) else { return nil }
-    let call = StoreCall(request, until: Deadline(after: min(lease, store.timeout)))
+    let call = StoreCall(request, until: store.deadline(min(lease, store.timeout)))
     call.isLasting = true
     return call
   }

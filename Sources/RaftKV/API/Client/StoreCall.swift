@@ -15,6 +15,8 @@ final class StoreCall: @unchecked Sendable {
 
   /// The receiver of the result; nil once it has one.
   var handler: StoreLink.Handler?
+  /// The place among the calls of its store; 0 until it has started.
+  var number = 0
   var isCancelled = false
   var isFinished = false
   var timer: LoopTimer?

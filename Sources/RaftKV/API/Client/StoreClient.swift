@@ -1,6 +1,7 @@
 import DequeModule
 import RaftServer
 import RaftTransport
+import Synchronization
 
 /// Runs the requests of a ``KeyValueStore``. It repeats each one, on one node after another, until it has an
 /// answer, its deadline passes, or its task is cancelled. Writes run in a session, so repeating them is safe.
@@ -15,10 +16,12 @@ final class StoreClient: @unchecked Sendable {
   }
 
   let backend: any StoreBackend
-  private let loop = EventLoop(label: "raftnode.store")
+  let loop: EventLoop
+  private let lastWatch = Atomic<UInt64>(0)
   private let pool: LinkPool
   private var state = State.open
-  private var calls: [ObjectIdentifier: StoreCall] = [:]
+  private var calls: [Int: StoreCall] = [:]
+  private var lastCall = 0
   /// The latest reason to repeat a request, for the message of a timeout.
   private var obstacle: String?
   private var session: WriteSession?
@@ -35,8 +38,8 @@ final class StoreClient: @unchecked Sendable {
   /// The time that closing waits for the release of locks and of the session, in milliseconds.
   private static let closingMilliseconds: UInt64 = 250
 
-  init(_ backend: any StoreBackend, patience: Duration, window: Int = windowMax) {
-    (self.backend, self.window) = (backend, window)
+  init(_ backend: any StoreBackend, on loop: EventLoop, patience: Duration, window: Int = windowMax) {
+    (self.backend, self.loop, self.window) = (backend, loop, window)
     pool = LinkPool(backend, on: loop, patience: patience)
   }
 
@@ -66,6 +69,8 @@ final class StoreClient: @unchecked Sendable {
     return try result.get()
   }
 
+  func newWatchID() -> UInt64 { lastWatch.add(1, ordering: .relaxed).newValue }
+
   /// Starts a call without waiting for its result.
   func post(_ call: StoreCall) { loop.async { [self] in start(call) } }
 
@@ -92,7 +97,9 @@ final class StoreClient: @unchecked Sendable {
     }
     let milliseconds = call.deadline.remaining.millisecondsRoundedUp
     guard milliseconds > 0 else { return timeOut(call) }
-    calls[ObjectIdentifier(call)] = call
+    lastCall += 1
+    call.number = lastCall
+    calls[call.number] = call
     call.timer = loop.schedule(after: milliseconds) { [self] in timeOut(call) }
     guard call.request.needsSession else { return attempt(call) }
     unnumbered.append(call)
@@ -148,7 +155,7 @@ final class StoreClient: @unchecked Sendable {
     // The first round through the nodes is immediate.
     let rounds = call.failures / pool.nodeCount
     let pause: UInt64 = rounds == 0 ? 0 : 5 << min(rounds, 5)
-    loop.schedule(after: .random(in: (pause / 2)...pause)) { [self] in
+    loop.schedule(after: loop.draw(in: (pause / 2)...pause)) { [self] in
       // The session may have stored the refusal, and would repeat it for this number after a new login.
       guard error.code == .loginRequired, !call.isInDoubt, let (session, number) = call.stamp.take() else {
         return attempt(call)
@@ -177,7 +184,7 @@ final class StoreClient: @unchecked Sendable {
     guard !call.isFinished else { return }
     call.isFinished = true
     call.timer?.cancel()
-    calls[ObjectIdentifier(call)] = nil
+    calls[call.number] = nil
     if let (session, number) = call.stamp.take() { session.finish(number) }
     call.report(result)
     // Otherwise, the command would go on waiting, and take an element that nobody receives.
@@ -207,7 +214,7 @@ final class StoreClient: @unchecked Sendable {
   private func openSession() {
     guard !isOpeningSession, state != .closed else { return }
     isOpeningSession = true
-    let call = StoreCall(StoreRequest("session", on: .write), until: Deadline(after: .seconds(30)))
+    let call = StoreCall(StoreRequest("session", on: .write), until: Deadline(after: .seconds(30), on: loop))
     call.isLasting = true
     call.handler = { [self] result in
       isOpeningSession = false
@@ -237,13 +244,15 @@ final class StoreClient: @unchecked Sendable {
 
   // MARK: - Closing
 
+  private var callsInOrder: [StoreCall] { calls.values.sorted { $0.number < $1.number } }
+
   private func beginClosing() {
     guard state == .open else { return }
     state = .closing
     closingTimer = loop.schedule(after: Self.closingMilliseconds) { [self] in finishClosing() }
     // Otherwise, the end of one write would make room for a waiting one, and leave its outcome unknown.
     isNumbering = true
-    for call in Array(calls.values) where !call.isLasting { finish(call, .failure(.closed)) }
+    for call in callsInOrder where !call.isLasting { finish(call, .failure(.closed)) }
     isNumbering = false
     numberWrites()
     continueClosing()
@@ -261,7 +270,7 @@ final class StoreClient: @unchecked Sendable {
     state = .closed
     closingTimer?.cancel()
     unnumbered = []
-    for call in Array(calls.values) { finish(call, .failure(.closed)) }
+    for call in callsInOrder { finish(call, .failure(.closed)) }
     pool.closeAll()
     for closer in exchange(&closers, with: []) { closer.resume() }
   }

@@ -219,7 +219,9 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
     pool.remove(self, hasFailed: load > 0 && error.code != .cancelled)
     var broken = KeyValueError(.unreachable, error.message)
     broken.mayHaveBeenApplied = true
-    for subscription in exchange(&watches, with: [:]).values { subscription.end() }
+    for subscription in exchange(&watches, with: [:]).values.sorted(by: { $0.id < $1.id }) {
+      subscription.end()
+    }
     for handler in exchange(&waiting, with: []) { handler(.failure(error)) }
     for handler in exchange(&asked, with: []) { handler(.failure(broken)) }
   }

@@ -17,10 +17,9 @@ final class Subscription: Sendable {
   /// The size of unread lines at which a subscription ends. Its reader subscribes again when it has caught up,
   /// so further events wait in the node's history and not in this process.
   private static let unreadBytesMax = 4 << 20
-  private static let lastID = Atomic<UInt64>(0)
 
-  private init(_ continuation: AsyncStream<StoreAnswer>.Continuation) {
-    id = Self.lastID.add(1, ordering: .relaxed).newValue
+  private init(id: UInt64, _ continuation: AsyncStream<StoreAnswer>.Continuation) {
+    self.id = id
     self.continuation = continuation
     continuation.onTermination = { [weak self] _ in self?.noteEnding() }
   }
@@ -30,9 +29,9 @@ final class Subscription: Sendable {
     let subscription: Subscription
     private var lines: AsyncStream<StoreAnswer>.Iterator
 
-    init() {
+    init(id: UInt64) {
       let (stream, continuation) = AsyncStream.makeStream(of: StoreAnswer.self)
-      subscription = Subscription(continuation)
+      subscription = Subscription(id: id, continuation)
       lines = stream.makeAsyncIterator()
     }
 

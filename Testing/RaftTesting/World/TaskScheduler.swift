@@ -1,0 +1,105 @@
+import RaftSystem
+import Synchronization
+
+/// Runs Swift tasks and the events of a timeline on one thread. Time passes only while no task can run.
+///
+/// `@unchecked Sendable` because other threads use only `inbox` and the atomics.
+package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
+  private struct Inbox {
+    var jobs: [@Sendable () -> Void] = []
+    var hasThread = false
+    /// Whether tasks have gone on without end, and so never run again.
+    var isAbandoned = false
+  }
+
+  let timeline = Timeline()
+  /// Receives the reason why the run can't go on. Time passes by itself for as long as this is set.
+  var whenBroken: ((String) -> Void)?
+  /// The number of jobs and events so far.
+  let steps = Atomic(0)
+  private let inbox = Mutex(Inbox())
+  private let thread = Atomic<UInt>(0)
+  /// The number of times that tasks have made others ready since the last event.
+  private var rounds = 0
+  private var lastJobTime: UInt64 = 0
+
+  private static let roundsMax = 200_000
+  /// The time in which the last timers of stopped nodes fire.
+  private static let afterglow = UInt64.milliseconds(3_000)
+
+  var isCurrent: Bool { thread.load(ordering: .relaxed) == SystemThread.current }
+  var isAbandoned: Bool { inbox.withLock { $0.isAbandoned } }
+
+  package func enqueue(_ job: consuming ExecutorJob) {
+    let job = UnownedJob(job)
+    let run: @Sendable () -> Void = { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+    if isCurrent { post(run) } else { postFromOutside(run) }
+  }
+
+  /// Runs `body` at once. If the caller is on another thread, that breaks the run, and `body` runs later.
+  func perform(_ body: @escaping @Sendable () -> Void) {
+    if isCurrent { body() } else { postFromOutside(body) }
+  }
+
+  /// Runs `job` after all earlier ones. After the run, that takes a new thread, so that a late call gets its error.
+  func post(_ job: @escaping @Sendable () -> Void) {
+    let needsThread = inbox.withLock { inbox in
+      guard !inbox.isAbandoned else { return false }
+      inbox.jobs.append(job)
+      return !exchange(&inbox.hasThread, with: true)
+    }
+    guard needsThread else { return }
+    let isStarted = SystemThread.start { self.run() }
+    precondition(isStarted, "the system has no thread left for a test cluster")
+  }
+
+  func abandon() { inbox.withLock { $0.isAbandoned = true } }
+
+  private func postFromOutside(_ job: @escaping @Sendable () -> Void) {
+    post {
+      self.whenBroken?(
+        "work outside the simulation has used the cluster or woken one of its tasks, so the seed wouldn't repeat "
+          + "the run. Sleep on cluster.clock instead of with Task.sleep, replace Task { } by a child task or "
+          + "Task(executorPreference: cluster.executor), and avoid the main actor and real I/O")
+      job()
+    }
+  }
+
+  private func run() {
+    SystemThread.name("raftnode.test")
+    repeat {
+      thread.store(SystemThread.current, ordering: .relaxed)
+      while step() {}
+      timeline.end()
+      thread.store(0, ordering: .relaxed)
+    } while keepsThread()
+  }
+
+  private func keepsThread() -> Bool {
+    inbox.withLock { inbox in
+      inbox.hasThread = !inbox.jobs.isEmpty && !inbox.isAbandoned
+      return inbox.hasThread
+    }
+  }
+
+  /// Runs the waiting jobs, or else the next event. Returns false if nothing is left to do.
+  private func step() -> Bool {
+    guard let jobs = inbox.withLock({ $0.isAbandoned ? nil : exchange(&$0.jobs, with: []) }) else {
+      return false
+    }
+    steps.add(1, ordering: .relaxed)
+    guard !jobs.isEmpty else {
+      guard whenBroken != nil else { return timeline.runNext(until: lastJobTime + Self.afterglow) }
+      rounds = 0
+      return timeline.runNext(until: .max)
+    }
+    for job in jobs { job() }
+    (rounds, lastJobTime) = (rounds + 1, timeline.now)
+    if rounds > Self.roundsMax {
+      abandon()
+      whenBroken?(
+        "a task runs on and on without waiting, so no time can pass. Let its loop sleep on cluster.clock")
+    }
+    return true
+  }
+}
