@@ -1,18 +1,18 @@
 import RaftKV
-import RaftTestSupport
+import RaftTesting
 import Synchronization
 import Testing
 
-@Suite("The locks and elections of a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
+@Suite("The locks and elections of a KeyValueStore")
 struct KeyValueLockTests {
   private struct Mishap: Error {}
 
   @Test("holders take turns, and their tokens rise", arguments: StoreFace.allCases)
   func turns(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, cluster in
       try await withThrowingTaskGroup(of: Void.self) { group in
         for _ in 0..<8 {
-          group.addTask {
+          group.addTask(executorPreference: cluster.executor) {
             try await store.withLock("tokens", lease: .seconds(60)) { token in
               let tokens = try await store.get("tokens", as: [FencingToken].self) ?? []
               try await store.fenced(by: token).put(tokens + [token], for: "tokens")
@@ -28,7 +28,7 @@ struct KeyValueLockTests {
 
   @Test("a former holder can't write, in any namespace", arguments: StoreFace.allCases)
   func fencing(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, _ in
       let old = try await store.withLock("l", lease: .seconds(60)) { $0 }
       let shop = store.inNamespace("shop")
       #expect(
@@ -48,16 +48,16 @@ struct KeyValueLockTests {
 
   @Test("a lock is released when its body throws or is cancelled", arguments: StoreFace.allCases)
   func releasing(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, cluster in
       let lease = Duration.seconds(3_600)
       await #expect(throws: Mishap.self) {
         try await store.withLock("l", lease: lease) { _ in throw Mishap() }
       }
       let (began, begin) = AsyncStream.makeStream(of: Void.self)
-      let holder = Task {
+      let holder = Task(executorPreference: cluster.executor) {
         try await store.withLock("l", lease: lease, waitingAtMost: .zero) { _ in
           begin.finish()
-          try await Task.sleep(for: lease)
+          try await cluster.clock.sleep(for: lease)
         }
       }
       for await _ in began {}
@@ -73,7 +73,7 @@ struct KeyValueLockTests {
 
   @Test("a lock is renewed, and its body is cancelled once it is removed", arguments: StoreFace.allCases)
   func renewing(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, cluster in
       let renewals = Mutex<[KeyValueEventKind]>([])
       try await expectFailure(.lockLost) {
         try await store.withLock("l", lease: .seconds(2)) { token in
@@ -81,7 +81,7 @@ struct KeyValueLockTests {
             .collected(1)
           renewals.withLock { $0 = events.map(\.kind) }
           try await store.delete("l#raftnode.lock")
-          try await Task.sleep(for: .seconds(3_600))
+          try await cluster.clock.sleep(for: .seconds(3_600))
         }
       }
       #expect(renewals.withLock { $0 } == [.put])
@@ -90,9 +90,9 @@ struct KeyValueLockTests {
 
   @Test("on a full node, an elected client keeps its lock, and can make room")
   func fullNode() async throws {
-    var options = KeyValueStore.Options.patient
+    var options = KeyValueStore.Options()
     options.replica.dataBytesMax = 1 << 20
-    try await withStore(.embedded, options: options) { store, _ in
+    try await withSimulatedStore(.embedded, options: options) { store, _ in
       try await store.whileLeader(of: "cleaner", as: "me", lease: .seconds(3)) { token in
         for key in ["a", "b"] { try await store.put(String(repeating: "x", count: 600_000), for: key) }
         try await expectFailure(.dataFull) { try await store.put(1, for: "c") }
@@ -107,11 +107,11 @@ struct KeyValueLockTests {
 
   @Test("a body is cancelled when the lock can't be renewed")
   func nodeGone() async throws {
-    try await withStore(.client) { store, node in
+    try await withSimulatedStore(.client) { store, cluster in
       try await expectFailure(.lockLost) {
         try await store.withLock("l", lease: .milliseconds(500)) { _ in
-          await node.close()
-          try await Task.sleep(for: .seconds(3_600))
+          await cluster[0].close()
+          try await cluster.clock.sleep(for: .seconds(3_600))
         }
       }
     }
@@ -119,11 +119,11 @@ struct KeyValueLockTests {
 
   @Test("one candidate leads at a time, and a deposed one campaigns again", arguments: StoreFace.allCases)
   func election(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, cluster in
       #expect(try await store.leader(of: "e") == nil)
       let (terms, report) = AsyncStream.makeStream(of: FencingToken.self)
       let (orders, order) = AsyncStream.makeStream(of: Void.self)
-      let ada = Task {
+      let ada = Task(executorPreference: cluster.executor) {
         try await store.whileLeader(of: "e", as: "ada", lease: .seconds(60)) { token in
           report.yield(token)
           for await _ in orders { try await store.fenced(by: token).put(1, for: "k") }
@@ -136,7 +136,7 @@ struct KeyValueLockTests {
       #expect(try await leaders.next()?.value == "ada")
       order.yield()
       let second = try #require(await tokens.next())
-      let bob = Task {
+      let bob = Task(executorPreference: cluster.executor) {
         try await store.whileLeader(of: "e", as: "bob", lease: .seconds(60)) {
           ($0, try await store.leader(of: "e"))
         }

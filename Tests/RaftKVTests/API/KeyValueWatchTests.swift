@@ -1,14 +1,15 @@
 import RaftCore
 import RaftTestSupport
+import RaftTesting
 import Testing
 
 @testable import RaftKV
 
-@Suite("The watches of a KeyValueStore", .realTime, .timeLimit(.minutes(2)))
+@Suite("The watches of a KeyValueStore")
 struct KeyValueWatchTests {
   @Test("a watch reports the changes of its keys in order", arguments: StoreFace.allCases)
   func changes(face: StoreFace) async throws {
-    try await withStore(face) { store, node in
+    try await withSimulatedStore(face) { store, cluster in
       try await store.put(0, for: "a/old")
       let watch = try await store.watch(prefix: "a/", as: Int.self).started()
       let version = try await store.apply([.put(1, for: "a/1"), .put(2, for: "b"), .put(3, for: "a/3")])
@@ -17,7 +18,7 @@ struct KeyValueWatchTests {
       try await store.delete("a/1")
       try await store.put("text", for: "a/5")
       let flush = KeyValueCall(namespace: Bytes("default".utf8), arguments: [Bytes("FLUSHDB".utf8)])
-      _ = try await node.replica?.propose(.run([flush]))
+      _ = try await cluster[0].replica?.propose(.run([flush]))
       let events = try await watch.collected(3)
       #expect(events.map(\.key) == ["a/1", "a/3", "a/1"] && events.map(\.value) == [1, 3, nil])
       #expect(events.map(\.kind) == [.put, .put, .deleted] && events.map(\.hasMore) == [true, false, false])
@@ -30,7 +31,7 @@ struct KeyValueWatchTests {
 
   @Test("a watch of a hash has its latest fields", arguments: StoreFace.allCases)
   func hashes(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, _ in
       var events = try await store.watch("h", as: [String: String].self).started().makeAsyncIterator()
       let long = String(repeating: "x", count: 65)
       let steps: [(lines: [String], values: [[String: String]?])] = [
@@ -47,9 +48,9 @@ struct KeyValueWatchTests {
 
   @Test("current values come first, and a change during the scan comes once", arguments: StoreFace.allCases)
   func currentValues(face: StoreFace) async throws {
-    var options = KeyValueStore.Options.patient
+    var options = KeyValueStore.Options()
     options.limits.scanKeysMax = 1
-    try await withStore(face, options: options) { store, _ in
+    try await withSimulatedStore(face, options: options) { store, _ in
       try await store.apply([.put(1, for: "a"), .put(2, for: "b"), .put(3, for: "c")])
       var events = store.watch(prefix: "", as: Int.self, from: .currentValues).makeAsyncIterator()
       #expect(try await events.next()?.value == 1)
@@ -62,7 +63,7 @@ struct KeyValueWatchTests {
 
   @Test("a reader that falls behind misses nothing, or is told", .long, arguments: StoreFace.allCases)
   func slowReader(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, _ in
       let first = try await store.put("", for: "k/first")
       var events = store.watch(prefix: "k/", as: String.self, from: .after(first - 1)).makeAsyncIterator()
       #expect(try await events.next()?.key == "k/first")
@@ -82,7 +83,7 @@ struct KeyValueWatchTests {
 
   @Test("a store has more watches than one connection may", arguments: StoreFace.allCases)
   func manyWatches(face: StoreFace) async throws {
-    try await withStore(face) { store, _ in
+    try await withSimulatedStore(face) { store, _ in
       let version = try await store.put(1, for: "k")
       var iterators: [KeyValueWatch<Int>.AsyncIterator] = []
       for _ in 0..<70 {

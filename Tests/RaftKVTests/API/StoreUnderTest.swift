@@ -1,5 +1,6 @@
 import RaftKV
 import RaftTestSupport
+import RaftTesting
 import Testing
 
 /// The ways to get a store. Each test of behavior runs with both.
@@ -37,6 +38,16 @@ func withStore(
   await store.close()
   await node.close()
   withExtendedLifetime((port, absent)) {}
+}
+
+/// Runs `body` with the store of a simulated cluster of one.
+func withSimulatedStore(
+  _ face: StoreFace, options: KeyValueStore.Options = .init(),
+  _ body: @escaping @Sendable (KeyValueStore, TestCluster<KeyValueStore>) async throws -> Void
+) async throws {
+  try await TestCluster<KeyValueStore>.run(nodes: 1, options: options) { cluster in
+    try await body(face == .client ? cluster.connect(options: options) : cluster[0], cluster)
+  }
 }
 
 /// Returns the error of a call that must fail with `code`.
