@@ -14,6 +14,9 @@ let package = Package(
       dependencies: [
         .product(name: "RaftService", package: "raftnode"),
         .product(name: "Hummingbird", package: "hummingbird"),
-      ])
+      ], path: "Sources"),
+    .testTarget(
+      name: "JobServiceTests",
+      dependencies: ["JobService", .product(name: "RaftTesting", package: "raftnode")], path: "Tests"),
   ]
 )

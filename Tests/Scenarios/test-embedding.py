@@ -34,7 +34,16 @@ NEIGHBOURS = (
     ("groue/GRDB.swift", "7.10.0", "GRDB"),
     ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
 )
-LIBRARIES = ("RaftCore", "RaftStore", "RaftTransport", "RaftServer", "RaftService", "RaftKV", "RaftSimulation")
+LIBRARIES = (
+    "RaftCore",
+    "RaftStore",
+    "RaftTransport",
+    "RaftServer",
+    "RaftService",
+    "RaftKV",
+    "RaftSimulation",
+    "RaftTesting",
+)
 # The dashboard's metrics of keys, clients and certificates, which the example doesn't have.
 ABSENT_METRICS = re.compile(r"raftnode_(\w*keys\w*|connections|client_\w+|login_\w+|certificate_\w+)")
 
@@ -83,14 +92,44 @@ def check_neighbours(folder: Path, raftnode: str) -> None:
     print("ok  loads beside", ", ".join(product for _, _, product in NEIGHBOURS), flush=True)
 
 
+def build(folder: Path) -> None:
+    options = ["--quiet", "--disable-index-store", "--build-tests"]
+    subprocess.run([ROOT / "Scripts/build.sh", *options], cwd=folder, check=True)
+
+
 def build_service(folder: Path, raftnode: str) -> Path:
     shutil.copytree(ROOT / "Examples/JobService", folder, ignore=shutil.ignore_patterns(".build", "*.resolved"))
     manifest = folder / "Package.swift"
     local = '.package(name: "raftnode", path: "../..")'
     expect(local in manifest.read_text(), f"the example's manifest lacks {local}")
     manifest.write_text(manifest.read_text().replace(local, raftnode))
-    subprocess.run([ROOT / "Scripts/build.sh", "--quiet", "--disable-index-store"], cwd=folder, check=True)
-    return folder / ".build/debug/JobService"
+    build(folder)
+    return Path(shutil.copy(folder / ".build/debug/JobService", folder.parent))
+
+
+def check_worker(folder: Path) -> None:
+    """Runs the example's test, and then again with a bug in the worker. Only the example is compiled again."""
+
+    def run_test() -> subprocess.CompletedProcess[str]:
+        command = ["swift", "test", "--skip-build", "--disable-xctest"]
+        return subprocess.run(
+            command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+        )
+
+    test = (folder / "Tests/WorkerTests.swift").read_text()
+    article = ROOT / "Testing/RaftTesting/RaftTesting.docc/TestingYourApplication.md"
+    expect(test in article.read_text() and test.count("\n") <= 30, "the test isn't the article's, or is too long")
+    sound = run_test()
+    expect(sound.returncode == 0, f"the worker's test fails:\n{sound.stdout}")
+    # A new leader begins with the first job, although its predecessor has finished it.
+    right = "{ $0.jobs.enumerated().first { $1.result == nil } }"
+    wrong = "{ queue in queue.jobs.enumerated().first { $1.result == nil || queue.highestToken < token } }"
+    source = folder / "Sources/Queue.swift"
+    source.write_text(source.read_text().replace(right, wrong))
+    build(folder)
+    first, second = (sorted(re.findall(r"seed → (\d+).*finished → (\[.*?\])", run_test().stdout)) for _ in range(2))
+    expect(first and first == second, f"the planted bug isn't found in the same way twice: {first}, {second}")
+    print(f"ok  the worker's test passes, and a planted bug fails it twice with {first}", flush=True)
 
 
 def fetch(place: str, data: bytes | None = None) -> str:
@@ -266,6 +305,7 @@ def main() -> None:
         raftnode = publish(folder / "raftnode")
         check_neighbours(folder / "neighbours", raftnode)
         executable = build_service(folder / "service", raftnode)
+        check_worker(folder / "service")
         if not options.build:
             return check_service(executable, folder)
         options.build.mkdir(parents=True, exist_ok=True)
