@@ -64,7 +64,7 @@ struct ImportedFileTests {
     }
   }
 
-  @Test("any wrong count or length is refused with its position", arguments: 1...4 as ClosedRange<UInt64>)
+  @Test("any wrong count or length is refused with its position", arguments: 1...10 as ClosedRange<UInt64>)
   func wrongNumber(seed: UInt64) throws {
     var random = RandomSource(seed: seed)
     let log = Log(count: 8, &random)

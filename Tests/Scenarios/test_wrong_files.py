@@ -1,4 +1,4 @@
-"""An import refuses what is damaged, foreign or too large, with 1 GiB of memory and 4 MiB of disk."""
+"""An import refuses what is damaged, foreign or too large, with at most 1 GiB of memory and 4 MiB of disk."""
 
 import gzip
 import subprocess
@@ -85,16 +85,18 @@ def test_gzip_needs_no_disk(stage: Stage, node: RedisClient) -> None:
 
 
 def test_long_list(stage: Stage) -> None:
-    errors = run(stage, "-", piped=packed(b"RPUSH", b"list", 4) * 60)
+    errors = run(stage, "-", piped=packed(b"RPUSH", b"list", 2) * 40, memory=1 << 28)
     assert 'not imported: "list"' in errors and "too large for the memory" in errors
 
 
 def test_too_many_values(stage: Stage) -> None:
-    log = b"".join(command(b"SETRANGE", b"%d" % number, b"500000", b"x") for number in range(3_000))
+    log = command(b"SET", b"first", bytes(500_000))
+    for key in (b"%d" % number for number in range(1_000)):
+        log += command(b"COPY", b"first", key) + command(b"APPEND", key, b"x")
     assert "need more than the memory" in run(stage, "-", piped=log, memory=1 << 28)
 
 
 def test_long_value_of_server(stage: Stage) -> None:
     server, redis = stage.redis()
-    redis.insist("SETRANGE", "long", 300 << 20, "x")
-    assert "a value of at least 314572801 bytes" in run(stage, server.url, "--compare")
+    redis.insist("SETRANGE", "long", 100 << 20, "x")
+    assert "a value of at least 104857601 bytes" in run(stage, server.url, "--compare", status=75, memory=1 << 27)

@@ -9,13 +9,14 @@ enum ImportMemory {
   /// The number of copies that exist of a value on its way.
   private static let copies = 4
   private static let limit = MemoryLimit().bytes
-  /// The length of a server's longest reply. Its buffer grows by doubling, which counts as two more copies.
-  private static let replyBytesMax = max(limit / (copies + 2), RDBInput.stringBytesMax + 1 << 20)
 
   static var title: String { "the memory of this command, \(limit >> 20) MiB" }
 
   /// The size of the largest value that fits beside what is in use; negative if the memory is almost full.
   static var valueBytesMax: Int { (limit - limit / 8 - SystemUsage.residentBytes) / copies }
+
+  /// Returns whether there is room for a value. A short one isn't worth asking the system.
+  static func fits(bytes: Int) -> Bool { bytes < 1 << 20 || bytes <= valueBytesMax }
 
   /// Throws if the commands of a file have almost filled the memory.
   static func checkRoom() throws(RDBError) {
@@ -23,8 +24,12 @@ enum ImportMemory {
     throw .unsupported("its commands need more than \(title). Run BGREWRITEAOF, or import the running server")
   }
 
-  /// A parser for what a server sends.
-  static var parser: ReplyParser { ReplyParser(.importing.limited(to: replyBytesMax)) }
+  /// Returns a parser for what a server sends, which is either only read, or passed on to the cluster.
+  static func parser(passesOn: Bool) -> ReplyParser {
+    // Its buffer grows by doubling, which counts as two more copies.
+    let share = limit / ((passesOn ? copies : 1) + 2)
+    return ReplyParser(.importing.limited(to: max(share, RDBInput.stringBytesMax + 1 << 20)))
+  }
 
   /// Returns the refusal for an error of that parser; nil unless a reply was too long.
   static func refusal(after error: any Error, of address: String) -> NodeError? {

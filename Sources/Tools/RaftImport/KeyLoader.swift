@@ -81,6 +81,9 @@ final class KeyLoader {
     if missing[key.database]?.remove(key.hashValue) != nil { named.insert(key) }
     try target.send([Self.delete, key.name], for: key)
     guard let dump else { return }
+    guard ImportMemory.fits(bytes: dump.count) else {
+      return report(key, "it is too large for \(ImportMemory.title)")
+    }
     guard let value = DumpedValue(dump) else { return report(key, "its dump has an unknown type or format") }
     var pendingIDs: [RDBStreamID] = []
     if value.kind == .stream {

@@ -8,7 +8,7 @@ import RaftTransport
 /// long pipeline blocks neither side.
 final class RedisLink {
   let address: String
-  var input = ImportMemory.parser
+  var input = ImportMemory.parser(passesOn: false)
   /// The time when bytes last moved, or were first expected, in milliseconds.
   private(set) var activeAt = SystemClock.milliseconds
 

@@ -68,12 +68,19 @@ struct CommandReader {
   ///
   /// A value may contain commands too. So they only count if they end exactly with the file, or if many form a row.
   mutating func findsCommands() throws -> Bool {
-    while try peek() != nil {
-      guard buffer.skipLine(), try peek() == UInt8(ascii: "*") else { continue }
+    var isAtLineStart = false
+    while let first = try peek() {
+      guard isAtLineStart, first == UInt8(ascii: "*") else {
+        isAtLineStart = buffer.skipLine()
+        continue
+      }
+      let position = offset
       do {
         for _ in 0..<32 { _ = try next() }
         return true
-      } catch is Cut, is RDBError {}
+      } catch is Cut, is RDBError {
+        isAtLineStart = offset > position
+      }
     }
     return false
   }
@@ -97,10 +104,12 @@ struct CommandReader {
 
   /// Reads a line with a count or a length. Returns nil for any other.
   private mutating func number(after mark: Unicode.Scalar) throws -> Int? {
-    // Other text at the end of the file isn't the start of a command. Within a command, a crash may leave zeros.
-    let isMarked = try peek() == UInt8(ascii: mark)
-    guard isMarked || mark == "$", let number = Int(try line().dropFirst()) else { return nil }
-    return isMarked && (0...Self.lengthMax).contains(number) ? number : nil
+    // A star starts a command, and nothing else does. Within a command, a crash may have left zeros as the last line.
+    let first = try peek()
+    guard (first == UInt8(ascii: "*")) == (mark == "*"), let number = Int(try line().dropFirst()) else {
+      return nil
+    }
+    return first == UInt8(ascii: mark) && (0...Self.lengthMax).contains(number) ? number : nil
   }
 
   /// Returns nil unless a line break follows the word.

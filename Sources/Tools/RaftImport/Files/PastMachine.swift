@@ -31,7 +31,7 @@ final class PastMachine {
     if let omission = change.omission { return omission }
     var words = change.words
     let bytes = words.reduce(0) { $0 + $1.count }
-    guard bytes < 1 << 20 || bytes <= ImportMemory.valueBytesMax else { return Self.tooLarge }
+    guard ImportMemory.fits(bytes: bytes) else { return Self.tooLarge }
     // XCLAIM takes no time of delivery that is in the machine's future.
     if change.name == "xclaim",
       let place = words.indices.dropFirst(6).first(where: { change.option($0) == "time" }),

@@ -36,7 +36,7 @@ final class ReplicaFeed {
   private var (start, received): (UInt64, UInt64) = (0, 0)
   private let backlog: ScratchFile
   private var backlogOffset: UInt64 = 0
-  private var changes = ImportMemory.parser
+  private var changes = ImportMemory.parser(passesOn: true)
   private var acknowledgedAt = 0
   private var stateAtRequest = Reply.null
 
