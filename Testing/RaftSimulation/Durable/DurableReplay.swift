@@ -66,7 +66,7 @@ struct DurableReplay<Durable: DurableStateMachine> {
     var (current, done) = (try ScratchMachine(in: parent, machine.open), 0)
     var chunks = try current.chunks()
     while done < journal.inputs.count {
-      // It stays unread for now, because some stores pin their data only at the first read.
+      // It is read only after the commands, because some stores pin their data only at the first read.
       let frozen = try current.machine.freeze()
       let end = min(done + 1 + done / 4, journal.inputs.count)
       try current.machine.begin()
