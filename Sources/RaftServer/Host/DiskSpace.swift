@@ -1,6 +1,7 @@
 import Dispatch
 import RaftCore
 import RaftTransport
+import Synchronization
 
 /// The space on this node's disk, and the limit on the data that follows from the disks of all members.
 ///
@@ -15,6 +16,11 @@ final class DiskSpace: @unchecked Sendable {
   private let report: (ReplicaEvent) -> Void
   private var timer: LoopTimer?
   private var isStopped = false
+  /// Whether the node has a directory. The thread that starts the node sets it.
+  private let isWatching = Atomic(false)
+
+  /// Whether a measurement is still to come. A program's own store never gets one.
+  var isAwaited: Bool { volume == nil && isWatching.load(ordering: .relaxed) }
 
   init(_ options: ReplicaOptions, loop: EventLoop, report: @escaping (ReplicaEvent) -> Void) {
     (self.options, self.loop, self.report) = (options, loop, report)
@@ -24,6 +30,7 @@ final class DiskSpace: @unchecked Sendable {
   /// Starts measuring a directory every two seconds, and passes its size to the handler on the loop. The measurement
   /// runs on a separate thread, so a file system that hangs blocks nothing else.
   func watch(_ path: String, then handler: @escaping @Sendable (UInt64) -> Void) {
+    isWatching.store(true, ordering: .relaxed)
     DispatchQueue(label: "raftnode.space").async { [weak self, loop] in
       let usage = FolderUsage(at: path)
       let (used, space) = (usage.bytes, usage.space)

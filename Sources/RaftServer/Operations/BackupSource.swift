@@ -7,6 +7,8 @@ package protocol BackupSource: FollowedReplica {
   var timeOffset: TimeOffset { get }
   var isLeader: Bool { get }
   var isStopped: Bool { get }
+  /// Whether the free space of the node's directory has yet to be measured.
+  var awaitsSpace: Bool { get }
 
   /// Calls the handler once the replica has applied everything that was committed before the call.
   func whenCurrent(within milliseconds: UInt64?, then handler: @escaping (Result<Void, ReplicaError>) -> Void)

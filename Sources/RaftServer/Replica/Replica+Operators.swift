@@ -21,6 +21,7 @@ extension Replica: OperatedReplica {
   package var isStateInDoubt: Bool { host.isStateInDoubt }
   package var appliedBackups: Result<BackupState, ReplicaError> { host.appliedBackups(of: access) }
   package var appliedLog: any AppliedLog { host }
+  package var awaitsSpace: Bool { host.space.isAwaited }
 
   package var isTestingBackups: Bool {
     get { host.isTestingBackups }

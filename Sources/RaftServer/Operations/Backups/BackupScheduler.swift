@@ -62,7 +62,7 @@ package final class BackupScheduler: @unchecked Sendable {
       let cluster = status.clusterID, replica.loop.milliseconds >= waitsUntil
     else { return }
     // It's not known yet whether there is enough space for a snapshot.
-    if status.store != .memory, status.space == nil { return }
+    if replica.awaitsSpace { return }
     begin(run, schedule, cluster, status.address)
   }
 
