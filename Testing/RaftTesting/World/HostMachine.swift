@@ -1,3 +1,4 @@
+import RaftKV
 import RaftServer
 import RaftSimulation
 
@@ -15,6 +16,8 @@ package final class HostMachine {
   package var disk: SimulatedDisk?
   /// Changes the options at each start.
   package var configure: (inout ReplicaOptions) -> Void = { _ in }
+  /// Adds parts to a node at each start. Returns the action for its crash or end, which keeps those parts alive.
+  package var equip: ((KeyValueReplica, SimulatedSystem) -> () -> Void)?
   /// The events of all processes so far.
   package var events: [ReplicaEvent] = []
 

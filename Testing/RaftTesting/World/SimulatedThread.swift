@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 import RaftSimulation
 import RaftSystem
 import RaftTransport
@@ -6,7 +7,7 @@ import RaftTransport
 /// The thread of one production `EventLoop`, with the system calls that it makes.
 ///
 /// `@unchecked Sendable` because calls from other threads go through the ``TaskScheduler``.
-package final class SimulatedThread: LoopWorld, @unchecked Sendable {
+package final class SimulatedThread: BackupWorld, @unchecked Sendable {
   package let system: SimulatedSystem
   private let timeline: Timeline
   /// The feature that its turns count as, if it is a thread for long work.
@@ -91,6 +92,8 @@ package final class SimulatedThread: LoopWorld, @unchecked Sendable {
   }
 
   // MARK: - Other threads
+
+  package var backups: (any BackupSystem)? { system.backups }
 
   package func makeLoop(label: String) -> EventLoop {
     Self.makeLoop(in: system, for: label == "raftnode.json" ? .largeJSON : .longRead)
@@ -232,6 +235,8 @@ package final class SimulatedSystem {
   package private(set) var hasPower = true
   /// Whether the threads have ended.
   package var isGone = false
+  /// The destinations of backups, and the threads that wait for them.
+  package var backups: (any BackupSystem)?
   /// The duration of the running job's sync, and the disk's count of syncs before that job.
   private var sync: (nanoseconds: UInt64, count: Int?)?
 

@@ -2,13 +2,18 @@ import Dispatch
 import RaftBackup
 import RaftTransport
 
-/// A simulator's replacement for the destinations of backups, and for the threads that wait for them.
+/// A simulated system in which a replica may make backups.
 package protocol BackupWorld: LoopWorld {
+  var backups: (any BackupSystem)? { get }
+}
+
+/// A simulator's replacement for the destinations of backups, and for the threads that wait for them.
+package protocol BackupSystem: AnyObject {
   func openDestination(_ place: BackupAddress) throws(BackupError) -> any BackupStore
   /// Runs a job that may block, after the earlier jobs of the same worker.
   func run(on worker: BackupWorker, _ job: @escaping @Sendable () -> Void)
-  /// Blocks the running job until the function that `begin` receives is called.
-  func block(_ begin: (_ resume: @escaping @Sendable () -> Void) -> Void)
+  /// Blocks the running job until the function that `begin` receives is called. Returns false if the process ends first.
+  func block(_ begin: (_ resume: @escaping @Sendable () -> Void) -> Void) -> Bool
   /// Blocks the running job for a time.
   func pause(milliseconds: Int)
 }
@@ -26,7 +31,7 @@ package final class BackupWorker: Sendable {
     queue = isInBackground ? nil : DispatchQueue(label: label)
   }
 
-  private var world: (any BackupWorld)? { loop.world as? any BackupWorld }
+  private var world: (any BackupSystem)? { (loop.world as? any BackupWorld)?.backups }
 
   func async(_ job: @escaping @Sendable () -> Void) {
     if let world { return world.run(on: self, job) }
@@ -59,7 +64,8 @@ package final class BackupWorker: Sendable {
         }
       }
     }
-    if let world { world.block(send) } else { send {} }
+    if let world { return world.block(send) ? answer.wait() : .failure(.notExecuted(.stopping)) }
+    send {}
     return answer.wait()
   }
 }

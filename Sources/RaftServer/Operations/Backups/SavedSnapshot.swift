@@ -60,6 +60,13 @@ package struct SavedSnapshot {
   /// - Parameter machine: A machine that should discard the data, because a snapshot may be larger than memory.
   package func check(with machine: some StateMachine) throws(StoreError) { _ = try load(machine, in: nil) }
 
+  /// Returns a machine that has the state in its memory.
+  package func loadInMemory<Machine: StateMachine>(_ machine: Machine, observe: Observer<Machine>?)
+    throws(StoreError) -> Machine
+  {
+    try load(machine, in: nil, observe: observe).machine
+  }
+
   /// Creates the folder of the only voter of a new cluster.
   ///
   /// - Returns: The schedule of backups, which is paused in that folder.
