@@ -65,7 +65,9 @@ final class FetchPool: Sendable {
       var woken: [SerialWorker] = []
       while woken.count < work.keys.count - before, work.busyCount < Self.threadsMax {
         work.busyCount += 1
-        woken.append(work.idle.popLast() ?? SerialWorker(label: "raftnode.fetch.\(work.busyCount)"))
+        // Otherwise, each thread that wakes displaces the loop, and reads of cached keys wait for all of them.
+        woken.append(
+          work.idle.popLast() ?? SerialWorker(label: "raftnode.fetch.\(work.busyCount)", givesWay: true))
       }
       return woken
     }

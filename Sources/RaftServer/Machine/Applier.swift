@@ -279,8 +279,7 @@ extension Applier {
     }
     if let offset = head.timeOffset { store(TimeOffset(milliseconds: offset)) }
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
-      head.timeOffset == nil
-        || level >= FeatureLevel.ofTimeOffsets,
+      head.timeOffset == nil || level >= FeatureLevel.ofTimeOffsets,
       !head.hasBackups || level >= FeatureLevel.ofReplicaBackups
     else {
       throw MalformedBytes(

@@ -15,11 +15,14 @@ package final class SerialWorker: Sendable {
   }
 
   let label: String
+  private let givesWay: Bool
   private let jobs = Mutex(Jobs())
   private let alarm = DispatchSemaphore(value: 0)
 
   /// Creates a worker whose thread starts when it is needed, and appears as `label` in a debugger.
-  package init(label: String) { self.label = label }
+  ///
+  /// - Parameter givesWay: Whether other threads run first when processors are scarce.
+  package init(label: String, givesWay: Bool = false) { (self.label, self.givesWay) = (label, givesWay) }
 
   deinit { alarm.signal() }
 
@@ -48,8 +51,9 @@ package final class SerialWorker: Sendable {
   func wake() {
     alarm.signal()
     if jobs.withLock({ exchange(&$0.hasThread, with: true) }) { return }
-    SystemThread.startOrBorrow(label: label) { [weak self, alarm, label] in
+    SystemThread.startOrBorrow(label: label) { [weak self, alarm, label, givesWay] in
       SystemThread.name(label)
+      if givesWay { SystemThread.lowerPriority(isAwaited: true) }
       SystemThread.surviveFileSizeLimit()
       while true {
         alarm.wait()
