@@ -143,6 +143,21 @@ class Trial:
                 raise Violation(f"{absent.address} has caught up without a snapshot")
             self.expect_old_level()
 
+    def full_cache(self) -> None:
+        """Long keys with expiries and tiny values fit into the limit only as the old version has counted them."""
+        keys = [f"{number:0400}" for number in range(2_000)]
+        leader = self.cluster.await_leader()
+        with leader.redis() as client:
+            client.pipeline([["SET", key, 1, "EX", 86_400] for key in keys])
+            client.insist("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+            # The rest is for the writers.
+            client.insist("CONFIG", "SET", "maxmemory", leader.status()["data_bytes"] + 700_000)
+        self.one_by_one(range(3))
+        self.replace(leader, self.new)
+        with leader.redis() as client:
+            if lost := len(keys) - int(client.insist("EXISTS", *keys).text):
+                raise Violation(f"the upgrade has evicted {lost} keys")
+
     def too_late(self) -> None:
         self.cluster.kill()
         self.cluster.start(self.new, self.release.hold)
@@ -199,6 +214,7 @@ def main() -> None:
         ("there and back while the level is held, in memory", "memory", Trial.there_and_back),
         ("there and back while the level is held", "database", Trial.there_and_back),
         ("snapshots in both directions", "database", Trial.snapshots),
+        ("a full cache keeps its keys", "database", Trial.full_cache),
         ("no way back once the hold has ended", "database", Trial.too_late),
         ("all at once after kill -9", "database", Trial.all_at_once),
     ]
@@ -215,8 +231,8 @@ def main() -> None:
             pool.submit(run, RELEASES[version], old, new, f"from {version}, {name}", store, steps)
             for version, old in olds.items()
             for name, store, steps in trials
-            # Earlier releases can't be given so short a log.
-            if steps is not Trial.snapshots or RELEASES[version].level >= 7
+            # Earlier releases can't be given so short a log, and not all of them evict.
+            if steps not in (Trial.snapshots, Trial.full_cache) or RELEASES[version].level >= 7
         ]
         results = [started.result() for started in runs]
     finally:
