@@ -6,12 +6,15 @@ import Synchronization
 
 /// The thread on which a node reads frozen states for checks, one at a time. It yields to all other threads.
 final class StateReader: Sendable {
-  private let thread = EventLoop.inBackground(label: "raftnode.check")
+  private let thread: EventLoop
   private let options: StateCheckOptions
   /// The number of the only digest that is still wanted.
   private let wanted = Atomic<UInt64>(0)
 
-  init(_ options: StateCheckOptions) { self.options = options }
+  init(_ options: StateCheckOptions, beside loop: EventLoop) {
+    self.options = options
+    thread = EventLoop.inBackground(label: "raftnode.check", beside: loop)
+  }
 
   /// Computes a digest at the limited rate, and abandons any earlier one. Calls the handler on this thread,
   /// unless this digest is abandoned too.
@@ -36,7 +39,8 @@ final class StateReader: Sendable {
   private func wait(until instant: UInt64, _ number: UInt64) throws(StoreError) {
     while wanted.load(ordering: .relaxed) == number {
       let now = thread.milliseconds
-      guard now < instant else { return }
+      // A simulated clock stands still during this call.
+      guard now < instant, thread.world == nil else { return }
       usleep(UInt32(min(instant - now, 50)) * 1_000)
     }
     throw .failed("the check is abandoned")

@@ -44,7 +44,7 @@ final class DiskQueue: @unchecked Sendable {
   /// Takes ownership of a store.
   init(_ store: Store, isDetached: Bool, loop: EventLoop, checks: StateCheckOptions?) {
     self.store = store
-    reader = checks.map { StateReader($0) }
+    reader = checks.map { StateReader($0, beside: loop) }
     self.isDetached = isDetached
     isLogSynced = store.isSynced
     self.loop = loop

@@ -100,6 +100,7 @@ package final class SimulatedThread: BackupWorld, @unchecked Sendable {
   }
 
   package func offload(to label: String, _ body: @escaping @Sendable () -> Void) {
+    if let remoteScheduler { return remoteScheduler.perform { self.offload(to: label, body) } }
     if label.hasPrefix("raftnode.fetch") { timeline.count(.fetch) }
     if label == "raftnode.replies" { timeline.count(.longReply) }
     let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
