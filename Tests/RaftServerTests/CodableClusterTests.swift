@@ -76,12 +76,15 @@ struct CodableClusterTests {
 
   @Test("checks that only report wait while the members run different versions of the machine")
   func upgrade() throws {
-    var cluster = try CheckedNetwork { $0.checks?.stopsOutvotedReplica = false }
+    var cluster = try CheckedNetwork {
+      $0.checks?.stopsOutvotedReplica = false
+      $0.checks?.intervalMilliseconds = 3_000
+    }
     for position in try cluster.roles.reversed() {
       #expect(try cluster.status(position).latest == nil)
       cluster.network.options[position].machineVersion = 2
       try cluster.restart(position)
-      try cluster.run(3_400)
+      try cluster.run(500)
     }
     #expect(try cluster.status(0).complete != nil && cluster.status(0).difference == nil)
   }

@@ -132,7 +132,9 @@ public final class Replica<Machine: StateMachine>: Sendable {
   }
 
   deinit {
-    if isListening.load(ordering: .relaxed) { loop.async { [host] in host.stopGracefully {} } }
+    guard isListening.load(ordering: .relaxed) else { return }
+    // Nothing else keeps the host alive while it hands over.
+    loop.async { [host] in host.stopGracefully { withExtendedLifetime(host) {} } }
   }
 
   private func listen(
