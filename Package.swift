@@ -240,7 +240,7 @@ let package = Package(
     tests("RaftTextTests", "RaftCore RaftJSON RaftText"),
     tests("RaftScriptTests", "RaftCore RaftScript"),
     tests("RaftRDBTests", "RaftCore RaftRDB", exclude: ["Files"]),
-    tests("RaftBackupTests", "RaftCore RaftBackup RaftDigest RaftText"),
+    tests("RaftBackupTests", "RaftCore RaftStore RaftBackup RaftDigest RaftText"),
     tests(
       "RaftOperatorTests",
       "RaftCore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftText RaftSystem RaftBench RaftProcess RaftOperator ArgumentParser"

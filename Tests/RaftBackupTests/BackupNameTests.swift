@@ -32,21 +32,14 @@ struct BackupNameTests {
     #expect(CalendarTime(compact: text)?.seconds == seconds)
   }
 
-  @Test("only old backups of the same cluster are deleted, and never the last three")
-  func surplus() throws {
-    let names = (1...9).map { "c1/2026010\($0)T000000Z-\($0).snapshot" }
-    let newest = try #require(BackupName(names[8]))
-    let others = ["c2/20250101T000000Z-1.snapshot", "c1/notes.txt", "c1/20250101T000000Z-1.snapshot.partial"]
-    let surplus = BackupName.surplus(of: (names + others).reversed(), after: newest, keeping: 5)
-    #expect(surplus.map(\.description) == Array(names[..<4]))
-    #expect(BackupName.surplus(of: names, after: newest, keeping: 0).count == 6)
-    #expect(BackupName.surplus(of: Array(names[6...]), after: newest, keeping: 1).isEmpty)
-    // A clock that was ahead left names that look newer.
-    let ahead = "c1/20300101T000000Z-0.snapshot"
-    #expect(BackupName.surplus(of: names + [ahead], after: newest, keeping: 9).map(\.description) == [ahead])
-    // A slow upload ends after later ones.
-    let early = try #require(BackupName(names[0]))
-    #expect(BackupName.surplus(of: names, after: early, keeping: 3).isEmpty)
+  @Test("the backups of one cluster are listed by revision, and those of several by time")
+  func order() {
+    let names = [
+      "c1/20300101T000000Z-900.snapshot", "c1/20260102T000000Z-901.snapshot",
+      "c2/20260103T000000Z-1.snapshot",
+      "c1/20260104T000000Z-902.snapshot", "c2/20260105T000000Z-2.snapshot",
+    ]
+    #expect(BackupName.listed(in: names.sorted() + ["c1/notes.txt"]).map(\.name) == names)
   }
 
   @Test("a location is a prefix in a bucket, or a folder")

@@ -18,7 +18,11 @@ extension JSONHandler {
       case .success(.changed): refuse(number, .noSchedule)
       case .success(.refused):
         refuse(number, RequestRefusal(.badBackup, RequestRefusal.needsAdministrator))
-      default: answer(number, .backup(result.map { _ in .done }))
+      case .success:
+        replica.whenRestIsStored(after: change) { [weak self] in
+          self?.answer(number, .backup(.success(.done)))
+        }
+      case .failure(let error): answer(number, .backup(.failure(error)))
       }
     }
   }

@@ -24,7 +24,7 @@ extension KeyValueMachine {
     guard
       state.make(
         change, at: keyspace.revision, keyspace.time, datesRetries: keyspace.rules.datesRetriedBackups,
-        keepsHistory: keyspace.rules.keepsBackupHistory)
+        keepsHistory: keyspace.rules.keepsBackupHistory, audits: keyspace.rules.auditsBackups)
     else { return .changed }
     keyspace.backend.put(state.encoded(), for: StoredTable.backups.prefix)
     return .made(version: keyspace.revision, [])

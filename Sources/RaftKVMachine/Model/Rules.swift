@@ -137,6 +137,8 @@ struct Rules: Hashable, Sendable {
   var datesRetriedBackups: Bool { level >= 7 }
   /// Whether a new schedule stores the log, and keeps the last backup before the data shrank.
   var keepsBackupHistory: Bool { level >= FeatureLevel.ofStoredLog }
+  /// Whether the backup state has the writer of the last backup, and a schedule that was turned off.
+  var auditsBackups: Bool { level >= FeatureLevel.ofBackupChecks }
   /// Whether a call can give settings their first values. Before, it was an unknown command.
   var hasFirstSettings: Bool { level >= FeatureLevel.ofFirstSettings }
   /// Whether a change of the data's limit or policy cancels the evictions that were chosen earlier. Before, they ran.

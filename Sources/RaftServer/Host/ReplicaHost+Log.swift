@@ -1,8 +1,17 @@
 import RaftCore
 import RaftStore
 
+/// The part of a node that stores its log with the backups. Both calls end within a deadline, and on the replica's loop.
+package protocol LogKeeper: AnyObject {
+  /// Stores the applied entries that are not stored yet, because the node stops.
+  func storeRestBeforeStop(then done: @escaping () -> Void)
+  /// Does the same for a schedule that has just ended or moved.
+  func storeRestOfFormerSchedule(then done: @escaping () -> Void)
+}
+
 /// The applied entries of a replica, for storing them with its backups. Use it on the replica's loop.
 package protocol AppliedLog: AnyObject {
+  var keeper: (any LogKeeper)? { get set }
   /// The entries after which the log can be read, up to the last applied one; nil unless the replica runs.
   var readableRange: ClosedRange<LogIndex>? { get }
   /// Keeps the entries after an index from being compacted, within limits.
@@ -22,6 +31,11 @@ extension ReplicaHost: AppliedLog {
   private static var pieceBytes: UInt64 { 4 << 20 }
   /// The number of entries in a full piece. The clock of an idle cluster needs over two hours for them.
   private static var pieceEntries: Int { 16_384 }
+
+  var keeper: (any LogKeeper)? {
+    get { shutdown.keeper }
+    set { shutdown.keeper = newValue }
+  }
 
   var readableRange: ClosedRange<LogIndex>? {
     guard let running else { return nil }
@@ -70,7 +84,7 @@ extension ReplicaHost: AppliedLog {
   func readEntries(
     after: LogIndex, through: LogIndex, then handler: @escaping @Sendable ([Entry<Bytes>]) -> Void
   ) {
-    guard let running, !shutdown.isDraining else { return handler([]) }
+    guard let running, !isStopped else { return handler([]) }
     let border = min(max(after, running.driver.core.node.loadedBase), through)
     let loaded = Array(running.driver.core.node.entries(after: border, through: through) ?? [])
     guard after < border else { return handler(loaded) }

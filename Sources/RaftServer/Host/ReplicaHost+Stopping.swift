@@ -24,6 +24,9 @@ extension ReplicaHost {
     loop.preconditionOnLoop()
     shutdown.whenClosed(done)
     let patience = min(milliseconds ?? options.handoverMilliseconds, 1 << 40)
+    if milliseconds != nil {
+      shutdown.keeperDeadline = min(shutdown.keeperDeadline, loop.milliseconds + patience)
+    }
     guard shutdown.drain(until: loop.milliseconds + patience) else { return }
     cluster.isStopping = true
     noticeReadiness()
@@ -53,7 +56,8 @@ extension ReplicaHost {
     let isBusy = running.map {
       $0.driver.node.isTransferring || $0.driver.hasRequests || !$0.driver.isStorable
     }
-    guard isBusy == true, loop.milliseconds < shutdown.deadline else {
+    let now = loop.milliseconds
+    guard isBusy == true && now < shutdown.deadline || shutdown.awaitsKeeper(at: now) else {
       withCluster { $0.sayLastWords(isFailure: false, "it was told to") }
       return stop(isFailing: false)
     }

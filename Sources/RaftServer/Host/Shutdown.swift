@@ -15,6 +15,10 @@ final class Shutdown {
   var whenLeft: Handler?
   /// The handlers to call when the store is closed; nil once it is.
   private var waiting: [Handler]? = []
+  weak var keeper: (any LogKeeper)?
+  /// The time until which the keeper may hold up the stop.
+  var keeperDeadline = UInt64.max
+  private var hasAskedKeeper = false
 
   var hasBegun: Bool { isDraining || isStopped }
 
@@ -27,6 +31,16 @@ final class Shutdown {
     guard !hasBegun else { return false }
     isDraining = true
     return true
+  }
+
+  /// Returns whether the rest of the log is still being stored with the backups. The first call begins that.
+  func awaitsKeeper(at now: UInt64) -> Bool {
+    guard let keeper, now < keeperDeadline else { return false }
+    if !hasAskedKeeper {
+      hasAskedKeeper = true
+      keeper.storeRestBeforeStop { [weak self] in self?.keeperDeadline = 0 }
+    }
+    return now < keeperDeadline
   }
 
   func stop() {

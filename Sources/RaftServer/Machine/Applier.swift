@@ -140,7 +140,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
       sessions.open(revision.number, for: operation.stamp.owner, at: index)
       return .opened(revision.number)
     case .backup:
-      backups.apply(try BackupTable.change(in: operation.command, at: level), as: next, at: time, in: state)
+      backups.apply(
+        try BackupTable.change(in: operation.command, at: level), as: next, at: time, level: level, in: state)
       revision = next
       return .configured
     case .timeOffset:

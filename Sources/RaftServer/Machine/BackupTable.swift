@@ -12,19 +12,22 @@ struct BackupTable: Sendable {
 
   /// Reads the body of an operation.
   static func change(in body: ByteReader, at level: UInt8) throws(MalformedBytes) -> BackupChange {
-    guard level >= FeatureLevel.ofReplicaBackups else {
-      throw MalformedBytes("a change of backups at feature level \(level)", offset: body.offset)
-    }
     var reader = body
     let change = try BackupChange(from: &reader)
     try reader.expectEnd()
+    guard level >= max(FeatureLevel.ofReplicaBackups, change.level) else {
+      throw MalformedBytes("a change of backups at feature level \(level)", offset: body.offset)
+    }
     return change
   }
 
-  mutating func apply(_ change: BackupChange, as revision: Revision, at time: UInt64, in state: MachineState?)
-  {
+  mutating func apply(
+    _ change: BackupChange, as revision: Revision, at time: UInt64, level: UInt8, in state: MachineState?
+  ) {
     var backups = current ?? BackupState()
-    if backups.make(change, at: revision.number, time, datesRetries: true, keepsHistory: true) {
+    let audits = level >= FeatureLevel.ofBackupChecks
+    if backups.make(change, at: revision.number, time, datesRetries: true, keepsHistory: true, audits: audits)
+    {
       set(backups, in: state)
     }
   }

@@ -88,15 +88,18 @@ extension BackupState {
   ///
   /// - Parameter datesRetries: Whether a backup that has failed gets the time of its next attempt.
   /// - Parameter keepsHistory: Whether a new schedule stores the log, and keeps good backups.
+  /// - Parameter audits: Whether the state has the writer of the last backup, and a schedule that was turned off.
   /// - Returns: Whether the change was applied. Reports on replaced runs are ignored.
   package mutating func make(
-    _ change: BackupChange, at index: UInt64, _ time: UInt64, datesRetries: Bool, keepsHistory: Bool
+    _ change: BackupChange, at index: UInt64, _ time: UInt64, datesRetries: Bool, keepsHistory: Bool,
+    audits: Bool = false
   )
     -> Bool
   {
     // A note leaves the revision alone. Otherwise, a busy log would outdate every assignment.
     if let note = change.note { return apply(note, at: index, time) }
     if keepsHistory, case .schedule(let new?) = change { prepareHistory(for: new, at: index) }
+    if audits { audit(change) }
     guard apply(change, at: index, time, datesRetries: datesRetries) else { return false }
     revision = index
     return true

@@ -40,6 +40,8 @@ struct BackupHistory: Hashable, Sendable {
   var referencePlace = ""
   var referenceAge: UInt32 = 0
   var kept: [Kept] = []
+  /// This is nil below feature level 8. ``BackupState`` encodes it.
+  var audit: BackupAudit?
 
   /// The backup that a new span may continue.
   var referenceHere: BackupState.Success? { referencePlace == place ? reference : nil }
@@ -97,6 +99,7 @@ extension BackupState {
       history?.place = new.place
       history?.span = .init(id: revision)
       history?.failure = ""
+      history?.audit = nil
     }
   }
 
@@ -104,11 +107,20 @@ extension BackupState {
   mutating func apply(_ note: BackupNote, at revision: UInt64, _ time: UInt64) -> Bool {
     guard var history else { return false }
     switch note {
-    case .dismiss: history.kept = []
+    case .dismiss:
+      history.kept = []
+      history.audit?.former = nil
+    case .checked(let span, let from, let check):
+      // A check that a rotation has overtaken misses objects that are no longer promised.
+      guard schedule != nil, !isPaused, span == history.span.id, from == history.span.from,
+        check.time > history.audit?.check?.time ?? 0
+      else { return false }
+      if history.record(check), run == nil { next = time }
     case .begin(let span, let cluster, let start):
       guard span == storedSpan?.id else { return false }
       if history.span.cluster == cluster { history.droppedAt = time }
       history.span = .init(id: revision, cluster: cluster, start: start, stored: start)
+      history.audit = history.audit.map { BackupAudit(writer: $0.writer) }
       if let backup = history.referenceHere, backup.index >= start { history.span.from = backup.time }
     case .stored(let span, let index, let through):
       guard span == storedSpan?.id, index > history.span.stored else { return false }

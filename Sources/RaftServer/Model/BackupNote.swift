@@ -8,10 +8,12 @@ enum BackupNote: ByteCodable, Hashable, Sendable {
   case stored(span: UInt64, through: UInt64, time: UInt64)
   /// Reports that the leader can't store the log.
   case failed(span: UInt64, reason: String)
-  /// Reports the time of the oldest backup, after older ones were deleted.
+  /// Reports the time of the oldest backup, before older ones are deleted.
   case trimmed(span: UInt64, oldest: UInt64)
-  /// Lets the kept backups rotate away.
+  /// Lets the kept backups rotate away, and forgets a schedule that was turned off.
   case dismiss
+  /// Reports what a member has read back, while the span began at the time `from`.
+  indirect case checked(span: UInt64, from: UInt64, BackupCheck)
 
   func encode(into writer: inout ByteWriter) {
     let (kind, numbers): (UInt8, [UInt64]) =
@@ -21,10 +23,12 @@ enum BackupNote: ByteCodable, Hashable, Sendable {
       case .failed(let span, _): (3, [span])
       case .trimmed(let span, let time): (4, [span, time])
       case .dismiss: (5, [])
+      case .checked(let span, let from, _): (6, [span, from])
       }
     writer.write(kind)
     for number in numbers { writer.write(number) }
     if case .failed(_, let reason) = self { writer.write(text: reason) }
+    if case .checked(_, _, let check) = self { check.encode(into: &writer) }
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
@@ -36,6 +40,8 @@ enum BackupNote: ByteCodable, Hashable, Sendable {
     case 3: self = try .failed(span: reader.readUInt64(), reason: reader.readBackupText())
     case 4: self = try .trimmed(span: reader.readUInt64(), oldest: reader.readUInt64())
     case 5: self = .dismiss
+    case 6:
+      self = try .checked(span: reader.readUInt64(), from: reader.readUInt64(), BackupCheck(from: &reader))
     case let kind: throw MalformedBytes("unknown note of backups \(kind)", offset: reader.offset - 1)
     }
   }
@@ -54,6 +60,7 @@ extension BackupChange {
   /// The lowest feature level at which a log may contain the change.
   package var level: UInt8 {
     if case .schedule(let schedule?) = self, !schedule.hasStandardLog { return FeatureLevel.ofStoredLog }
+    if case .checked? = note { return FeatureLevel.ofBackupChecks }
     return note == nil ? 3 : FeatureLevel.ofStoredLog
   }
 }

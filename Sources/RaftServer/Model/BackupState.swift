@@ -12,7 +12,7 @@ public struct BackupState: Hashable, Sendable {
     public var place: String
     /// The time between the starts of two backups, in seconds.
     public var seconds: UInt64
-    /// The number of backups to keep.
+    /// The number of backups to keep. Extra backups never shorten the time that so many intervals cover.
     public var keep: UInt32
     /// The time by which the stored log may lag behind, in seconds, up to an hour. With 0, no log is stored. That is
     /// also so if the schedule was set below ``FeatureLevel`` 7.
@@ -140,11 +140,11 @@ extension ByteReader {
 }
 
 extension BackupState: ByteCodable {
-  /// The format with a history. Without one, the state keeps format 1.
-  private static let format: UInt8 = 2
+  /// The format with an audit. Without one, the state keeps format 2, and without a history, format 1.
+  private static let format: UInt8 = 3
 
   public func encode(into writer: inout ByteWriter) {
-    writer.write(history == nil ? 1 : Self.format)
+    writer.write(history == nil ? 1 : history?.audit == nil ? 2 : Self.format)
     writer.write(revision)
     writer.write(failures)
     writer.write(next ?? 0)
@@ -155,6 +155,7 @@ extension BackupState: ByteCodable {
     guard let history else { return }
     writer.write(schedule?.logSeconds ?? 0)
     history.encode(into: &writer)
+    history.audit?.encode(into: &writer)
   }
 
   public init(from reader: inout ByteReader) throws(MalformedBytes) {
@@ -170,10 +171,11 @@ extension BackupState: ByteCodable {
     success = try reader.readOptional(Success.self)
     failure = try reader.readOptional(Failure.self)
     self.next = schedule == nil ? nil : next
-    guard format == Self.format else { return }
+    guard format > 1 else { return }
     let logSeconds = try reader.readUInt32()
     schedule?.logSeconds = logSeconds
     history = try BackupHistory(from: &reader)
+    if format > 2 { history?.audit = try BackupAudit(from: &reader) }
   }
 }
 

@@ -35,6 +35,8 @@ extension FeatureLevel {
   static var ofReplicaBackups: UInt8 { 7 }
   /// The level from which a new schedule of backups stores the log.
   package static var ofStoredLog: UInt8 { 7 }
+  /// The level from which a member reads the backups back.
+  package static var ofBackupChecks: UInt8 { 8 }
   /// The level from which options can give settings their first values.
   package static var ofFirstSettings: UInt8 { 7 }
   /// The level from which transactions, scripts and blocking commands may be in one step with other calls.

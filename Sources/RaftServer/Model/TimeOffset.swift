@@ -64,6 +64,13 @@ extension BackupState {
       convert(&history.span.from)
       convert(&history.span.through)
       convert(&history.droppedAt)
+      if var check = history.audit?.check {
+        convert(&check.time)
+        convert(&check.expiry)
+        convert(&check.from)
+        convert(&check.through)
+        history.audit?.check = check
+      }
       for place in history.kept.indices { convert(&history.kept[place].shrunk.time) }
       state.history = history
     }

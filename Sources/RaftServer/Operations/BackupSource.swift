@@ -26,3 +26,11 @@ package protocol BackupSource: FollowedReplica {
     _ change: BackupChange, within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, ReplicaError>) -> Void)
 }
+
+extension BackupSource {
+  /// Calls the handler at once, unless an applied change may have ended the storing of the log in a place.
+  package func whenRestIsStored(after change: BackupChange, _ handler: @escaping () -> Void) {
+    guard case .schedule = change, let keeper = appliedLog.keeper else { return handler() }
+    keeper.storeRestOfFormerSchedule(then: handler)
+  }
+}

@@ -52,12 +52,16 @@ extension Replica: OperatedReplica {
     _ change: BackupChange, within milliseconds: UInt64?,
     then handler: @escaping (Result<Void, ReplicaError>) -> Void
   ) {
+    let finish: (Result<Void, ReplicaError>) -> Void = { [weak self] result in
+      guard let self, case .success = result else { return handler(result) }
+      whenRestIsStored(after: change) { handler(result) }
+    }
     if let own = access.ownBackups {
-      return propose(own.command(change), within: milliseconds) { handler($0.map { _ in }) }
+      return propose(own.command(change), within: milliseconds) { finish($0.map { _ in }) }
     }
     host.write(
-      .backup, session: .none, level: FeatureLevel.ofReplicaBackups, within: milliseconds,
-      command: { change.encode(into: &$0) }, then: { handler($0.map { _ in }) })
+      .backup, session: .none, level: max(FeatureLevel.ofReplicaBackups, change.level), within: milliseconds,
+      command: { change.encode(into: &$0) }, then: { finish($0.map { _ in }) })
   }
 
   package var timeOffset: TimeOffset { host.timeOffset }

@@ -63,6 +63,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case backupFailed = "backup_failed"
   case backupLate = "backup_late"
   case logNotStored = "log_not_stored"
+  case notRestorable = "not_restorable"
   case dataShrunk = "data_shrunk"
 
   package enum Severity: String, CaseIterable, Sendable {

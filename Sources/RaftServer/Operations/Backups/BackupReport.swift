@@ -8,6 +8,38 @@ package struct BackupReport: Hashable, Sendable {
   let time: UInt64
   /// The address of the node that is working on a backup.
   let runner: String?
+  /// Whether the feature level lets a member read the backups back.
+  let isChecked: Bool
+  /// The time of the oldest change that is not stored yet.
+  let waiting: UInt64?
+
+  /// The times between which every moment can be restored; nil if there are none.
+  var restorable: (from: UInt64, through: UInt64)? {
+    guard let span = state.storedSpan, span.from > 0 else { return nil }
+    guard isChecked else { return (span.from, span.through) }
+    guard let check = state.history?.audit?.check, check.from > 0, time < check.expiry else { return nil }
+    return (max(span.from, check.from), check.through)
+  }
+
+  fileprivate var logJSON: JSONValue {
+    guard let span = state.storedSpan, let history = state.history, let schedule = state.schedule else {
+      return .null
+    }
+    func time(_ value: UInt64?) -> JSONValue { value == 0 ? .null : value.json }
+    return JSONValue(inOrder: [
+      "lag": UInt64(schedule.logSeconds), "index": span.stored, "from": time(restorable?.from),
+      "through": time(isChecked ? restorable?.through : span.through), "dropped": time(history.droppedAt),
+      "failure": history.failure.isEmpty ? JSONValue.null : history.failure.json, "waiting": time(waiting),
+    ])
+  }
+
+  fileprivate var checkJSON: JSONValue {
+    let (check, failure) = (state.history?.audit?.check, state.failureOfCheck(at: time))
+    guard check != nil || failure != nil else { return .null }
+    return JSONValue(inOrder: [
+      "node": (check?.node).json, "time": (check?.time).json, "failure": failure.json,
+    ])
+  }
 }
 
 extension BackupSource {
@@ -16,9 +48,17 @@ extension BackupSource {
 
   /// Returns the report on a state.
   func report(of state: BackupState) -> BackupReport {
-    let runner = state.run.flatMap { run in currentStatus.members.first { $0.id == run.runner }?.address }
+    let status = currentStatus
+    let runner = state.run.flatMap { run in status.members.first { $0.id == run.runner }?.address }
+    // A change without a time of its own is no older than the last stored one.
+    let waiting = state.storedSpan.flatMap { span in
+      appliedLog.timeOfChange(after: LogIndex(span.stored)).map {
+        $0 > 0 ? $0 : span.through > 0 ? span.through : proposalTime
+      }
+    }
     return BackupReport(
-      state: state.dated(by: timeOffset), time: timeOffset.date(of: proposalTime), runner: runner)
+      state: state.dated(by: timeOffset), time: timeOffset.date(of: proposalTime), runner: runner,
+      isChecked: status.level >= FeatureLevel.ofBackupChecks, waiting: waiting.map(timeOffset.date))
   }
 
   /// The verdict on the cluster and its backups.
@@ -45,18 +85,21 @@ extension BackupState {
     if storedSpan != nil, !history.failure.isEmpty, !isFailing {
       problems.append(.init(.logNotStored, at: nil, "The log is not being stored: \(history.failure)."))
     }
+    if let failure = failureOfCheck(at: now) {
+      problems.append(
+        .init(.notRestorable, at: nil, "Not everything that was stored can be restored: \(failure)."))
+    }
     return problems
   }
 
-  fileprivate var logJSON: JSONValue {
-    guard let span = storedSpan, let history, let schedule else { return .null }
-    func time(_ value: UInt64) -> JSONValue { value == 0 ? .null : value.json }
-    return JSONValue(inOrder: [
-      "lag": UInt64(schedule.logSeconds), "index": span.stored, "from": time(span.from),
-      "through": time(span.through),
-      "dropped": time(history.droppedAt),
-      "failure": history.failure.isEmpty ? JSONValue.null : history.failure.json,
-    ])
+  /// Returns the reason why the destination is not known to have what was stored there.
+  fileprivate func failureOfCheck(at now: UInt64) -> String? {
+    guard let audit = history?.audit, claim(at: now) != nil else { return nil }
+    if let check = audit.check, !check.failure.isEmpty {
+      return "\(check.node) has looked at the destination, and \(check.failure)"
+    }
+    let expiry = audit.check?.expiry ?? (success?.time ?? 0) &+ BackupChecker.graceMilliseconds
+    return now < expiry ? nil : "no member has read the destination back in time"
   }
 
   fileprivate func keptJSON(at now: UInt64) -> JSONValue {
@@ -102,6 +145,11 @@ extension JSONWriter {
     let failure = state.failure.map {
       JSONValue(inOrder: ["node": $0.node, "time": $0.time, "reason": $0.reason])
     }
+    let options = (state.schedule ?? state.formerSchedule).map {
+      JSONValue(inOrder: [
+        "to": $0.place, "every": $0.seconds, "copies": UInt64($0.keep), "lag": UInt64($0.logSeconds),
+      ])
+    }
     object {
       $0.field("to", (state.schedule?.place).json)
       if let schedule = state.schedule {
@@ -113,11 +161,13 @@ extension JSONWriter {
       $0.field("paused", state.isPaused)
       $0.field("running", running.json)
       $0.field("last", last.json)
-      $0.field("log", state.logJSON)
+      $0.field("log", report.logJSON)
       $0.field("kept", state.keptJSON(at: report.time))
       $0.field("failures", state.failures)
       $0.field("failing", state.isFailing)
       $0.field("failure", failure.json)
+      $0.field("checked", report.checkJSON)
+      $0.field("options", options.json)
     }
   }
 }

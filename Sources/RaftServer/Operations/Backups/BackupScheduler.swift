@@ -21,6 +21,9 @@ package final class BackupScheduler: @unchecked Sendable {
   private weak let replica: (any BackupSource)?
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
   private let uploader: LogUploader
+  private let checker: BackupChecker
+  /// The schedule at the last look.
+  private var known: BackupState.Schedule?
   private var task: PacedTask?
   private var isProposing = false
   /// The attempt that this node is working on.
@@ -40,8 +43,10 @@ package final class BackupScheduler: @unchecked Sendable {
     self.replica = replica
     self.tell = tell
     uploader = LogUploader(of: replica, tell: tell)
+    checker = BackupChecker(of: replica, tell: tell)
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
+      replica.appliedLog.keeper = uploader
       task = PacedTask(following: replica, period: Self.period) { [weak self] in self?.look() }
     }
   }
@@ -53,17 +58,30 @@ package final class BackupScheduler: @unchecked Sendable {
     }
     guard let state = replica.latestBackups else { return }
     uploader.look(at: state)
+    announce(state.schedule)
     guard state.schedule != nil || work != nil else { return }
     task?.runSoon()
     assign(state)
-    if let work { return follow(work, as: state.run) }
     let status = replica.currentStatus
+    checker.look(at: state, status)
+    if let work { return follow(work, as: state.run) }
     guard let run = state.run, run.runner == status.id, !run.hasFailed, let schedule = state.schedule,
       let cluster = status.clusterID, replica.loop.milliseconds >= waitsUntil
     else { return }
     // It's not known yet whether there is enough space for a snapshot.
     if replica.awaitsSpace { return }
     begin(run, schedule, cluster, status.address)
+  }
+
+  /// Logs the end or the change of a schedule.
+  private func announce(_ schedule: BackupState.Schedule?) {
+    defer { known = schedule }
+    guard let known, known != schedule else { return }
+    func text(_ schedule: BackupState.Schedule) -> String {
+      "to \(schedule.place), every \(schedule.seconds) s, keeping \(schedule.keep), "
+        + (schedule.logSeconds == 0 ? "without the log" : "with the log within \(schedule.logSeconds) s")
+    }
+    tell("the backup schedule is now \(schedule.map(text) ?? "off"); it was \(text(known))", false)
   }
 
   /// If this node leads, assigns a due backup to a member.
@@ -129,7 +147,7 @@ package final class BackupScheduler: @unchecked Sendable {
       heldAt = loop.milliseconds
       tell("backup \(name): writing \(copy.bytes) bytes to \(schedule.place)", false)
       // The thread ends with the upload.
-      EventLoop.inBackground(label: "raftnode.backup").async { [weak self] in
+      work.worker.async { [weak self] in
         let change = work.perform(copy)
         self?.end(work, change)
       }

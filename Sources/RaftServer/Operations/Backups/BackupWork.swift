@@ -7,8 +7,7 @@ import Synchronization
 
 /// An attempt at a backup. It uploads on its own thread, and gets its data through the replica's loop.
 ///
-/// `@unchecked Sendable`: `copy` is confined to the loop. `history` is confined to the upload's thread.
-/// Everything else is constant or atomic.
+/// `@unchecked Sendable`: `copy` is confined to the loop. Everything else is constant or atomic.
 final class BackupWork: @unchecked Sendable {
   let run: BackupState.Run
   let name: BackupName
@@ -17,12 +16,11 @@ final class BackupWork: @unchecked Sendable {
   var copy: HeldSnapshot?
   private weak let replica: (any BackupSource)?
   let loop: EventLoop
+  let worker: BackupWorker
   private let schedule: BackupState.Schedule
   private let address: String
   /// The time of day at which the run began.
   private let date: UInt64
-  /// The history when the upload was confirmed.
-  private var history: BackupHistory?
 
   /// The number of times that the node looks for a leader, at intervals of a second, before it gives up on a
   /// complete upload.
@@ -34,33 +32,25 @@ final class BackupWork: @unchecked Sendable {
     _ address: String
   ) {
     (self.replica, loop) = (replica, replica.loop)
+    worker = BackupWorker(label: "raftnode.backup", beside: loop, isInBackground: true)
     date = replica.timeOffset.date(of: run.begin)
     (self.run, self.schedule, self.name, self.address) = (run, schedule, name, address)
   }
 
-  /// Uploads a snapshot of the state. Call this on a thread that may block.
+  /// Uploads a snapshot of the state. Call this on the worker.
   ///
   /// - Returns: The result to report to the cluster.
   func perform(_ copy: HeldSnapshot) -> BackupChange {
     let head = copy.head(takenAt: date)
     do throws(BackupError) {
-      let store = try BackupAddress(schedule.place).open()
-      var upload = BackupUpload(name, head, keep: Int(schedule.keep))
-      upload.obstacleToDeleting = obstacleToDeleting
-      upload.kept = { [self] in history?.spared(at: run.begin) ?? [] }
-      let result = try upload.perform(
+      let store = try worker.open(schedule.place)
+      let stored = try BackupUpload(name, head).perform(
         in: store, next: { offset throws(BackupError) in try piece(of: copy, from: offset) },
-        confirm: { () throws(BackupError) in try confirm() })
-      if let oldest = result.oldestTime, let span = history?.span.id {
-        _ = ask {
-          $0.changeBackups(BackupChange(.trimmed(span: span, oldest: oldest)), within: 5_000, then: $1)
-        }
-      }
+        confirm: { () throws(BackupError) in _ = try confirm() })
       return .succeed(
         run: run.index,
         .init(
-          name: name.description, index: copy.last.index.rawValue, time: 0, bytes: result.bytes,
-          complaint: result.complaint ?? ""))
+          name: name.description, index: stored.index, time: 0, bytes: stored.bytes, complaint: tidy(store)))
     } catch {
       return .fail(
         run: run.index, attempt: run.attempt, .init(node: address, time: 0, reason: error.description))
@@ -76,26 +66,65 @@ final class BackupWork: @unchecked Sendable {
     return piece
   }
 
-  /// Returns the reason to keep old backups. While the nodes differ, they may be the only ones with the right data.
-  private func obstacleToDeleting() -> String? {
-    guard case .success(let differs) = ask({ $1(.success($0.currentStatus.checks?.difference != nil)) })
-    else {
-      return "the node is stopping"
+  /// Deletes what is no longer needed. If that fails, it returns the reason, and the new backup is still valid.
+  private func tidy(_ store: any BackupStore) -> String {
+    var complaint = "old backups are not deleted"
+    do throws(BackupError) {
+      let rotation = try BackupRotation(in: store, after: name)
+      let state = try confirm()
+      let surplus = try rotation.surplus(under: promise(of: state))
+      if !surplus.names.isEmpty { try checkDeleting() }
+      // Counter-example to reporting afterwards: the node dies in between, and deleted moments pass for restorable.
+      if let oldest = surplus.oldestTime, let span = state.history?.span.id {
+        let change = BackupChange(.trimmed(span: span, oldest: oldest))
+        guard case .success = ask({ $0.changeBackups(change, within: 5_000, then: $1) }) else {
+          throw BackupError("the cluster has no leader")
+        }
+      }
+      for name in surplus.names {
+        try checkDeleting()
+        try store.delete(name)
+      }
+      complaint = "the parts of interrupted uploads are not removed"
+      try rotation.removeRemains()
+      return ""
+    } catch {
+      return "\(complaint): \(error)"
     }
-    return differs ? "the nodes have different data; see raftnode verify" : nil
+  }
+
+  private func promise(of state: BackupState) -> BackupRotation.Promise {
+    var promise = BackupRotation.Promise(keeping: Int(schedule.keep), every: schedule.seconds)
+    promise.restorableFrom = state.storedSpan.map { max($0.from, state.history?.audit?.check?.from ?? 0) }
+    promise.spared = state.history?.spared(at: run.begin) ?? []
+    return promise
+  }
+
+  /// Throws the reason to keep old backups, which may be the only ones with the right data.
+  ///
+  /// A new schedule ends the run. Counter-example to asking once: after an accident, the operator raises `keep` while a
+  /// slow rotation goes on.
+  private func checkDeleting() throws(BackupError) {
+    if try confirm().history?.audit?.check?.needsBackup == true {
+      throw BackupError("the newer ones could not be read back")
+    }
+    guard case .success(false) = ask({ $1(.success($0.currentStatus.checks?.difference != nil)) }) else {
+      throw BackupError("the nodes have different data; see raftnode verify")
+    }
   }
 
   /// Confirms that no other node has taken over, so that a slow upload doesn't complete after a newer one.
-  private func confirm() throws(BackupError) {
+  private func confirm() throws(BackupError) -> BackupState {
     for _ in 0..<Self.confirmationsMax {
-      if case .success(let state) = ask({ $0.readBackups(then: $1) }) {
+      let result = ask { $0.readBackups(then: $1) }
+      if case .failure(.notExecuted(.stopping)) = result { throw BackupError("the node is stopping") }
+      if case .success(let state) = result {
         guard state.run?.index == run.index, state.run?.attempt == run.attempt else {
-          throw BackupError("another node has taken over")
+          throw BackupError("the schedule has changed, or another node has taken over")
         }
-        history = state.history
-        return
+        return state
       }
-      DispatchQueue.pause(seconds: 1)
+      worker.pause(milliseconds: 1_000)
     }
     throw BackupError("the cluster has no leader")
   }
@@ -105,12 +134,10 @@ final class BackupWork: @unchecked Sendable {
     _ question:
       @escaping @Sendable (any BackupSource, @escaping (Result<Value, ReplicaError>) -> Void) -> Void
   ) -> Result<Value, ReplicaError> {
-    let answer = BackupAnswer<Value>()
-    loop.async { [weak replica] in
-      guard let replica else { return answer.give(.failure(.notExecuted(.stopping))) }
-      question(replica) { answer.give($0) }
+    worker.ask { [weak replica] done in
+      guard let replica else { return done(.failure(.notExecuted(.stopping))) }
+      question(replica, done)
     }
-    return answer.wait()
   }
 }
 
@@ -129,13 +156,6 @@ package final class BackupAnswer<Value: Sendable>: Sendable {
   package func wait() -> Result<Value, ReplicaError> {
     isGiven.wait()
     return result.withLock { $0 } ?? .failure(.notExecuted(.stopping))
-  }
-}
-
-extension DispatchQueue {
-  /// Blocks the current thread.
-  fileprivate static func pause(seconds: Int) {
-    _ = DispatchSemaphore(value: 0).wait(timeout: .now() + .seconds(seconds))
   }
 }
 

@@ -1,4 +1,3 @@
-import Dispatch
 import RaftBackup
 import RaftCore
 import RaftTransport
@@ -11,18 +10,6 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class LogUploader: @unchecked Sendable {
-  /// The uploads to one place. Each place has its own, so that one which hangs doesn't hold up the next.
-  ///
-  /// `@unchecked Sendable`: `store` is confined to the queue, and `uploadingSince` to the loop.
-  private final class Lane: @unchecked Sendable {
-    let place: String
-    let queue = DispatchQueue(label: "raftnode.backup.log")
-    var store: (any BackupStore)?
-    var uploadingSince: UInt64?
-
-    init(place: String) { self.place = place }
-  }
-
   /// The pause after a failure.
   private static var retryMilliseconds: UInt64 { 2_000 }
   /// The time that other members get to store the entries that the leader lacks.
@@ -33,7 +20,14 @@ final class LogUploader: @unchecked Sendable {
   private weak let replica: (any BackupSource)?
   private let loop: EventLoop
   private let tell: @Sendable (_ line: String, _ isFailure: Bool) -> Void
-  private var lane = Lane(place: "")
+  private var lane: LogLane
+  /// The state at the last look.
+  private var known = BackupState()
+  private var rests: [LogRest] = []
+  /// The callers that wait for the rests, and the timer that serves them.
+  private var waiters: [(deadline: UInt64, done: () -> Void)] = []
+  private var timer: LoopTimer?
+  private var isStopping = false
   private var reportCount = 0
   private var waitsUntil: UInt64 = 0
   /// This node's last confirmed report, which a busy machine's summary may lack.
@@ -44,19 +38,19 @@ final class LogUploader: @unchecked Sendable {
 
   init(of replica: any BackupSource, tell: @escaping @Sendable (String, Bool) -> Void) {
     (self.replica, loop, self.tell) = (replica, replica.loop, tell)
+    lane = LogLane(place: "", beside: loop)
   }
 
   /// Takes the next step, if one is due.
   func look(at state: BackupState) {
     guard let replica else { return }
     let (log, now) = (replica.appliedLog, loop.milliseconds)
-    log.retainEntries(after: state.storedSpan.map { LogIndex($0.stored) })
-    guard let span = state.storedSpan, let history = state.history,
+    follow(state, replica)
+    guard !isStopping, let span = state.storedSpan, let history = state.history,
       replica.isLeader || !history.failure.isEmpty,
       reportCount == 0, now >= waitsUntil, let range = log.readableRange,
       let cluster = replica.currentStatus.clusterID
     else { return }
-    if lane.place != history.place { lane = Lane(place: history.place) }
     if let uploadingSince = lane.uploadingSince {
       if now >= uploadingSince + Self.uploadMillisecondsMax { fail(span, "the place does not answer") }
       return
@@ -72,13 +66,15 @@ final class LogUploader: @unchecked Sendable {
       return
     }
     guard stored < range.upperBound else { return }
-    let (last, isFull) = log.endOfPiece(after: stored)
-    guard isFull || !history.failure.isEmpty || isDue(stored...range.upperBound, state, replica) else {
+    let isUrgent = log.endOfPiece(after: stored).isFull || state.hasBackup(beyond: stored)
+    guard isUrgent || !history.failure.isEmpty || isDue(stored...range.upperBound, state, replica) else {
       return
     }
-    lane.uploadingSince = now
-    log.readEntries(after: stored, through: last) { [self, lane] entries in
-      lane.queue.async { [self] in upload(entries, of: cluster, history, on: lane) }
+    lane.upload(after: stored, of: span, from: replica) { [self] result in
+      switch result {
+      case .success(let note): report(note)
+      case .failure(let error): fail(span, error.description)
+      }
     }
   }
 
@@ -109,25 +105,6 @@ final class LogUploader: @unchecked Sendable {
     report(.begin(span: history.span.id, cluster: cluster.rawValue, after: start))
   }
 
-  /// Stores a piece. This runs on the queue.
-  private func upload(
-    _ entries: [Entry<Bytes>], of cluster: ClusterID, _ history: BackupHistory, on lane: Lane
-  ) {
-    var failure: String?
-    do throws(BackupError) {
-      if lane.store == nil { lane.store = try BackupAddress(lane.place).open() }
-      if let store = lane.store { try LogPiece.put(entries, of: cluster, in: store) }
-    } catch {
-      (lane.store, failure) = (nil, error.description)
-    }
-    let (last, time) = (entries.last?.id.index, entries.last { $0.batchTime != nil }?.batchTime)
-    loop.async { [self, failure] in
-      lane.uploadingSince = nil
-      if let failure { return fail(history.span, failure) }
-      if let last { report(.stored(span: history.span.id, through: last.rawValue, time: time ?? 0)) }
-    }
-  }
-
   private func fail(_ span: BackupHistory.Span, _ reason: String) {
     waitsUntil = loop.milliseconds + Self.retryMilliseconds
     guard let replica, replica.isLeader, replica.latestBackups?.history?.failure == "" else { return }
@@ -148,6 +125,82 @@ final class LogUploader: @unchecked Sendable {
       confirmed = (span, index)
       loop.async { [self] in if let state = self.replica?.latestBackups { look(at: state) } }
     }
+  }
+}
+
+// MARK: - The end of the storing
+
+extension LogUploader: LogKeeper {
+  /// The time between the uploads of members that stop together, so that they find each other's pieces.
+  private static var turnMilliseconds: UInt64 { 100 }
+
+  /// Counter-example to leaving this to the leader: all nodes stop at once, and hand the leadership to each other.
+  func storeRestBeforeStop(then done: @escaping () -> Void) {
+    guard let replica, let state = replica.latestBackups else { return done() }
+    isStopping = true
+    follow(state, replica)
+    if let rest = LogRest(of: state, on: lane, replica) {
+      let status = replica.currentStatus
+      let turn = status.members.count { $0.id < status.id }
+      rest.begin(at: loop.milliseconds + UInt64(turn) * Self.turnMilliseconds)
+      rests.append(rest)
+    }
+    waiters.append((loop.milliseconds + LogRest.waitMilliseconds, done))
+    advanceRests()
+  }
+
+  func storeRestOfFormerSchedule(then done: @escaping () -> Void) {
+    // The caller may be in the middle of applying.
+    nonisolated(unsafe) let done = done
+    loop.async { [self] in
+      if let replica, let state = replica.latestBackups { follow(state, replica) }
+      for rest in rests { rest.begin(at: 0) }
+      waiters.append((loop.milliseconds + LogRest.waitMilliseconds, done))
+      advanceRests()
+    }
+  }
+
+  /// Notices whether the span has ended since the last look.
+  private func follow(_ state: BackupState, _ replica: any BackupSource) {
+    if state.storedSpan?.id != known.storedSpan?.id {
+      if let span = state.history?.span, span.id == known.storedSpan?.id { known.history?.span = span }
+      // A span that has dropped entries ends too, but the place couldn't take them.
+      if state.history?.droppedAt ?? 0 <= known.history?.droppedAt ?? 0,
+        let rest = LogRest(of: known, on: lane, replica)
+      {
+        rests.append(rest)
+        lane = LogLane(place: lane.place, beside: loop)
+      }
+    }
+    known = state
+    if let place = state.history?.place, place != lane.place { lane = LogLane(place: place, beside: loop) }
+    if !rests.isEmpty { advanceRests() }
+    let stored = state.storedSpan.map { [LogIndex($0.stored)] } ?? []
+    replica.appliedLog.retainEntries(after: (stored + rests.map(\.stored)).min())
+  }
+
+  private func advanceRests() {
+    let now = loop.milliseconds
+    if let replica, !replica.isStopped {
+      for rest in rests where !rest.isOver(at: now) {
+        if replica.isLeader { rest.begin(at: now) }
+        rest.advance(replica)
+      }
+    }
+    // Nobody waits for a place that has refused.
+    let isAwaited = replica?.isStopped == false && rests.contains { $0.isPending && $0.failure == nil }
+    let served = waiters.prefix { !isAwaited || now >= $0.deadline }
+    waiters.removeFirst(served.count)
+    let isLastLook = replica?.isStopped != false || isStopping && !served.isEmpty && waiters.isEmpty
+    for rest in rests where rest.isPending && (isLastLook || rest.isOver(at: now)) {
+      tell(rest.complaint, true)
+    }
+    rests.removeAll { isLastLook || $0.isOver(at: now) }
+    timer?.cancel()
+    timer =
+      rests.contains(where: \.isPending) || !waiters.isEmpty
+      ? loop.schedule(after: 20) { [self] in advanceRests() } : nil
+    for waiter in served { waiter.done() }
   }
 }
 

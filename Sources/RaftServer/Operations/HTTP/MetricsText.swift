@@ -183,8 +183,18 @@ package struct MetricsText: Sendable {
   }
 
   /// Writes the results of backups. Before the first backup has started, there are none.
-  mutating func write(_ backups: BackupState) {
-    guard backups.schedule != nil || backups.success != nil else { return }
+  mutating func write(_ report: BackupReport) {
+    let (backups, schedule) = (report.state, report.state.schedule ?? report.state.formerSchedule)
+    guard schedule != nil || backups.success != nil else { return }
+    write(
+      "raftnode_backup_scheduled", .gauge, "Whether backups are scheduled, and not paused.",
+      backups.schedule == nil || backups.isPaused ? 0 : 1)
+    write(
+      "raftnode_backup_restorable_from_timestamp_seconds", .gauge, "The first moment that can be restored.",
+      (report.restorable?.from ?? 0) / 1_000)
+    write(
+      "raftnode_backup_restorable_through_timestamp_seconds", .gauge, "The last moment that can be restored.",
+      (report.restorable.map { max($0.from, $0.through) } ?? 0) / 1_000)
     write(
       "raftnode_backup_last_success_timestamp_seconds", .gauge,
       "When the last backup of the cluster was complete, whichever node made it.",
@@ -194,8 +204,8 @@ package struct MetricsText: Sendable {
     write(
       "raftnode_backup_last_bytes", .gauge, "Size of the last backup.", backups.success?.bytes)
     write(
-      "raftnode_backup_interval_seconds", .gauge, "Time between two backups, as it is scheduled.",
-      backups.schedule?.seconds)
+      "raftnode_backup_interval_seconds", .gauge, "Time between two backups, as it was last scheduled.",
+      schedule?.seconds)
   }
 
 }

@@ -38,6 +38,13 @@ function showMembers(members, status) {
 const backupText = backup => !backup || !backup.to && !backup.last ? null
   : (backup.last ? `${span(Math.max(0, backup.now - backup.last.time))} ago` : "none yet")
     + (backup.failing ? "; the last one FAILED" : backup.to ? "" : "; no schedule");
+function restorableText(backup) {
+  if (!backup?.log) return null;
+  const { from, through } = backup.log;
+  if (!from) return backup.checked?.failure ? "NOT CONFIRMED" : "not yet";
+  const [first, last] = [from, Math.max(from, through)].map(ms => new Date(ms).toISOString().slice(0, 19).split("T"));
+  return `${first.join(" ")} to ${first[0] === last[0] ? last[1] : last.join(" ")} UTC`;
+}
 const checkText = checks => !checks ? null : checks.difference ? "DIFFERS"
   : checks.complete ? `${span(checks.complete.ago_ms)} ago` : "not yet";
 function showHealth({ error, ready, reason, status, backup, verdict }) {
@@ -56,7 +63,8 @@ function showHealth({ error, ready, reason, status, backup, verdict }) {
   facts("facts", {
     Leader: status.leader ?? "unknown", Term: status.term, "Writes/s": sum("writes"), "Reads/s": sum("reads"),
     "Write p99": latency("write_us"), "Read p99": latency("read_us"), Data: size(status.data_bytes),
-    "Last backup": backupText(backup), "Data compared": checkText(status.checks), Version: status.version || null,
+    "Last backup": backupText(backup), Restorable: restorableText(backup),
+    "Data compared": checkText(status.checks), Version: status.version || null,
   });
   showMembers(members, status);
 }

@@ -1,4 +1,3 @@
-import Dispatch
 import RaftBackup
 import RaftCore
 import RaftJSON
@@ -11,8 +10,8 @@ package enum BackupRequest: Hashable, Sendable {
   /// Changes the schedule or starts a backup.
   case change(BackupChange)
   /// Tests a place by writing, reading, and deleting a small object from this node; nil for the place in the
-  /// schedule.
-  case test(place: String?)
+  /// schedule. Nodes that get the same token find out whether they share the place, until one `clears` it.
+  case test(place: String?, token: UInt64? = nil, clears: Bool = false)
 }
 
 /// The reply to a request about backups.
@@ -21,6 +20,8 @@ package enum BackupReply: Hashable, Sendable {
   case state(BackupReport)
   /// The change was applied.
   case done
+  /// A test with a token has succeeded. It has found that node's object, and so many backups of the cluster.
+  case tested(writer: String?, backups: Int?)
 }
 
 extension RequestFields {
@@ -42,7 +43,9 @@ extension RequestFields {
     case "dismiss": return .change(BackupChange(.dismiss))
     case "off": return .change(.schedule(nil))
     case "now": return .change(.now)
-    case "test": return .test(place: try place())
+    case "test":
+      let token = document["token"] == nil ? nil : try number("token", in: 0...UInt64.max)
+      return .test(place: try place(), token: token, clears: document["clear"]?.bool == true)
     default: throw refusal(.badBackup, "the 'action' is schedule, off, now, dismiss or test")
     }
   }
@@ -90,35 +93,41 @@ extension BackupRequest {
         }
         answer(result.map { .done })
       }
-    case .test(let place):
-      Self.test(place, from: replica) { failure in
-        if let failure { refuse(RequestRefusal(.badBackup, failure)) } else { answer(.success(.done)) }
+    case .test(let place, let token, let clears):
+      let (status, time) = (replica.currentStatus, replica.proposalTime)
+      Self.test(place, from: replica, answer: answer, refuse: refuse) { test throws(BackupError) in
+        if let token, clears {
+          try test.clear(token)
+          return .tested(writer: nil, backups: try status.clusterID.map(test.backupCount))
+        }
+        try test.probe(as: "\(status.id)-\(time)")
+        guard let token else { return .done }
+        return .tested(writer: try test.meet(at: token, as: status.address), backups: nil)
       }
     }
   }
 
   private static func test(
-    _ place: String?, from replica: any OperatedReplica,
-    then handler: @escaping @Sendable (_ failure: String?) -> Void
+    _ place: String?, from replica: any OperatedReplica, answer: @escaping Answer,
+    refuse: @escaping @Sendable (RequestRefusal) -> Void,
+    _ steps: @escaping @Sendable (DestinationTest) throws(BackupError) -> BackupReply
   ) {
     guard let place = place ?? replica.latestBackups?.schedule?.place else {
-      return handler("there is no schedule: name the place to be tested in 'to'")
+      return refuse(RequestRefusal(.badBackup, "there is no schedule: name the place to be tested in 'to'"))
     }
     guard !replica.isTestingBackups else {
-      return handler("this node is in the middle of such a test; try again later")
+      return refuse(RequestRefusal(.badBackup, "this node is in the middle of such a test; try again later"))
     }
     replica.isTestingBackups = true
-    let name = "raftnode-test-\(replica.currentStatus.id)"
-    DispatchQueue(label: "raftnode.backup.test").async {
-      var failure: String?
-      do throws(BackupError) {
-        try BackupUpload.probe(try BackupAddress(place).open(), as: name)
-      } catch {
-        failure = error.description
-      }
-      replica.loop.async { [failure] in
+    let worker = BackupWorker(label: "raftnode.backup.test", beside: replica.loop)
+    worker.async {
+      let result = Result { () throws(BackupError) in try steps(DestinationTest(of: try worker.open(place))) }
+      replica.loop.async {
         replica.isTestingBackups = false
-        handler(failure)
+        switch result {
+        case .success(let reply): answer(.success(reply))
+        case .failure(let error): refuse(RequestRefusal(.badBackup, error.description))
+        }
       }
     }
   }
@@ -130,6 +139,11 @@ extension JSONWriter {
     switch reply {
     case .failure(let error): write(error, type: "backup")
     case .success(.done): writeDone(type: "backup")
+    case .success(.tested(let writer, let backups)):
+      writeDone(type: "backup") {
+        if let writer { $0.field("writer", writer) }
+        if let backups { $0.field("backups", UInt64(backups)) }
+      }
     case .success(.state(let report)): object(type: "backup") { $0.field("data") { $0.write(report) } }
     }
   }

@@ -3,6 +3,9 @@ import RaftStore
 
 /// The point of a cluster's history that a backup holds. Its name tells only when its run began.
 package struct BackupPosition: Hashable, Sendable {
+  /// The code of the error for a backup whose first bytes are wrong.
+  static let damageCode = "damaged"
+
   /// The backup's name in its place.
   package let name: String
   package let cluster: ClusterID
@@ -12,6 +15,8 @@ package struct BackupPosition: Hashable, Sendable {
   package let revision: UInt64
   /// The time of the log at that command, which differs once the cluster's time has been corrected.
   package let logTime: UInt64
+  /// The length that the whole object should have.
+  let fileBytes: UInt64
 
   /// Reads the first bytes of a backup: the file's head, that of its first chunk, a label if there is one, and the
   /// start of the snapshot.
@@ -32,7 +37,10 @@ package struct BackupPosition: Hashable, Sendable {
       _ = try reader.readRaw(9)
       let last = try EntryID(from: &reader)
       cluster = ClusterID(try reader.readUInt64())
-      _ = try reader.readRaw(28 + 8)
+      let bytes = min(try reader.readUInt64(), .max / 2)
+      let file = SnapshotFile.Head(last: last, cluster: cluster, bytes: bytes, fingerprint: 0, takenAt: 0)
+      fileBytes = SnapshotFileEncoder(file).fileBytes
+      _ = try reader.readRaw(20 + 8)
       var mark = try reader.readUInt8()
       if mark == 0 { (_, mark) = (try reader.readRaw(5), try reader.readUInt8()) }
       let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.readUInt64() }
@@ -42,7 +50,7 @@ package struct BackupPosition: Hashable, Sendable {
       (index, logTime, revision) = (last.index.rawValue, head.time, head.revision)
       time = head.time &+ UInt64(bitPattern: head.timeOffset ?? 0)
     } catch {
-      throw BackupError("\(name) is damaged: \(error)")
+      throw BackupError("\(name) is damaged: \(error)", code: Self.damageCode)
     }
   }
 }

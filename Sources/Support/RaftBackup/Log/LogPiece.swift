@@ -9,8 +9,6 @@ import RaftText
 /// Layout: `RAFTLOG1`, the cluster (8 bytes), the entries, and a CRC-32C of all before it (4 bytes).
 package struct LogPiece: Hashable, Sendable, CustomStringConvertible {
   static let suffix = ".log"
-  /// The object that names the newest piece. Without it, the loss of that piece would pass for the end of the log.
-  static let endName = "end" + suffix
   private static let mark = Bytes("RAFTLOG1".utf8)
 
   /// The cluster's folder with its slash; empty if that folder is the place.
@@ -25,10 +23,12 @@ package struct LogPiece: Hashable, Sendable, CustomStringConvertible {
 
   package var description: String { folder + fileName }
 
-  /// Stores entries as a piece.
-  package static func put(_ entries: [Entry<Bytes>], of cluster: ClusterID, in store: any BackupStore)
-    throws(BackupError)
-  {
+  /// Stores entries as a piece, and marks it as the end of the log.
+  ///
+  /// - Parameter isForOldReaders: Whether version 0.5 must be able to restore it.
+  package static func put(
+    _ entries: [Entry<Bytes>], of cluster: ClusterID, in store: any BackupStore, isForOldReaders: Bool = false
+  ) throws(BackupError) {
     guard let first = entries.first?.id.index, let last = entries.last?.id.index else { return }
     let piece = LogPiece(folder: "\(cluster)/", first: first.rawValue, last: last.rawValue)
     var writer = ByteWriter(capacity: entries.reduce(1_024) { $0 + Int($1.bytes) + 32 })
@@ -36,9 +36,13 @@ package struct LogPiece: Hashable, Sendable, CustomStringConvertible {
     writer.write(cluster.rawValue)
     for entry in entries { entry.encode(into: &writer) }
     writer.write(FastChecksum.crc32c(writer.bytes))
-    for (name, content) in [(piece.fileName, writer.bytes), (endName, Bytes(piece.fileName.utf8))] {
-      try content.withRawBytes { bytes throws(BackupError) in try store.put(bytes, as: piece.folder + name) }
+    try store.putOnce(writer.bytes, as: piece.description)
+    try store.putOnce(mark, as: LogEnd(folder: piece.folder, last: piece.last).description)
+    if isForOldReaders, try !store.alreadyHas(piece.folder + LogEnd.oldName) {
+      try store.putOnce(Bytes(piece.fileName.utf8), as: piece.folder + LogEnd.oldName)
     }
+    // If this is refused, the rotation tries again, and reports it.
+    try? store.delete(LogEnd(folder: piece.folder, last: piece.first - 1).description)
   }
 
   /// Returns the entries in the piece's content; nil if anything is wrong with them.

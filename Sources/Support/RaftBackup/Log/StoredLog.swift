@@ -10,25 +10,30 @@ package struct StoredLog {
   private let backups: [(name: String, backup: BackupName)]
   /// The pieces, in the order of their last entries.
   private let pieces: [LogPiece]
-  /// The piece that was stored last; nil if nothing tells.
-  private let end: LogPiece?
+  /// The last entry that was stored; nil if nothing tells.
+  private let end: UInt64?
   private let folder: String
 
   /// Lists a place.
   ///
   /// - Throws: ``BackupError`` unless it has backups of exactly one cluster.
   package init(at place: BackupAddress) throws(BackupError) {
-    let store = try place.open()
-    backups = try place.backupsOfOneCluster()
+    try self.init(in: try place.open(), at: "\(place)/")
+  }
+
+  /// Lists a store. In errors, the prefix comes before the folders of clusters.
+  package init(in store: any BackupStore, at prefix: String = "") throws(BackupError) {
+    let names = try store.names(below: "")
+    backups = try BackupName.ofOneCluster(in: names, at: prefix)
     let cluster = backups[0].name.split(separator: "/").dropLast().joined()
     let folder = cluster.isEmpty ? "" : cluster + "/"
-    // This comes before the list, which would otherwise lack a piece that the cluster has stored in between.
-    let endName = folder + LogPiece.endName
-    let text = try store.length(of: endName) == nil ? [] : try store.content(of: endName)
-    end = LogPiece(folder + String(decoding: text, as: UTF8.self), in: folder)
-    pieces = try store.names(below: cluster).compactMap { LogPiece($0, in: folder) }.sorted {
-      $0.last < $1.last
-    }
+    // The end comes from an earlier list than the pieces, which could otherwise lack one that was stored in between.
+    let earlier = LogListing(names, in: folder)
+    let text = earlier.hasOldEnd ? try store.content(of: folder + LogEnd.oldName) : []
+    let oldEnd = LogPiece(folder + String(decoding: text, as: UTF8.self), in: folder)?.last
+    let listing = LogListing(try store.names(below: cluster), in: folder)
+    end = [earlier.end, oldEnd].compactMap { $0 }.max() ?? listing.end
+    pieces = listing.pieces
     (self.store, self.folder) = (store, folder)
   }
 
@@ -77,12 +82,12 @@ package struct StoredLog {
     func gap(_ text: String) -> BackupError { BackupError(text, code: Self.gapCode) }
     if let piece = candidates.last { throw gap("\(piece) is damaged") }
     let next = pieces.filter { $0.last > index }.map(\.first).min()
-    if let last = next.map({ $0 - 1 }) ?? end?.last, last > index {
+    if let last = next.map({ $0 - 1 }) ?? end, last > index {
       let missing = LogPiece(folder: folder, first: index + 1, last: last)
       throw gap("the entries \(missing.first) to \(last) are missing (\(missing))")
     }
-    guard end != nil || pieces.isEmpty else {
-      throw gap("\(folder)\(LogPiece.endName) is missing or damaged, so later pieces may be lost")
+    if end == nil, let last = pieces.last?.last {
+      throw gap("\(LogEnd(folder: folder, last: last)) is missing, so later pieces may be lost")
     }
     return []
   }
@@ -102,13 +107,5 @@ package struct StoredLog {
           "\(piece) and \(other) differ, so two clusters have written there", code: Self.gapCode)
       }
     }
-  }
-}
-
-extension BackupStore {
-  fileprivate func content(of name: String) throws(BackupError) -> Bytes {
-    var content = Bytes()
-    try read(name) { bytes, _ throws(BackupError) in content += bytes }
-    return content
   }
 }

@@ -5,7 +5,7 @@ import RaftText
 ///
 /// Names sort by time, keep clusters in a shared bucket apart, and avoid any character that object stores
 /// sign differently. The time and index belong to the log entry that began the run, not to the data. If
-/// another node repeats the run, the name is therefore the same, and one object replaces the other. Only an attempt after a
+/// another node repeats the run, the name is therefore the same, and the first complete object stays. Only an attempt after a
 /// reported failure has its own time.
 ///
 /// Counter-example to naming an object by its contents: a node is cut off while it uploads. Another node
@@ -45,22 +45,44 @@ package struct BackupName: Hashable, Sendable, CustomStringConvertible {
     "\(cluster)/\(CalendarTime(seconds: seconds).compact)-\(index)\(Self.suffix)"
   }
 
-  /// Compares by revision. Counter-example to the time: backups from a clock that was a year ahead count as the newest,
+  /// Compares two backups of one cluster by revision. Counter-example to the time: backups from a clock that was a year ahead count as the newest,
   /// so a restore takes them, and the rotation deletes the good ones.
   static func isOlder(_ one: BackupName, _ other: BackupName) -> Bool {
     (one.index, one.seconds) < (other.index, other.seconds)
   }
 
-  /// Returns the backups of a cluster beyond the number to keep, oldest first.
+  /// Returns the backups among the names of a place, oldest first.
   ///
-  /// - Parameters:
-  ///   - names: All names in a location. Only those of the same cluster count.
-  ///   - newest: The latest backup.
-  ///   - count: The number of backups to keep.
-  package static func surplus(of names: [String], after newest: BackupName, keeping count: Int)
-    -> [BackupName]
+  /// Between clusters, the time decides. Counter-example to the revision: a cluster whose clock was once ahead keeps
+  /// its high revisions, and stays the newest long after another has replaced it.
+  static func listed(in names: [String]) -> [(name: String, backup: BackupName)] {
+    let found = names.compactMap { name in
+      // If the place is the folder of a cluster, names do not include that folder.
+      (BackupName(name) ?? BackupName("c/\(name)")).map { (name: name, backup: $0) }
+    }.sorted { isOlder($0.backup, $1.backup) }
+    // No backup counts as later than the next one of its cluster.
+    var (times, earliest) = (found.map(\.backup.seconds), [String: UInt64]())
+    for place in found.indices.reversed() {
+      times[place] = min(times[place], earliest[found[place].backup.cluster] ?? .max)
+      earliest[found[place].backup.cluster] = times[place]
+    }
+    return found.indices.sorted { (times[$0], $0) < (times[$1], $1) }.map { found[$0] }
+  }
+
+  /// Returns the same list, if it has backups of exactly one cluster.
+  static func ofOneCluster(in names: [String], at prefix: String) throws(BackupError)
+    -> [(name: String, backup: BackupName)]
   {
-    let own = names.compactMap { BackupName($0) }.filter { $0.cluster == newest.cluster }.sorted(by: isOlder)
-    return own.dropLast(max(count, keptMin)).filter { isOlder($0, newest) }
+    let found = listed(in: names)
+    guard !found.isEmpty else { throw BackupError("there is no backup") }
+    var clusters = Set<String>()
+    let newest = found.reversed().map(\.backup).filter { clusters.insert($0.cluster).inserted }
+    guard newest.count == 1 else {
+      let lines = newest.reversed().map {
+        "\n  \(prefix)\($0.cluster)  last backup \(CalendarTime(seconds: $0.seconds).text())"
+      }
+      throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
+    }
+    return found
   }
 }

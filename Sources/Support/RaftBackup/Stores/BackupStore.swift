@@ -1,5 +1,4 @@
 import RaftCore
-import RaftText
 
 /// A location for backups, which is a bucket or a folder. Every call blocks, so use it on a separate thread.
 package protocol BackupStore: AnyObject {
@@ -12,6 +11,8 @@ package protocol BackupStore: AnyObject {
   /// Returns the names of all objects below a folder. If `folder` is empty, returns all names in the
   /// location.
   func names(below folder: String) throws(BackupError) -> [String]
+  /// Returns only those that sort after a name.
+  func names(below folder: String, after start: String) throws(BackupError) -> [String]
   /// Deletes an object if it exists.
   func delete(_ name: String) throws(BackupError)
   /// Reads an object piece by piece. `take` also receives the size of the object, if that is known.
@@ -22,6 +23,40 @@ package protocol BackupStore: AnyObject {
   ///   - folder: The cluster's folder.
   ///   - now: Seconds since 1970.
   func removeRemains(in folder: String, at now: UInt64) throws(BackupError)
+}
+
+extension BackupStore {
+  package func names(below folder: String, after start: String) throws(BackupError) -> [String] {
+    try names(below: folder).filter { $0 > start }
+  }
+
+  func content(of name: String) throws(BackupError) -> Bytes {
+    var content = Bytes()
+    try read(name) { bytes, _ throws(BackupError) in content += bytes }
+    return content
+  }
+
+  /// Returns whether an object that is about to be written exists. A refusal counts as no, because only the reply to
+  /// the write names its reason.
+  func alreadyHas(_ name: String) throws(BackupError) -> Bool {
+    do throws(BackupError) { return try length(of: name) != nil } catch {
+      if error.isPassing { throw error }
+      return false
+    }
+  }
+
+  /// Writes a small object, unless it is there with that content.
+  ///
+  /// Counter-example to looking only before: the reply to the write is lost, and a bucket that forbids overwriting
+  /// refuses the repeated request.
+  func putOnce(_ content: Bytes, as name: String) throws(BackupError) {
+    if try alreadyHas(name), (try? self.content(of: name)) == content { return }
+    do throws(BackupError) {
+      try content.withRawBytes { bytes throws(BackupError) in try put(bytes, as: name) }
+    } catch {
+      guard !error.isPassing, (try? self.content(of: name)) == content else { throw error }
+    }
+  }
 }
 
 /// An object that is being written.
@@ -37,25 +72,12 @@ package protocol ObjectDraft: AnyObject {
 extension BackupAddress {
   /// Returns the backups in the location, oldest first, with their names relative to it.
   package func backups() throws(BackupError) -> [(name: String, backup: BackupName)] {
-    let found = try open().names(below: "").compactMap { name in
-      // If the location is the folder of a cluster, names do not include that folder.
-      (BackupName(name) ?? BackupName("c/\(name)")).map { (name: name, backup: $0) }
-    }
-    return found.sorted { BackupName.isOlder($0.backup, $1.backup) }
+    BackupName.listed(in: try open().names(below: ""))
   }
 
   /// Returns the same list, if it has backups of exactly one cluster.
   package func backupsOfOneCluster() throws(BackupError) -> [(name: String, backup: BackupName)] {
-    let found = try backups()
-    guard !found.isEmpty else { throw BackupError("there is no backup") }
-    let clusters = Dictionary(grouping: found.map(\.backup), by: \.cluster).values.compactMap(\.last)
-    guard clusters.count == 1 else {
-      let lines = clusters.sorted(by: BackupName.isOlder).map {
-        "\n  \(self)/\($0.cluster)  last backup \(CalendarTime(seconds: $0.seconds).text())"
-      }
-      throw BackupError("there are backups of several clusters; name one of them:" + lines.joined())
-    }
-    return found
+    try BackupName.ofOneCluster(in: try open().names(below: ""), at: "\(self)/")
   }
 
   /// Opens the location.

@@ -31,11 +31,14 @@ final class BucketStore: BackupStore {
     }
   }
 
-  func names(below folder: String) throws(BackupError) -> [String] {
+  func names(below folder: String) throws(BackupError) -> [String] { try names(below: folder, after: "") }
+
+  func names(below folder: String, after start: String) throws(BackupError) -> [String] {
     var names: [String] = []
     var token: String?
     repeat {
       var query = [("list-type", "2"), ("prefix", prefix + folder)]
+      if token == nil, !start.isEmpty { query.append(("start-after", prefix + start)) }
       if let token { query.append(("continuation-token", token)) }
       let answer = XMLText(try client.send(.init("GET", "", query, answering: "ListBucketResult")).body)
       for key in answer.all("Contents", "Key") where key.hasPrefix(prefix) {
@@ -44,7 +47,8 @@ final class BucketStore: BackupStore {
       }
       token = answer["IsTruncated"] == "true" ? answer["NextContinuationToken"] : nil
     } while token != nil
-    return names
+    // Not every server knows `start-after`.
+    return names.filter { $0 > start }
   }
 
   func delete(_ name: String) throws(BackupError) {

@@ -18,12 +18,21 @@ extension BackupView {
         time(log["through"]).flatMap { $0 > from ? "any moment from \(from) to \($0)" : nil }
           ?? "the backups from \(from) on; no change since then is stored"
       }
-      lines.append("restorable \(span ?? "the next backup, and any moment after it")")
+      let without = checked["failure"]?.string == nil ? "not yet confirmed" : "NOT CONFIRMED"
+      lines.append("restorable \(span ?? without)")
       let state = log["failure"]?.string.map { "not being stored: \($0)" }
       lines.append("log        \(state ?? "stored at most \(Words.time(lag * 1_000)) after a change")")
       if let dropped = time(log["dropped"]) { lines.append("           it has a gap before \(dropped)") }
     } else {
-      lines.append("log        not stored; to store it, set the schedule again at feature level 7")
+      lines.append(
+        "log        not stored; to store it, set the schedule again with --log-lag 1m, at feature level 7")
+    }
+    if let failure = checked["failure"]?.string {
+      lines.append("read back  FAILED: \(failure)")
+    } else if let node = checked["node"]?.string, let time = checked["time"]?.integer(UInt64.self) {
+      lines.append("read back  \(Words.ago(now - min(now, time))), by \(node)")
+    } else {
+      lines.append("read back  not yet; that needs a backup, and feature level 8")
     }
     return lines + keptBackups.map { "kept       \($0)" }
   }
@@ -56,6 +65,14 @@ extension ClusterReport {
           .logNotStored, at: nil, "The log is not being stored at \(place): \(reason).",
           advice: "All members keep trying. To see which nodes can write there:",
           commands: [Words.command("raftnode", "backup", "test", "--ip", askedAt)]))
+    }
+    if let reason = backup.checked["failure"]?.string {
+      troubles.append(
+        Problem(
+          .notRestorable, at: nil, "Not everything that was stored at \(place) can be restored: \(reason).",
+          advice: "All nodes must share the same folder or bucket, and nothing else may delete there. "
+            + "To test that, and to go on from a new backup:",
+          commands: ["test", "now"].map { Words.command("raftnode", "backup", $0, "--ip", askedAt) }))
     }
     return troubles
   }

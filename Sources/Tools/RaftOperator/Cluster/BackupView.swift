@@ -43,6 +43,9 @@ struct BackupView: Sendable, Hashable {
   /// The stored log, and the backups that outlast their rotation, as the reply has them.
   var log: JSONValue
   var kept: [JSONValue]
+  /// The last look at the destination, and the options of the last schedule, even if it is off.
+  var checked: JSONValue
+  var options: JSONValue
 
   /// Parses an answer; nil if it isn't that of a node.
   init?(_ reply: NodeReply) {
@@ -51,6 +54,9 @@ struct BackupView: Sendable, Hashable {
     place = data["to"]?.string
     log = reply.fields["data"]?["log"] ?? .null
     kept = reply.fields["data"]?["kept"]?.elements ?? []
+    checked = reply.fields["data"]?["checked"] ?? .null
+    // A node of version 0.5 has only those of a current schedule.
+    options = reply.fields["data"]?["options"] ?? reply.fields["data"] ?? .null
     interval = (data["every"]?.integer() ?? 0) * 1_000
     copies = data["copies"]?.integer() ?? 0
     next = data["next"]?.integer()
@@ -109,7 +115,10 @@ struct BackupView: Sendable, Hashable {
 
 extension ClusterReport {
   var notesOfBackups: [String] {
-    guard let backup, backup.place != nil else { return [] }
+    guard let backup else { return [] }
+    guard backup.place != nil else {
+      return backup.options["to"]?.string.map { ["The backups to \($0) have been turned off."] } ?? []
+    }
     if backup.isPaused {
       let resume = Words.command("raftnode", "backup", "now", "--ip", askedAt)
       return ["Backups are paused since the restore. To resume them: \(resume)"]

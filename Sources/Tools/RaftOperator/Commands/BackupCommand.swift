@@ -32,87 +32,6 @@ struct BackupCommand: ParsableCommand {
     }
   }
 
-  struct Schedule: OperatorCommand {
-    static let configuration = CommandConfiguration(
-      abstract: "Make backups on a schedule, starting now; off stops them.",
-      usage: """
-        raftnode backup schedule s3://BUCKET/PREFIX [--every 1h] [--keep 48]
-        raftnode backup schedule file:///FOLDER [--every 1h] [--keep 48]
-        raftnode backup schedule off
-        """)
-
-    @OptionGroup var node: NodeOptions
-    @Option(
-      help: ArgumentHelp("The time between two backups: 1m to 366d, in s, m, h or d.", valueName: "time"))
-    var every = "1h"
-    @Option("The number of backups to keep; 3 to 10000.", valueName: "count", read: Quantity.count)
-    var keep = 48
-    @Option(
-      help: ArgumentHelp(
-        "How far the stored log may lag behind: 1s to 1h, or off to store none. (default: 1m)",
-        valueName: "time"))
-    var logLag: String?
-    @Argument(help: "s3://BUCKET/PREFIX, file:///FOLDER for a folder that all nodes share, or off.")
-    var place: String
-
-    func validate() throws {
-      guard TypedText.word(place) != "off" else { return }
-      do { _ = try BackupAddress(place) } catch { throw ValidationError("\(error)") }
-      _ = try lagSeconds()
-      let allowed = BackupState.Schedule.keepAllowed
-      guard let count = UInt64(exactly: keep), allowed.contains(count) else {
-        throw ValidationError(
-          "--keep is '\(keep)'; it must be \(allowed.lowerBound) to \(allowed.upperBound) backups")
-      }
-      guard Self.seconds(every) != nil else {
-        throw ValidationError(
-          "--every is '\(every)'; it must be 1m to 366d, with a unit, as in 90min or 1h30m")
-      }
-    }
-
-    private func lagSeconds() throws(UsageError) -> UInt64? {
-      guard let logLag else { return nil }
-      if TypedText.word(logLag) == "off" { return 0 }
-      guard let time = try? Quantity.milliseconds(logLag, plain: nil), time >= 1_000,
-        BackupState.Schedule.logSecondsAllowed.contains(UInt64(time / 1_000))
-      else { throw UsageError("--log-lag is '\(logLag)'; it must be 1s to 1h, with a unit, or off") }
-      return UInt64(time / 1_000)
-    }
-
-    /// Reads a time with a unit. A plain number could mean seconds as well as minutes or hours.
-    static func seconds(_ text: String) -> UInt64? {
-      let seconds = (try? Quantity.milliseconds(text, plain: nil)).map { UInt64($0 / 1_000) }
-      return seconds.flatMap { BackupState.Schedule.secondsAllowed.contains($0) ? $0 : nil }
-    }
-
-    func perform() throws {
-      guard TypedText.word(place) != "off" else {
-        let reply = try node.ask(NodeRequest("backup", [("action", "off")]))
-        return node.show(reply, "backups are no longer scheduled; existing ones are kept")
-      }
-      warnOfUnusableFolder()
-      var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
-      request.add("every", Self.seconds(every) ?? 0)
-      request.add("copies", UInt64(keep))
-      if let lag = try lagSeconds() { request.add("lag", lag) }
-      node.show(
-        try node.ask(request),
-        "backing up to \(place) now, and every \(every), keeping the last \(keep); see raftnode backup")
-    }
-
-    /// Tests a folder from one node. A failure doesn't prevent the schedule, because a drive may be mounted later.
-    private func warnOfUnusableFolder() {
-      guard case .folder? = try? BackupAddress(place) else { return }
-      do throws(NodeError) {
-        let request = NodeRequest("backup", [("action", "test"), ("to", place)])
-        _ = try NodeLink.ask(request, anyOf: node.addresses, seconds: min(node.patience, 3))
-      } catch {
-        guard case .refused(let failure) = error, failure.code == "bad_backup" else { return }
-        StandardError.write("raftnode: warning: the test of the folder failed: \(failure.message)")
-      }
-    }
-  }
-
   struct Now: OperatorCommand {
     static let configuration = CommandConfiguration(
       abstract: "Make a backup now, in addition to the scheduled ones.",
@@ -151,18 +70,20 @@ struct BackupCommand: ParsableCommand {
 
   struct Dismiss: OperatorCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Stop keeping the backups from before the data shrank.")
+      abstract: "Stop keeping the backups from before the data shrank, and forget a schedule that is off.")
 
     @OptionGroup var node: NodeOptions
 
     func perform() throws {
       let state = try node.ask(NodeRequest("backup"))
-      guard BackupView(state)?.kept.isEmpty == false else {
+      let view = BackupView(state)
+      let isOff = view?.place == nil && view?.options["to"]?.string != nil
+      guard view?.kept.isEmpty == false || isOff else {
         return node.show(state, "no backup is being kept")
       }
       node.show(
         try node.ask(NodeRequest("backup", [("action", "dismiss")])),
-        "the kept backups now rotate like the others")
+        isOff ? "the former schedule is forgotten" : "the kept backups now rotate like the others")
     }
   }
 
@@ -204,7 +125,8 @@ struct BackupCommand: ParsableCommand {
 
   struct Test: OperatorCommand {
     static let configuration = CommandConfiguration(
-      abstract: "Check that every node can write, read and delete a small object.",
+      abstract:
+        "Check that every node can write, read and delete a small object, and that all share the place.",
       discussion: "Exits with status 1 if one of them cannot.")
 
     @OptionGroup var node: NodeOptions
@@ -217,16 +139,7 @@ struct BackupCommand: ParsableCommand {
 
     func perform() throws {
       let status = try NodeStatus(try node.ask(.status), of: node.ip)
-      let request = NodeRequest("backup", [("action", "test"), ("to", place)])
-      let findings = status.members.map(\.address).sorted().map { address in
-        do throws(NodeError) {
-          _ = try NodeLink.askOnce(request, at: address, seconds: max(node.patience, 120))
-          return (address: address, problem: nil as String?)
-        } catch {
-          if case .refused(let failure) = error { return (address, failure.message) }
-          return (address, "\(error)")
-        }
-      }
+      let findings = test(status.members.map(\.address).sorted())
       if node.json {
         let nodes = findings.map { JSONValue(["addr": $0.address, "problem": $0.problem ?? ""]) }
         print(JSONLine.text(["nodes": nodes]))
@@ -234,6 +147,33 @@ struct BackupCommand: ParsableCommand {
         print(TextTable(["ADDRESS", "BACKUPS"], findings.map { [$0.address, $0.problem ?? "work"] }).text)
       }
       if findings.contains(where: { $0.problem != nil }) { throw ExitCode(ExitStatus.negative.rawValue) }
+    }
+
+    private func test(_ addresses: [String]) -> [(address: String, problem: String?)] {
+      var request = NodeRequest("backup", [("action", "test"), ("to", place)])
+      request.add("token", UInt64.random(in: 1..<1 << 53))
+      var writers: [String] = []
+      let findings = addresses.map { address -> (address: String, problem: String?) in
+        do throws(NodeError) {
+          let reply = try NodeLink.askOnce(request, at: address, seconds: max(node.patience, 120))
+          // A node of version 0.5 ignores the token.
+          guard let writer = reply["writer"]?.string else { return (address, nil) }
+          if !writers.contains(writer) { writers.append(writer) }
+          guard writer != writers[0] else { return (address, nil) }
+          return (
+            address,
+            "it does not see what \(writers[0]) has written; all nodes must share the same folder or bucket"
+          )
+        } catch {
+          if case .refused(let failure) = error { return (address, failure.message) }
+          return (address, "\(error)")
+        }
+      }
+      request.add("clear", true)
+      for address in addresses where writers.contains(address) {
+        _ = try? NodeLink.askOnce(request, at: address, seconds: node.patience)
+      }
+      return findings
     }
   }
 }
