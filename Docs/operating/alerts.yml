@@ -67,6 +67,11 @@ groups:
         for: 5m
         annotations:
           summary: The last good backup is older than two intervals of its schedule, or the first one is overdue. raftnode backup says why.
+      - alert: RaftnodeBackupsOff
+        expr: max by (job) (raftnode_backup_scheduled) < max by (job) (max_over_time(raftnode_backup_scheduled[1d]))
+        for: 5m
+        annotations:
+          summary: The backups have been turned off or paused. raftnode backup schedule turns them on.
       - alert: RaftnodeDataDiffers
         expr: max by (job) (raftnode_data_differs) == 1
         annotations:

@@ -1,10 +1,12 @@
 """A folder for the backups of a cluster, and the commands of its operator."""
 
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from .clients import JSON
-from .cluster import Cluster, eventually
+from .cluster import Cluster, Node, eventually
 from .load import Violation
 
 # Revisions count a thousand for each millisecond since this one.
@@ -58,6 +60,15 @@ class Place:
             return bool(log["index"] > index and (log["through"] or 0) >= moment)
 
         eventually("the log is stored", is_stored)
+
+    @contextmanager
+    def restored(self, *moment: object) -> Iterator[Node]:
+        """Runs the only node of a new cluster with the state at a moment."""
+        with Cluster(self.cluster.nodes[0].executable, 1, starts=False) as cluster:
+            node = cluster.nodes[0]
+            self.run("snapshot", "restore", self.address, *moment, "--volume", node.volume, "--ip", node.address)
+            cluster.start()
+            yield node
 
     def pieces(self) -> list[Path]:
         return sorted(self.folder.glob("*/*-*.log"))

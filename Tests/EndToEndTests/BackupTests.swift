@@ -47,12 +47,13 @@ extension EndToEnd {
           let made = try operate(["backup", "now", "--ip", cluster.nodes[number % 3].address])
           #expect(made.end == .exited(0) && made.output.contains("is complete"), "\(made)")
         }
+        // The last three stay, and so does the one that covers the time.
         let objects = try store.objects().filter { !$0.key.hasSuffix(".log") }
         let listed = try operate(["backup", "list", place], environment: store.environment)
-        #expect(listed.output.split(separator: "\n").count == 3, "\(listed)")
+        #expect(listed.output.split(separator: "\n").count == 4, "\(listed)")
         let oldest = try #require(listed.output.split(separator: "\n").first)
-        #expect(try Self.restore(String(oldest), keys: ["a"], environment: store.environment) == ["3"])
-        #expect(objects.count == 3 && !objects.keys.contains { $0.hasSuffix(first) }, "\(objects)")
+        #expect(try Self.restore(String(oldest), keys: ["a"], environment: store.environment) == ["1"])
+        #expect(objects.count == 4 && objects.keys.contains { $0.hasSuffix(first) }, "\(objects)")
         let leader = try cluster.awaitLeader().node
         #expect(!leader.log.contains("backup c"), "a leader with followers makes no backups")
         for node in cluster.nodes { #expect(!node.log.contains(store.secret)) }
@@ -88,7 +89,9 @@ extension EndToEnd {
       try await withCluster(of: 1, environment: store.environment) { cluster in
         let node = cluster.nodes[0]
         try node.insist(on: Request.put("a", "1"))
-        #expect(try operate(["backup", "schedule", "s3://default", "--ip", node.address]).end == .exited(0))
+        #expect(
+          try operate(["backup", "schedule", "s3://default", "--log-lag", "off", "--ip", node.address]).end
+            == .exited(0))
         let name = try eventually("the backup is complete") { try BackupFacts(of: node).lastName }
         #expect(try store.objects().keys.sorted() == [name])
         #expect(try BackupFacts(of: node).failures == 0)

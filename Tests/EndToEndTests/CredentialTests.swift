@@ -59,7 +59,7 @@ extension EndToEnd {
         #expect(store.requests.filter { $0.hasPrefix(service.request) }.count > 2)
         #expect(try operate(["backup", "schedule", "s3://default"] + ip).end == .exited(0))
         let name = try eventually("the backup is complete", within: 60) { try BackupFacts(of: node).lastName }
-        #expect(try store.objects().keys.sorted() == [name])
+        #expect(try store.objects().keys.filter { !$0.hasSuffix(".log") } == [name])
       }
     }
   }

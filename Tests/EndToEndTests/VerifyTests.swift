@@ -139,12 +139,12 @@ extension EndToEnd {
         func count() throws -> Int {
           try FileManager.default.subpathsOfDirectory(atPath: folder.path).count { $0.hasSuffix(".snapshot") }
         }
-        try eventually("there are four backups") { try run("backup", "now").end == .exited(0) && count() > 3 }
+        try eventually("there are five backups") { try run("backup", "now").end == .exited(0) && count() > 4 }
         #expect(try run("backup").output.contains("not deleted: the nodes have different data"))
         #expect(!wrong.log.contains("backup"))
         #expect(try run("member", "repair", wrong.address, "--from", leader.address).end == .exited(0))
         try eventually("old backups are deleted") {
-          try run("backup", "now").end == .exited(0) && count() == 3
+          try run("backup", "now").end == .exited(0) && count() == 4
         }
       }
     }

@@ -9,8 +9,7 @@ import signal
 import struct
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
 
 from harness.clients import Command
@@ -57,15 +56,6 @@ class DigestingLoad(Load):
                     self.acknowledged[writer].append(number)
 
 
-@contextmanager
-def restored(place: Place, *moment: object) -> Iterator[Node]:
-    with Cluster(place.cluster.nodes[0].executable, 1, starts=False) as cluster:
-        node = cluster.nodes[0]
-        place.run("snapshot", "restore", place.address, *moment, "--volume", node.volume, "--ip", node.address)
-        cluster.start()
-        yield node
-
-
 def moments(options: argparse.Namespace) -> None:
     """Across an upgrade and a killed leader, a restore has the digest that the cluster had."""
     with Cluster(options.old or options.executable, arguments=PATIENT, starts=False) as cluster:
@@ -101,9 +91,9 @@ def moments(options: argparse.Namespace) -> None:
         for mark in draw.sample(sorted(early), share) + draw.sample(late, options.count - share):
             with cluster.await_leader().json() as client:
                 revision = client.insist({"type": "get", "key": mark, "version": True})["data"]["version"]
-            with restored(place, "--before", revision + 1) as node, node.redis() as redis:
+            with place.restored("--before", revision + 1) as node, node.redis() as redis:
                 expect(redis.insist("EVAL", DIGEST, 0).text == load.digests[mark], f"the data differs after {mark}")
-        with restored(place, "--before", struct.unpack_from("<Q", snapshot, 25)[0] + 1) as node, node.json() as client:
+        with place.restored("--before", struct.unpack_from("<Q", snapshot, 25)[0] + 1) as node, node.json() as client:
             expect(data_digest(client.snapshot()[1]) == data_digest(snapshot), "the stored bytes differ")
 
 
@@ -172,9 +162,11 @@ def damage(options: argparse.Namespace) -> None:
             place.await_stored()
         cluster.kill()
         restore = ["snapshot", "restore", place.address, "--volume", cluster.folder / "new", "--ip", "127.0.0.1:1"]
-        for piece in [*place.pieces()[-2:], *place.folder.glob("*/end.log")]:
+        for piece in [*place.pieces()[-2:], *place.folder.glob("*/*.end.log")]:
             whole = piece.read_bytes()
-            for content in (whole[:-1], whole[:20] + bytes([whole[20] ^ 64]) + whole[21:], None):
+            # Of the end's mark, only the name counts.
+            spoiled = [] if "end" in piece.name else [whole[:-1], whole[:20] + bytes([whole[20] ^ 64]) + whole[21:]]
+            for content in (*spoiled, None):
                 piece.unlink()
                 if content:
                     piece.write_bytes(content)
@@ -236,6 +228,15 @@ def outage(options: argparse.Namespace) -> None:
             expect("harness" in done.stdout.splitlines()[-1], done)
 
 
+def spread(place: Place) -> None:
+    """Gives each backup between the first and the last a year of its own, so that they count as regular ones."""
+    backups = sorted(place.folder.glob("*/*.snapshot"), key=lambda path: int(path.stem.split("-")[1]))
+    years = [int(path.name[:4]) for path in backups if path.name < "2020"]
+    recent = [path for path in backups[1:-1] if path.name > "2020"]
+    for year, path in enumerate(recent, max(years, default=2000) + 1):
+        path.rename(path.with_name(f"{year}0101{path.name[8:]}"))
+
+
 def rotation(options: argparse.Namespace) -> None:
     """The backup and the log before a flush outlast the rotation and a change of place, until they are dismissed."""
     with Cluster(options.executable, 1, store="memory") as cluster, cluster.nodes[0].redis() as client:
@@ -248,11 +249,12 @@ def rotation(options: argparse.Namespace) -> None:
         place.await_stored()
         for _ in range(4):
             place.run("backup", "now")
+            spread(place)
         place.run("backup", "schedule", place.address + "-mistyped")
         elsewhere = place.run("backup").stdout
         place.schedule("--keep", "3", "--log-lag", "1s")
         sizes = json.loads(place.run("backup", "list", place.address, "--json").stdout)["bytes"]
-        expect(len(sizes) == 4 and sizes[0] > 100_000, sizes)
+        expect(len(sizes) == 5 and sizes[0] > 100_000, sizes)
         expect(f"kept       {place.address}/" in elsewhere, elsewhere)
         expect("the data shrank" in place.run("status", status=1).stdout, "status misses the kept backup")
         flush = json.loads(place.run("history", place.address, "late", "--command", "FLUSHALL", "--json").stdout)
@@ -261,17 +263,19 @@ def rotation(options: argparse.Namespace) -> None:
         expect(client.insist("EXISTS", "early", "late").text == b"2", "the keys are not back")
         first = place.pieces()[0]
         place.run("backup", "dismiss")
+        spread(place)
         place.run("backup", "now")
-        expect(len(list(place.folder.glob("*/*.snapshot"))) == 3 and not first.exists(), "old objects stay")
+        expect(len(list(place.folder.glob("*/*.snapshot"))) == 4 and not first.exists(), "old objects stay")
 
 
 def fewer(options: argparse.Namespace) -> None:
     """A lower `--keep` spares the backup from before the data began to shrink."""
     with Cluster(options.executable, 1, store="memory") as cluster, cluster.nodes[0].redis() as client:
         place = Place(cluster)
-        for size, keep in ((100_000, "48"), (80_000, "48"), (60_000, "48"), (40_000, "3")):
+        for size, keep in ((100_000, "48"), (80_000, "48"), (70_000, "48"), (60_000, "48"), (40_000, "3")):
             client.insist("SET", "shrinking", bytes(size))
             place.schedule("--keep", keep)
+            spread(place)
         [kept] = eventually("a backup is kept", lambda: place.state()["kept"])
         expect(kept["bytes"] > 100_000 and (place.folder / kept["name"]).exists(), f"{kept} is gone")
 

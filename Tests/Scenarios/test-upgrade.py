@@ -18,6 +18,7 @@ from pathlib import Path
 
 from harness.cluster import Cluster, NeverHappened, Node, eventually
 from harness.load import Load, Violation
+from harness.place import Place
 
 ROOT = Path(__file__).resolve().parents[2]
 ROLES = ("leader", "follower 1", "follower 2")
@@ -158,6 +159,37 @@ class Trial:
             if lost := len(keys) - int(client.insist("EXISTS", *keys).text):
                 raise Violation(f"the upgrade has evicted {lost} keys")
 
+    def backups(self) -> None:
+        """Leaders of both versions continue the old version's backup, and both versions restore the result."""
+        place, nodes = Place(self.cluster), self.cluster.nodes
+        has_log = self.release.level >= 7
+
+        def write_and_restore(text: str) -> None:
+            place.run("put", "stage", f'"{text}"')
+            place.await_stored()
+            with place.restored("--at", "latest") as node:
+                if text not in place.run("get", "stage", "--ip", node.address).stdout:
+                    raise Violation(f"the restored data lacks the write of {text}")
+
+        place.schedule(*(["--log-lag", "1s"] if has_log else []))
+        first = place.folder / place.state()["last"]["name"]
+        self.replace(nodes[2], self.new)
+        test = [self.new, "backup", "test", "--ip", nodes[2].address]
+        subprocess.run(list(map(str, test)), check=True, capture_output=True)
+        for leader in (nodes[1], nodes[2]) if has_log else ():
+            place.run("transfer", leader.address)
+            write_and_restore(leader.address)
+        for node in nodes[:2]:
+            self.replace(node, self.new)
+        self.await_new_level()
+        if not has_log:
+            place.schedule("--log-lag", "1s")
+        write_and_restore("the new level")
+        place.run("backup", "schedule", "off")
+        for backup in set(place.folder.glob("*/*.snapshot")) - {first}:
+            backup.unlink()
+        place.run("backup", "verify", place.address)
+
     def too_late(self) -> None:
         self.cluster.kill()
         self.cluster.start(self.new, self.release.hold)
@@ -215,6 +247,7 @@ def main() -> None:
         ("there and back while the level is held", "database", Trial.there_and_back),
         ("snapshots in both directions", "database", Trial.snapshots),
         ("a full cache keeps its keys", "database", Trial.full_cache),
+        ("backups and their log", "database", Trial.backups),
         ("no way back once the hold has ended", "database", Trial.too_late),
         ("all at once after kill -9", "database", Trial.all_at_once),
     ]

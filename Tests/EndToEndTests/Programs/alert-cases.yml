@@ -67,3 +67,17 @@ tests:
       - {series: 'raftnode_backup_last_success_timestamp_seconds{job="raftnode"}', values: 60x40}
     alert_rule_test:
       - {eval_time: 3h, alertname: RaftnodeBackupOld}
+
+  - name: a schedule that was turned off is reported for a day
+    interval: 5m
+    input_series:
+      - {series: 'raftnode_backup_scheduled{job="raftnode"}', values: 1x2 0x320}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RaftnodeBackupsOff}
+      - eval_time: 30m
+        alertname: RaftnodeBackupsOff
+        exp_alerts:
+          - exp_labels: {job: raftnode}
+            exp_annotations:
+              summary: The backups have been turned off or paused. raftnode backup schedule turns them on.
+      - {eval_time: 25h, alertname: RaftnodeBackupsOff}

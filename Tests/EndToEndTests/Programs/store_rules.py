@@ -7,6 +7,7 @@ import unittest
 from pathlib import Path
 
 from harness.cluster import Cluster, eventually
+from harness.place import Place
 from strict_store import Server
 
 RAFTNODE = str(Path(os.environ["RAFTNODE"]).resolve())
@@ -37,7 +38,7 @@ class Rules(unittest.TestCase):
             cls.complaint = eventually(
                 "the backup is complete", lambda: client.insist({"type": "backup"})["data"]["last"]
             )["complaint"]
-        cls.objects = store.objects
+        cls.objects = {name: content for name, content in store.objects.items() if name.endswith(".snapshot")}
 
     @classmethod
     def settings(cls, store: Server) -> dict[str, str]:
@@ -81,6 +82,18 @@ class Rules(unittest.TestCase):
 
     def test_backup_with_object_lock_and_without_the_right_to_list_uploads(self) -> None:
         self.assertEqual((len(self.objects), self.complaint), (1, ""))
+
+    def test_objects_are_written_once(self) -> None:
+        self.store.objects.clear()
+        with Cluster(RAFTNODE, store="memory", environment=self.settings(self.store)) as cluster:
+            place = Place(cluster)
+            place.address = "s3://vault"
+            place.schedule("--log-lag", "1s")
+            for _ in range(2):
+                place.await_stored()
+        writes = [line for line, _ in self.store.requests if line.startswith("PUT")]
+        self.assertCountEqual(writes, set(writes))
+        self.assertIn("harness", self.run_command("history s3://vault"))
 
     def test_credentials_of_a_profile(self) -> None:
         self.assertEqual(self.signer(KEYS), "FILE")
@@ -145,9 +158,8 @@ class Rules(unittest.TestCase):
                 self.assertEqual((state["paused"], state["next"], state["running"]), (True, None, None))
                 self.assertEqual(self.store.objects, self.objects)
                 self.run_command(f"backup now {ip}")
-                self.assertEqual(
-                    (len(self.store.objects), client.insist({"type": "backup"})["data"]["paused"]), (2, False)
-                )
+                count = sum(name.endswith(".snapshot") for name in list(self.store.objects))
+                self.assertEqual((count, client.insist({"type": "backup"})["data"]["paused"]), (2, False))
 
 
 if __name__ == "__main__":

@@ -16,8 +16,8 @@ ROLE = "<R><{0}Result><Credentials>" + KEYS + "</Credentials></{0}Result></R>"
 
 
 class Server(ThreadingHTTPServer):
-    """The bucket `vault`, which has Object Lock, and whose users may not list uploads. It is also STS, and a proxy that
-    tunnels to `target`, whatever it is asked for."""
+    """The bucket `vault`, which has Object Lock, and whose users may neither overwrite nor list uploads. It is also
+    STS, and a proxy that tunnels to `target`, whatever it is asked for."""
 
     def __init__(self, certificate: str | None = None) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
@@ -75,13 +75,15 @@ class Handler(BaseHTTPRequestHandler):
         elif self.command == "PUT":
             if self.headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
                 return self.refuse(400, "InvalidRequest")
+            if key in store.objects:
+                return self.refuse(403, "AccessDenied")
             store.objects[key] = body
             self.answer(200)
         elif self.command == "DELETE":
-            del store.objects[key]
+            store.objects.pop(key, None)
             self.answer(204)
         elif not key:
-            keys = "".join(f"<Contents><Key>{name}</Key></Contents>" for name in store.objects)
+            keys = "".join(f"<Contents><Key>{name}</Key></Contents>" for name in list(store.objects))
             self.answer(200, f"<ListBucketResult>{keys}</ListBucketResult>".encode())
         elif key in store.objects:
             self.download(key)
