@@ -173,7 +173,8 @@ def test_no_write_of_another_client_is_lost(place: Place, client: RedisClient) -
         send(client, "SET same 0; SET gone 2; DEL gone; HSET between b 2; XACK s g 1")
         send(script, "HSET between c 0")
     undo = undoing(place, "--by", "deploy")
-    copy = Path(shutil.copytree(place.folder, place.cluster.folder / "copy", ignore=shutil.ignore_patterns("*.partial")))
+    # This copy of the log lacks the following changes.
+    shutil.copytree(place.folder, copy := place.cluster.folder / "copy")
     send(client, "SET unstored 0")
     with intercepting(node, b"EXEC", lambda: send(client, "MSET racing 0 absent 2")) as proxy:
         done = result(place, "import", copy.as_uri(), *undo[2:], "--ip", proxy)
@@ -272,8 +273,11 @@ def test_verify_and_undo_name_what_is_damaged(place: Place, client: RedisClient)
         assert path.name in place.run("backup", "verify", place.address, status=1).stdout
         assert path != piece or piece.name in place.run(*undo, status=1).stderr
         path.write_bytes(whole)
-    place.folder.rename(place.cluster.folder / "away")
+    away = place.folder.rename(place.cluster.folder / "away")
     assert not result(place, "backup", "verify", status=1)["sound"]
+    for path in away.glob("*/*.log"):
+        path.unlink()
+    assert "no piece" in place.run("backup", "verify", away.as_uri(), status=1).stdout
 
 
 def test_an_unreadable_folder_names_the_permission(raftnode: Path, tmp_path: Path) -> None:

@@ -81,6 +81,7 @@ struct BackupHistory: Hashable, Sendable {
 extension BackupState {
   /// The span that is being stored; nil if the schedule stores no log.
   var storedSpan: BackupHistory.Span? { schedule?.logSeconds ?? 0 > 0 && !isPaused ? history?.span : nil }
+  package var storesLog: Bool { storedSpan != nil }
 
   /// Prepares the history for a schedule that is about to replace the current one.
   ///

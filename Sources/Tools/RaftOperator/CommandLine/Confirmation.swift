@@ -8,7 +8,7 @@ package struct Confirmation: ParsableArguments {
 
   package init() {}
 
-  /// Whether somebody can both see and answer the question. A script that captures the output often inherits the input.
+  /// Whether a person can both see and answer the question. A script that captures the output often inherits the input.
   package var isNeeded: Bool { !yes && isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1 }
 
   /// Says what would happen, and throws unless the answer is yes.

@@ -38,7 +38,11 @@ package final class UndoPlan {
   ) throws {
     (choice, values, accident) = (keys, try ScratchFile(), Accident(revisions, keys: keys, authors: authors))
     var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
-    let isWhole = scheduled?.awaitChanges(through: .max) == false
+    let lacksChanges = scheduled?.awaitChanges(through: .max)
+    if lacksChanges == true {
+      StandardError.write(
+        "raftnode: warning: the cluster's latest changes are not stored, so they are not undone")
+    }
     let log = try PastState.reading(place) { try PastState.log(at: place) }
     let base = try PastState.reading(place) {
       try LogReplay(log, to: .before(revision: revisions.lowerBound)).base
@@ -46,7 +50,7 @@ package final class UndoPlan {
     let search = try LogReplay(log, from: base, to: .latest)
     var past = try PastState(place, replay: search, beside: nil)
     defer { past.copy.remove() }
-    try findKeys(in: past, search, isWhole: isWhole)
+    try findKeys(in: past, search, isWhole: lacksChanges == false)
     let stops = stops
     guard let end = stops.last?.revision else { return }
     past.replay = try LogReplay(log, from: base, to: .before(revision: end))

@@ -69,13 +69,16 @@ private struct Rehearsal {
       if !log.hasPieces {
         notes.append("there is no stored log, so only the moments of the backups can be restored")
       }
-      try restore(PastState(place, replay: log.hasPieces ? LogReplay(log, to: .latest) : nil, beside: nil))
+      try restore(
+        PastState(place, replay: log.hasPieces ? LogReplay(log, to: .latest) : nil, beside: nil),
+        lacksLog: !log.hasPieces && promise == nil)
     } catch  where !(error is UsageError) {
       problems.append("\(error)")
     }
   }
 
-  private mutating func restore(_ past: PastState) throws {
+  /// - Parameter lacksLog: Whether there is no log, and only the backup can tell whether there should be one.
+  private mutating func restore(_ past: PastState, lacksLog: Bool = false) throws {
     defer { past.copy.remove() }
     _ = try SnapshotCommand.verified(past.copy.file)
     backupCount = max(backupCount, 1)
@@ -83,7 +86,13 @@ private struct Rehearsal {
       return notes.append("the data is of a program's own machine, so only its checksums were verified")
     }
     var keys = 0
-    try past.examine(observe: nil) { keys = $0.keyspace.figures.keys }
+    try past.examine(observe: nil) {
+      keys = $0.keyspace.figures.keys
+      guard lacksLog, case .backups(let state) = $0.read(.backups), state.storesLog else {
+        return
+      }
+      problems.append("the backup's schedule stores the log, but no piece of it is there")
+    }
     restored = "\(Prose.count(keys, "key")), as of \(past.momentText)"
   }
 
