@@ -37,6 +37,11 @@ final class ClientContext: @unchecked Sendable {
     self.process = process
   }
 
+  deinit {
+    // The feed and its followers hold each other, and through them the threads of the node.
+    feed.followers = []
+  }
+
   /// Returns the requests that the clients of a replica send in the current turn.
   func turn(of replica: KeyValueReplica) -> TurnRequests {
     if let turn, replica === self.replica { return turn }
