@@ -64,7 +64,7 @@ struct TestClusterTests {
       cluster.partition([leader, (leader + 1) % 5])
       let start = cluster.clock.now
       let cancelled = Task(executorPreference: cluster.executor) { try await cluster[leader].propose(.clear) }
-      await #expect(throws: ReplicaError.unknown(.deadline)) {
+      await #expect(throws: ReplicaError.unknown(.noLeader)) {
         try await cluster[leader].propose(.add("a"), timeout: .seconds(2))
       }
       cancelled.cancel()

@@ -93,8 +93,7 @@ def check_neighbours(folder: Path, raftnode: str) -> None:
 
 
 def build(folder: Path) -> None:
-    options = ["--quiet", "--disable-index-store", "--build-tests"]
-    subprocess.run([ROOT / "Scripts/build.sh", *options], cwd=folder, check=True)
+    subprocess.run([ROOT / "Scripts/build.sh", "--quiet", "--build-tests"], cwd=folder, check=True)
 
 
 def build_service(folder: Path, raftnode: str) -> Path:
@@ -111,7 +110,7 @@ def check_worker(folder: Path) -> None:
     """Runs the example's test, and then again with a bug in the worker. Only the example is compiled again."""
 
     def run_test() -> subprocess.CompletedProcess[str]:
-        command = ["swift", "test", "--skip-build", "--disable-xctest"]
+        command = [".build/debug/JobServicePackageTests.xctest", "--testing-library", "swift-testing"]
         return subprocess.run(
             command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
         )
