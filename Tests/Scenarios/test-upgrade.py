@@ -177,7 +177,8 @@ class Trial:
         test = [self.new, "backup", "test", "--ip", nodes[2].address]
         subprocess.run(list(map(str, test)), check=True, capture_output=True)
         for leader in (nodes[1], nodes[2]) if has_log else ():
-            place.run("transfer", leader.address)
+            if leader is not self.cluster.await_leader():
+                place.run("transfer", leader.address)
             write_and_restore(leader.address)
         for node in nodes[:2]:
             self.replace(node, self.new)
