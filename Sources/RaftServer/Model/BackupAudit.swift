@@ -46,7 +46,7 @@ extension BackupState {
     case .schedule(nil): audit = BackupAudit(former: schedule ?? audit.former)
     case .succeed(let number, _) where number == run?.index:
       audit.writer = run?.runner
-      // A loss remains a problem for one backup after the one that mends it, so that somebody notices.
+      // A loss remains a problem for one backup after the one that mends it, so that an operator notices.
       history.acceptLoss()
     default: return
     }
