@@ -1,0 +1,18 @@
+extension ReplicaOptions {
+  /// Returns the options with what a ``CodableStateMachine`` or a ``DurableStateMachine`` gets without asking.
+  ///
+  /// Other machines aren't checked, because they have never had to write equal states as equal bytes.
+  func completed<Machine: StateMachine>(for machine: Machine) throws(ReplicaOptionsError) -> ReplicaOptions {
+    let described = machine as? any DescribedMachine
+    if let fault = described?.fault { throw ReplicaOptionsError(faults: [fault]) }
+    var options = self
+    options.machineOutline = described?.outline
+    let isChecked = described != nil ? checksCodableMachine : Machine.hasOwnFiles && checksDurableMachine
+    guard checks == nil, isChecked else { return options }
+    options.checks = StateCheckOptions()
+    // Counter-example to stopping: a type calls `set.encode(to:)`, so equal states have different bytes. Its program
+    // has worked for a year, and loses a replica with a new version of this library.
+    options.checks?.stopsOutvotedReplica = false
+    return options
+  }
+}
