@@ -196,7 +196,7 @@ let package = Package(
     library("Testing/RaftExplorer", "RaftCore RaftStore RaftTransport RaftServer"),
     library(
       "Testing/RaftNodeSimulation",
-      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftOperator RaftSimulation RaftTesting"
+      "RaftCore RaftStore RaftTransport RaftServer RaftKV RaftKVMachine RaftJSON RaftSystem RaftBackup RaftOperator RaftSimulation RaftTesting"
     ),
     program(
       "Testing/raftsim",

@@ -29,6 +29,7 @@ for nodes in 1 3 5 7; do
   $raftsim 1001..1150 --ticks 10000 --nodes $nodes
 done
 $raftsim nodes --from 1 --seeds 20 --until-failure
+$raftsim backups --from 1 --seeds 30 --until-failure
 
 [ "$duration" != 0 ] || exit 0
 deadline=$((SECONDS + ${duration/forever/1000000000}))
@@ -38,5 +39,6 @@ while [ $SECONDS -lt $deadline ]; do
   $raftsim $first..$((first + 19)) --ticks 10000 --nodes $((first / 20 % 4 * 2 + 1))
   $raftsim $first..$((first + 9)) --ticks 10000 --nodes $((first / 20 % 3 + 3)) --profile mixed
   $raftsim nodes --from $first --seeds 20 --until-failure
+  $raftsim backups --from $first --seeds 20 --until-failure
   first=$((first + 20))
 done

@@ -13,7 +13,8 @@ struct RaftSim: AsyncParsableCommand {
       every build of the same version.
       """,
     subcommands: [
-      Run.self, Replay.self, Nodes.self, Conditions.self, Pipelines.self, Explore.self, Trace.self,
+      Run.self, Replay.self, Nodes.self, Conditions.self, Backups.self, Pipelines.self, Explore.self,
+      Trace.self,
     ],
     defaultSubcommand: Run.self)
 }

@@ -6,7 +6,10 @@ struct ModuleTests {
   private static let toolchain = [
     ("Darwin Glibc Musl", "RaftSystem"),
     ("Foundation FoundationEssentials", "RaftService"),
-    ("Dispatch", "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz"),
+    (
+      "Dispatch",
+      "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz RaftNodeSimulation"
+    ),
     (
       "Synchronization",
       "RaftSystem RaftStore RaftTransport RaftServer RaftKVMachine RaftKV RaftProcess RaftOperator RaftImport RaftTesting"

@@ -87,22 +87,13 @@ package final class ConditionSimulation {
     }
   }
 
-  /// Repeats a check, with growing pauses, until it has no complaint. If time runs out first, the run fails.
-  private func require(within milliseconds: Int, _ check: () -> String?) {
-    let begin = cluster.now
-    while isSound, let complaint = check() {
-      guard cluster.now < begin + milliseconds else { return cluster.timeline.fail(complaint) }
-      cluster.pass(500 + (cluster.now - begin) / 4)
-    }
-  }
-
   // MARK: - Harm is reported, and the advice mends it
 
   private func mend(hasTwoHistories: Bool, _ findHarms: () -> [Harm]) {
     for round in 0...Self.roundsMax {
       var (harms, readings) = ([Harm](), [Reading]())
       cluster.pass(plan.replyTime * (1 + round))
-      require(within: plan.reportTime) {
+      cluster.require(within: plan.reportTime) {
         harms = findHarms()
         cluster.timeline.note("HARMS: \(harms)")
         readings = harms.isEmpty ? [] : readStatus()
@@ -157,7 +148,7 @@ package final class ConditionSimulation {
       let problem = (readStatus().flatMap(\.problems) + signals).first { !describesConditions($0) }
       return problem.map { "a healthy cluster reports a problem: \($0.code): \($0.what)" }
     }
-    require(within: milliseconds) {
+    cluster.require(within: milliseconds) {
       let elections = cluster.elections
       if let alarm = falseAlarm() { return alarm }
       cluster.pass(plan.replyTime)

@@ -68,6 +68,15 @@ package final class SimulatedCluster {
     return true
   }
 
+  /// Repeats a check, with growing pauses, until it has no complaint. If time runs out first, the run fails.
+  func require(within milliseconds: Int, _ check: () -> String?) {
+    let begin = now
+    while violations.isEmpty, let complaint = check() {
+      guard now < begin + milliseconds else { return timeline.fail(complaint) }
+      pass(500 + (now - begin) / 4)
+    }
+  }
+
   /// Moves all clocks forward at once. To running nodes, it is as if their machines had been suspended.
   package func skip(days: Int) {
     timeline.note("\(days) days pass")

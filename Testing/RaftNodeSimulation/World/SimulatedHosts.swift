@@ -6,6 +6,8 @@ import RaftSimulation
 final class SimulatedHosts {
   let network: SocketNetwork
   private(set) var processes: [SimulatedProcess] = []
+  /// The interval at which each node is asked for its status.
+  var statusMilliseconds = 100
   private let timeline: Timeline
   private let plan: NodePlan
   private let audit: NodeAudit?
@@ -34,7 +36,7 @@ final class SimulatedHosts {
   private func watch() {
     guard !isOver else { return }
     for process in processes where !process.isEnding { process.askForStatus() }
-    timeline.after(.milliseconds(100)) { self.watch() }
+    timeline.after(.milliseconds(statusMilliseconds)) { self.watch() }
   }
 
   /// Whether all nodes run, know a leader, and know each other as the only voters.

@@ -20,7 +20,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private var disk: SimulatedDisk?
   private let audit: NodeAudit?
   private var loop: EventLoop?
-  private var node: (replica: KeyValueReplica, clock: ExpiryClock)?
+  private var node: (replica: KeyValueReplica, clock: ExpiryClock, endParts: (() -> Void)?)?
 
   /// The size from which a command travels in parts.
   static let commandBytesMax = 8 << 10
@@ -58,7 +58,7 @@ final class SimulatedProcess: @unchecked Sendable {
       peers: system.machine.peers.map(SocketNetwork.address), store: store,
       kind: disk == nil ? .memory : .durable,
       options: options, seed: system.random.next(), on: loop, clients: port.accept)
-    node = (replica, ExpiryClock(of: replica))
+    node = (replica, ExpiryClock(of: replica), system.machine.equip?(replica, system))
     replica.observeEvents { [weak self] in self?.note($0) }
     if let audit { replica.observeChanges { audit.check($0) } }
   }
@@ -85,6 +85,7 @@ final class SimulatedProcess: @unchecked Sendable {
   func kill(isSilent: Bool) {
     system.cutPower(isSilent: isSilent)
     disk?.cutPower()
+    node?.endParts?()
     stop(within: 0)
   }
 
@@ -95,6 +96,7 @@ final class SimulatedProcess: @unchecked Sendable {
 
   private func didStop() {
     hasStopped = true
+    node?.endParts?()
     timeline.after(0) { [self] in (node, loop) = (nil, nil) }
     // The last timers of the transport hold it until they fire.
     timeline.after(.milliseconds(2_100)) { [system] in system.isGone = true }
