@@ -36,6 +36,13 @@ struct BackupSimulationTests {
     #expect(BackupCount.allCases.filter { verdict.counts[$0] == nil } == [])
   }
 
+  @Test("a node goes on if it drops entries that an ended schedule has yet to store")
+  func droppedRest() {
+    var plan = BackupScenario(seed: 11)
+    plan.events = [.slow, .interval, .offAndOn]
+    #expect(BackupSimulation.run(plan).violations == [])
+  }
+
   @Test("a run repeats exactly, although its uploads have threads")
   func repeating() {
     var traces: [[String]] = [[], []]

@@ -72,7 +72,9 @@ extension ReplicaHost: AppliedLog {
   }
 
   func endOfPiece(after index: LogIndex) -> (last: LogIndex, isFull: Bool) {
-    guard let running, var last = readableRange?.upperBound else { return (index, false) }
+    // If the log has dropped the next entry, the search below would never end.
+    guard let running, let range = readableRange, index >= range.lowerBound else { return (index, false) }
+    var last = range.upperBound
     var (kept, earlier) = (Self.pieceBytes, last)
     while case let next = running.driver.core.node.compactionIndex(keepingAppliedBytes: kept), next > index {
       (last, earlier, kept) = (earlier, next, kept + Self.pieceBytes)
