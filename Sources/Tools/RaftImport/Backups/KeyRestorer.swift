@@ -153,6 +153,7 @@ final class KeyRestorer {
     let items = all.filter { !$0.isSettled }
     guard let first = items.first else { return }
     let result = try write(items)
+    guard !first.isSettled else { return }
     for item in items { item.isSent = false }
     guard case .array(let replies) = result, replies.count == items.count else {
       // Any of the watched keys may be the cause, and must not hold up the others.
@@ -185,7 +186,12 @@ final class KeyRestorer {
     }
     if items[0].needsDraft, let value = items[0].key.value {
       do {
-        return try assembler.withDraft(of: value) { try commit([[Bytes("RENAME".utf8), $0, value.name]]) }
+        return try assembler.withDraft(of: value) { (draft: Bytes) throws -> Reply in
+          // Absent keys share the traces of removals, so a long watch fails if clients set and remove many other keys.
+          if tally.isUndo, items[0].action == .create { try compare(items) }
+          guard !items[0].isSettled else { return Reply.null }
+          return try commit([[Bytes("RENAME".utf8), draft, value.name]])
+        }
       } catch let refusal as ValueAssembler.Refusal {
         return .error(refusal.reason)
       }
