@@ -51,6 +51,8 @@ final class BackupChecker: @unchecked Sendable {
       node: status.address, time: max(now, (former?.time ?? 0) &+ 1), due: former?.due ?? 0,
       expiry: former?.expiry ?? 0, stored: claim.stored ?? 0, backup: state.success?.index ?? 0,
       through: history.span.through)
+    // A check that can't read keeps this. Otherwise, one timeout would let a rotation delete the last good backups.
+    check.needsBackup = former?.needsBackup ?? false
     let isAllDue = now >= check.due || check.backup != former?.backup
     guard isAllDue || check.stored != former?.stored else { return }
     let isLate = now >= (former?.due ?? state.success?.time ?? 0) &+ Self.graceMilliseconds / 2
