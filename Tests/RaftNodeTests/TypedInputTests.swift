@@ -154,13 +154,13 @@ struct TypedInputTests {
   @Test("every option and argument names its parser, unless it is plain text")
   func declarations() throws {
     let plain =
-      "key value prefix match namespace name user shell masterName writeCommand readCommand seed reads"
+      "key value prefix match namespace name user by shell masterName writeCommand readCommand seed reads"
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """
       role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place
       Options.volume Options.certificate Options.authority Options.revoked
       OperatorCommand.certificate OperatorCommand.authority
-      logLag PastOptions.at PastOptions.before HistoryCommand.command HistoryCommand.since HistoryCommand.until
+      logLag PastOptions.at PastOptions.before PastOptions.command HistoryCommand.since HistoryCommand.until
       """
     let exempt = Set("\(plain) \(later)".split(whereSeparator: \.isWhitespace).map(String.init))
     let sources = URL(filePath: #filePath).appending(path: "../../../Sources").standardized
