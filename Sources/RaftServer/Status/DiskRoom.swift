@@ -6,7 +6,7 @@ import RaftCore
 /// whole cluster evicts its cache. That member stops instead, which loses nothing.
 struct DiskRoom {
   /// A room in bytes.
-  struct Size {
+  struct Size: Equatable {
     /// The size beyond which writes are rejected.
     var current: Int
     /// The size beyond which keys are evicted. It ignores files that have only just filled the disk.
@@ -18,6 +18,8 @@ struct DiskRoom {
   private var rooms: [(id: NodeID, size: Size)] = []
   /// The room that a majority of the voters has; nil if they have no disks, or haven't told.
   private(set) var limit: Size?
+  /// The voters for which `limit` was computed.
+  private var voters: [NodeID] = []
   /// The room of this node; nil without a disk.
   private(set) var own: Size?
   private var confirmedAt: UInt64 = 0
@@ -64,10 +66,13 @@ struct DiskRoom {
 
   /// Records a member's room; nil if it has no disk.
   mutating func note(_ size: Size?, of id: NodeID, in configuration: Configuration) {
+    // Every beat comes here, and hardly any has news.
+    guard size != self[id] || voters != configuration.voters else { return }
+    voters = configuration.voters
     rooms.removeAll { $0.id == id || configuration.member($0.id) == nil }
     if let size { rooms.append((id, size)) }
     func ofMajority(_ bytes: (Size) -> Int) -> Int {
-      let sizes = configuration.voters.map { self[$0].map(bytes) ?? .max }.sorted(by: >)
+      let sizes = voters.map { self[$0].map(bytes) ?? .max }.sorted(by: >)
       return sizes.isEmpty ? .max : sizes[sizes.count / 2]
     }
     let common = Size(current: ofMajority { $0.current }, lasting: ofMajority { $0.lasting })
@@ -78,8 +83,10 @@ struct DiskRoom {
 extension DiskRoom.Size {
   /// Reads the room in a beat; nil if it has none.
   init?(from reader: inout ByteReader) {
-    guard let current = try? reader.readUInt64() else { return nil }
-    let lasting = max((try? reader.readUInt64()) ?? 0, current)
+    // The text of an error would cost more than the rest of the beat.
+    func next() -> UInt64? { reader.remaining < 8 ? nil : try? reader.readUInt64() }
+    guard let current = next() else { return nil }
+    let lasting = max(next() ?? 0, current)
     self.init(current: Int(clamping: current), lasting: Int(clamping: lasting))
   }
 
