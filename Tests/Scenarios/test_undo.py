@@ -185,6 +185,67 @@ def test_no_write_of_another_client_is_lost(place: Place, client: RedisClient) -
     assert [item.text for item in client.insist("HGETALL", "between").items] == [b"a", b"0", b"b", b"2"]
 
 
+def test_moved_data_stays_unless_it_returns(place: Place, client: RedisClient) -> None:
+    node = place.cluster.nodes[0]
+    send(client, "MSET a 1 left 2 right 3 racing 4 free 5 live 6 db 7; RPUSH list 1 2; SADD set 1 2")
+    with deploy(node) as script:
+        send(script, "MULTI; RENAME a step; RENAME free free:to; RENAMENX step a:to; EXEC; RENAME racing racing:to")
+        send(script, "RENAME left swap; RENAME right left; RENAME swap right; SET draft 0; RENAME draft live")
+        send(script, "MOVE db 1; LMOVE list list:to LEFT LEFT")
+        script.insist("EVAL", "redis.call('smove', 'set', 'set:to', 1)", 0)
+        send(client, "MSET a 0 right 0 draft 0 db 0; RPUSH list 3; SADD set 3")
+        send(script, "RPUSH list 4")
+    undo = undoing(place, "--by", "deploy")
+    assert "free:to in default, has data moved from free" in place.run(*undo, "--match", "free:to").stdout
+    with intercepting(node, b"EXEC", lambda: send(client, "SET racing 0")) as proxy:
+        done = result(place, *undo, "--ip", proxy)
+    kept = {key["key"]: key["moved_from"] for key in done["left_alone"] if key["moved_from"]}
+    assert kept == {"left": "right", "db": "db"} | {f"{key}:to": key for key in ("a", "racing", "list", "set")}
+    values = client.insist("MGET", "a:to", "left", "racing:to", "free", "live").items
+    assert [value.text for value in values] == [b"1", b"3", b"4", b"5", b"6"]
+    assert sorted(contents(client, "*:to")) == [b"a:to", b"list:to", b"racing:to", b"set:to"]
+
+
+@pytest.mark.parametrize("is_taken", [False, True])
+def test_only_its_own_change_stops_a_large_absent_key(place: Place, client: RedisClient, is_taken: bool) -> None:
+    def meanwhile() -> None:
+        client.insist("MSET", *range(20_000), *["long", 1] * is_taken)
+        client.insist("DEL", *range(0, 20_000, 2))
+
+    client.insist("RPUSH", "long", *LONG)
+    good = contents(client)
+    client.insist("DEL", "long")
+    undo = undoing(place, "--command", "del")
+    with intercepting(place.cluster.nodes[0], b"RPUSH", meanwhile) as proxy:
+        assert names(result(place, *undo, "--ip", proxy)["left_alone"]) == ["long"] * is_taken
+    assert client.insist("GET", "long").text == b"1" if is_taken else contents(client) == good
+
+
+def test_an_import_waits_for_its_moment(place: Place, client: RedisClient) -> None:
+    place.await_stored()
+    client.insist("SET", "a/b", 1)
+    assert result(place, "import", place.address, "--at", "latest", "--match", "a/b")["unchanged"] == 1
+    client.insist("SET", "a/b", 2)
+    with place.cluster.nodes[0].json() as reader:
+        revision = reader.insist({"type": "get", "key": "a/b", "version": True})["data"]["version"]
+    assert result(place, "import", place.address, "--before", revision + 1, "--match", "a/b")["unchanged"] == 1
+    listed = place.run("history", "a/b")
+    assert listed.stdout.split()[-4:] == ["default", "set", "default", "a/b"]
+    assert "read as a key" in listed.stderr
+
+
+def test_a_restarted_follower_causes_no_wait(raftnode: Path) -> None:
+    with Cluster(raftnode) as cluster:
+        place, leader = Place(cluster), cluster.await_leader()
+        follower = next(node for node in cluster.nodes if node is not leader)
+        place.schedule("--log-lag", "1s")
+        place.await_stored()
+        follower.stop()
+        follower.start()
+        follower.await_ready()
+        assert "waiting" not in place.run("import", place.address, "--at", "now", "--ip", follower.address).stderr
+
+
 def test_only_a_terminal_is_asked(place: Place, client: RedisClient) -> None:
     client.insist("SET", "a", bytes(100_000))
     place.run("backup", "now")

@@ -23,6 +23,9 @@ package struct Revision: Hashable, Sendable {
   @inline(__always)
   static func milliseconds(until time: UInt64) -> UInt64 { min(time - min(time, beginning), millisecondsMax) }
 
+  /// The latest time of the log at which it can have been assigned.
+  package var time: UInt64 { Self.beginning + number / Self.share }
+
   /// Returns the next identifier, assigned at `time`.
   func next(at time: UInt64) -> Revision {
     let passed = Self.milliseconds(until: time)

@@ -67,7 +67,9 @@ struct BackupImport: ParsableArguments {
     if let undo {
       let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
       let intent = "This undoes \(Prose.count(plan.count, "change")), the first of \(Self.age(plan.time))."
-      return try write(into: target, json: node.json, intent, keys: plan.visitKeys)
+      return try write(into: target, json: node.json, intent) {
+        try plan.visitKeys($0.add, settle: $0.settleAll)
+      }
     }
     let past = try PastState(source, at: moment, beside: nil, awaiting: node)
     defer { past.copy.remove() }
@@ -76,8 +78,8 @@ struct BackupImport: ParsableArguments {
       let intent =
         "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time)). Later writes to them are lost; "
         + "--undo would revert only an accident."
-      try write(into: target, json: node.json, intent) { visit in
-        try machine.visitKeys(in: keys.only, matching: keys.pattern) { try visit(WantedKey($0)) }
+      try write(into: target, json: node.json, intent) { restorer in
+        try machine.visitKeys(in: keys.only, matching: keys.pattern) { try restorer.add(WantedKey($0)) }
       }
     }
   }
@@ -88,12 +90,12 @@ struct BackupImport: ParsableArguments {
 
   /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
   private func write(
-    into target: ImportTarget, json: Bool, _ intent: String, keys: ((WantedKey) throws -> Void) throws -> Void
+    into target: ImportTarget, json: Bool, _ intent: String, keys: (KeyRestorer) throws -> Void
   ) throws {
     func run(isDry: Bool) throws -> RestoreTally {
       let restorer = KeyRestorer(target, RestoreTally(isDryRun: isDry, isUndo: undo != nil))
       do {
-        try keys(restorer.add)
+        try keys(restorer)
         return try restorer.finish()
       } catch {
         if !isDry { StandardError.write("raftnode: the import is incomplete; run it again") }

@@ -52,6 +52,12 @@ final class KeyRestorer {
     if batch.count >= 500 || batchBytes >= Self.bytesMax { try send() }
   }
 
+  /// Writes the keys that were added. Returns those that an undo hasn't given their former values.
+  func settleAll() throws -> [WantedKey.ID] {
+    try send()
+    return tally.unrestored
+  }
+
   func finish() throws -> RestoreTally {
     try send()
     line.end()
@@ -94,7 +100,7 @@ final class KeyRestorer {
     guard !isEqual else { return settle(item, as: item.isSent ? .changed(item.action) : .equal) }
     if let trace = item.key.trace {
       let mayBeAbsent = trace.version == 0 || trace.expiry ?? .max <= Timestamp.now.sinceEpoch
-      guard item.key.later == nil, exists ? isUntouched : mayBeAbsent else {
+      guard item.key.later == nil, exists ? isUntouched && item.key.origin == nil : mayBeAbsent else {
         return settle(item, as: .leftAlone)
       }
     }

@@ -11,12 +11,12 @@ struct RestoreTally {
   enum Outcome {
     case changed(Action)
     case equal
-    /// Another client has changed the key since the accident.
+    /// Another client has changed the key since the accident, or it has the only copy of moved data.
     case leftAlone
     case refused(String)
   }
 
-  private typealias Listed = (namespace: Bytes, key: Bytes, change: OtherChange?)
+  private typealias Listed = (namespace: Bytes, key: Bytes, change: OtherChange?, origin: WantedKey.ID?)
 
   let isDryRun: Bool
   let isUndo: Bool
@@ -28,6 +28,8 @@ struct RestoreTally {
   private var leftAlone: [Listed] = []
   /// The keys that went back only to another client's change.
   private var partly: [Listed] = []
+  /// The keys that an undo hasn't given their former values.
+  private(set) var unrestored: [WantedKey.ID] = []
 
   init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
 
@@ -45,12 +47,15 @@ struct RestoreTally {
       namespaces[key.namespace, default: 0] += 1
       note(action, key)
     case .equal: unchanged += 1
-    case .leftAlone: return leftAlone.append((key.namespace, key.name, key.later))
+    case .leftAlone:
+      if key.value != nil { unrestored.append(key.id) }
+      return leftAlone.append((key.namespace, key.name, key.later, key.origin))
     case .refused:
+      if isUndo, key.value != nil { unrestored.append(key.id) }
       failed += 1
       return
     }
-    if key.earlier != nil { partly.append((key.namespace, key.name, key.earlier)) }
+    if key.earlier != nil { partly.append((key.namespace, key.name, key.earlier, nil)) }
   }
 
   /// The numbers for the question before the import.
@@ -58,7 +63,7 @@ struct RestoreTally {
     let counts = [Action.replace, .create, .remove].filter { self[$0] > 0 }
       .map { "\($0.rawValue)s \(Prose.count(self[$0], "key"))" }
     return Prose.list(
-      counts + (leftAlone.isEmpty ? [] : ["leaves \(leftAlone.count) alone that others have changed"]))
+      counts + (leftAlone.isEmpty ? [] : ["leaves \(leftAlone.count) alone"]))
   }
 
   var json: String {
@@ -67,6 +72,7 @@ struct RestoreTally {
         JSONValue([
           "namespace": JSONValue(name: $0.namespace), "key": JSONValue(name: $0.key),
           "revision": ($0.change?.revision).json, "user": JSONValue(name: $0.change?.user),
+          "moved_from": JSONValue(name: $0.origin?.name),
         ])
       }
     }
@@ -98,9 +104,14 @@ struct RestoreTally {
       }
     }
     for (title, keys) in [("left alone", leftAlone), ("partly undone", partly)] {
-      lines += keys.map { namespace, key, change in
+      lines += keys.map { namespace, key, change, origin in
         let cause = change.map { "by \($0.user?.legibleWord ?? "default") at revision \($0.revision)" }
-        return "\(title): \(key.legibleWord) in \(namespace.legibleWord), changed \(cause ?? "since then")"
+        let reason =
+          origin.map {
+            "has data moved from \($0.name.legibleWord) in \($0.namespace.legibleWord), which does not get it back"
+          }
+          ?? "changed \(cause ?? "since then")"
+        return "\(title): \(key.legibleWord) in \(namespace.legibleWord), \(reason)"
       }
     }
     let verb = isDryRun ? "would change" : isUndo ? "undone" : "imported"

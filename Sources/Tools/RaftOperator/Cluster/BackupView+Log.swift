@@ -32,7 +32,8 @@ extension BackupView {
     } else if let node = checked["node"]?.string, let time = checked["time"]?.integer(UInt64.self) {
       lines.append("read back  \(Words.ago(now - min(now, time))), by \(node)")
     } else {
-      lines.append("read back  not yet; that needs a backup, and feature level 8")
+      // Only below level 8 does a cluster report a span that no member has checked.
+      lines.append("read back  \(time(log["from"]) == nil ? "not yet" : "never; that needs feature level 8")")
     }
     return lines + keptBackups.map { "kept       \($0)" }
   }

@@ -6,9 +6,13 @@ import RaftServer
 ///
 /// A flush has one course for all its keys, so only the keys that a command has named take memory.
 struct Accident {
-  struct Key: Hashable {
-    let namespace: Bytes
-    let name: Bytes
+  typealias Key = WantedKey.ID
+
+  /// A change that has taken a value or an element from one key to another.
+  struct Move {
+    let source: Key
+    let target: Key
+    let revision: UInt64
   }
 
   /// The last changes of a key that belong to the accident, with no other client's change among them.
@@ -31,6 +35,7 @@ struct Accident {
   private(set) var keys: [Key: Course] = [:]
   /// The course of all other keys of a namespace. The one for nil is that of all other namespaces.
   private(set) var flushed: [Bytes?: Course] = [:]
+  private(set) var moves: [Move] = []
   /// The number of chosen changes, and the time of the first.
   private(set) var count = 0
   private(set) var time: UInt64?
@@ -77,6 +82,9 @@ struct Accident {
     case .key(let name, let namespace):
       let key = Key(namespace: namespace, name: name)
       keys[key] = after(course(of: key))
+      if role == .accident, case .key(let name, let namespace)? = change.source {
+        moves.append(Move(source: Key(namespace: namespace, name: name), target: key, revision: revision))
+      }
     case .keys(let namespace):
       for key in keys.keys.filter({ namespace == nil || namespace == $0.namespace }) {
         keys[key] = after(keys[key])

@@ -46,6 +46,10 @@ struct HistoryCommand: OperatorCommand {
       StandardError.write(
         "raftnode: --user is a login; to see only that user's changes, use --by \(user.shellWord)")
     }
+    if let place, !hasPlace, place.contains("/") {
+      StandardError.write(
+        "raftnode: \(place.shellWord) is read as a key; a destination begins with s3:// or file://")
+    }
     let scheduled = hasPlace ? nil : try ScheduledPlace(of: node)
     let place = scheduled?.address ?? place ?? ""
     let isWhole = try PastState.reading(place) { try list(place, from: start, to: point) }

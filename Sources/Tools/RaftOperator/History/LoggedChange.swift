@@ -37,6 +37,11 @@ struct LoggedChange {
   var script: String?
   let subject: Subject
   var cause = Cause.client
+  /// The key from which the command has moved a value or an element to this one.
+  var source: Subject?
+
+  /// The user, also for a client without a login; nil if the cluster has made the change by itself.
+  var author: Bytes? { cause == .expiry || cause == .eviction ? nil : user ?? User.defaultName }
 
   /// Returns the changes that a command has just made. They come from the machine, so they include those of scripts,
   /// and none of a command that failed.
@@ -74,7 +79,22 @@ struct LoggedChange {
           context: applied.context, user: isExpiry ? nil : user, command: name,
           script: isExpiry || names.contains(name) ? nil : script, subject: subject, cause: Cause(event)))
     }
+    linkMoves(in: &changes, hasSetMoves: script != nil || infos.contains { $0.name == "smove" })
     return changes
+  }
+
+  /// Finds the commands that have moved data. Each has made two changes in a row.
+  private static func linkMoves(in changes: inout [Self], hasSetMoves: Bool) {
+    var places = changes.indices.filter { changes[$0].cause == .client }[...]
+    while let first = places.popFirst(), let second = places.first {
+      switch (changes[first].command, changes[second].command) {
+      case ("rename", "rename"), ("renamenx", "renamenx"), ("move", "move"):
+        changes[first].source = changes[second].subject
+      case ("srem", "sadd") where hasSetMoves, ("lmove", _): changes[second].source = changes[first].subject
+      default: continue
+      }
+      places.removeFirst()
+    }
   }
 
   private static func name(of event: KeyEvent) -> String {
@@ -100,7 +120,7 @@ struct LoggedChange {
       case .other(let name): ["-", name.legibleWord]
       }
     let name = script.map { "\($0):\(command)" } ?? command
-    return Self.row([time, "\(context.revision)", user.map(\.legibleWord) ?? "-", name] + place)
+    return Self.row([time, "\(context.revision)", author.map(\.legibleWord) ?? "-", name] + place)
   }
 
   var json: String {

@@ -69,9 +69,7 @@ package struct AuthorChoice: ParsableArguments {
     // Libraries choose between the two by themselves.
     if names?.contains("eval") == true { names?.append("evalsha") }
     return { change in
-      let author =
-        change.cause == .expiry || change.cause == .eviction ? nil : change.user ?? User.defaultName
-      guard user == nil || user == author else { return false }
+      guard user == nil || user == change.author else { return false }
       return names?.contains { $0 == change.command || $0 == change.script } ?? true
     }
   }

@@ -25,6 +25,13 @@ package struct PastState {
       if let time = try moment.time() {
         return try Self.state(of: source, at: time, beside: volume, awaiting: node)
       }
+      if moment.isGiven, var scheduled = node.flatMap({ ScheduledPlace(source, of: $0) }),
+        scheduled.awaitChanges(through: moment.before.map { Revision($0).time } ?? .max) == true,
+        moment.before == nil
+      {
+        StandardError.write(
+          "raftnode: warning: the cluster's latest changes are not stored, so the data lacks them")
+      }
       let point = moment.before.map { RestorePoint.before(revision: $0) } ?? .latest
       return try Self(
         source, replay: moment.isGiven ? LogReplay(Self.log(at: source), to: point) : nil, beside: volume)

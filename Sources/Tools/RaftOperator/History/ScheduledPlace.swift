@@ -39,7 +39,13 @@ struct ScheduledPlace {
     guard let view = BackupView(try node.ask(NodeRequest("backup"))) else {
       throw NodeError.unreadable(node.ip)
     }
-    return view
+    // A restarted follower doesn't have its entries at hand, so it takes even the cluster's housekeeping for a change.
+    guard view.log["waiting"]?.integer(UInt64.self) != nil,
+      let leader = try? node.ask(.status)["leader"]?.string,
+      let reply = try? NodeLink.askOnce(NodeRequest("backup"), at: leader, seconds: 1),
+      let exact = BackupView(reply), exact.last == view.last, exact.place == view.place
+    else { return view }
+    return exact
   }
 
   /// The longest time until a change is stored, in milliseconds.

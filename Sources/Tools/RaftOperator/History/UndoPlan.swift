@@ -58,7 +58,24 @@ package final class UndoPlan {
   }
 
   /// Visits the keys that the accident has changed.
-  package func visitKeys(_ visit: (WantedKey) throws -> Void) throws {
+  ///
+  /// - Parameter settle: Writes the visited keys, and returns those that haven't got their former values back.
+  package func visitKeys(_ visit: (WantedKey) throws -> Void, settle: () throws -> [WantedKey.ID]) throws {
+    var moved = MovedData(of: accident, created: created)
+    // A key that others have changed is never written, so it needn't wait for its sources.
+    let waiting = moved.receivers.filter { accident.keys[$0]?.later == nil }
+    try visitAll { if !waiting.contains($0.id) { try visit($0) } }
+    guard !waiting.isEmpty else { return }
+    for key in try settle() { moved.noteUnrestored(key) }
+    try visitAll {
+      guard waiting.contains($0.id) else { return }
+      var key = $0
+      key.origin = moved.origins[key.id]
+      try visit(key)
+    }
+  }
+
+  private func visitAll(_ visit: (WantedKey) throws -> Void) throws {
     func offer(_ key: Accident.Key, _ value: SavedKey?) throws {
       let course = accident.course(of: key)
       try visit(

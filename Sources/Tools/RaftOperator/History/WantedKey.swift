@@ -4,6 +4,11 @@ import RaftKV
 
 /// The state that an import gives to a key of the cluster.
 package struct WantedKey {
+  package struct ID: Hashable {
+    package let namespace: Bytes
+    package let name: Bytes
+  }
+
   /// The state in which an accident has left a key. An undo changes only a key that is still in it.
   package struct Trace {
     /// The version; 0 if the key was absent.
@@ -25,6 +30,10 @@ package struct WantedKey {
   /// The changes of others after the accident, and within it, that the stored log has.
   package var later: OtherChange?
   package var earlier: OtherChange?
+  /// The key from which the accident has moved data to this one, if that data doesn't return there.
+  package var origin: ID?
+
+  package var id: ID { ID(namespace: namespace, name: name) }
 }
 
 extension WantedKey {
