@@ -3,6 +3,7 @@ import RaftCore
 import RaftServer
 import RaftStore
 import RaftTestSupport
+import Synchronization
 import Testing
 
 @Suite("The files of a durable machine", .realTime, .serialized, .timeLimit(.minutes(2)))
@@ -55,6 +56,34 @@ final class MachineFilesTests {
       }
       #expect(found == sum)
     }
+  }
+
+  @Test("a fixed path is never open twice, so a lock on it can't hold up the refusal")
+  func lockedPath() async throws {
+    struct Lock { weak var holder: FileCounter? }
+    let lock = Mutex(Lock())
+    let machine = DurableMachine<FileCounter> { [fixed = folder.path] _ in
+      guard lock.withLock({ $0.holder == nil }) else { throw FileCounter.Bug() }
+      let counter = try FileCounter(in: fixed)
+      lock.withLock { $0.holder = counter }
+      return counter
+    }
+    let reason = await refusal {
+      _ = try await Replica.start(machine, at: address, store: .folder(path("a")))
+    }
+    #expect(reason.contains("finds the same data in a new one"), "\(reason)")
+  }
+
+  @Test("an unreadable list of clusters is refused, and stays")
+  func unreadableClusters() async throws {
+    try await add(in: "a")
+    let (files, list) = (FileManager.default, path("a/CLUSTERS"))
+    try files.removeItem(atPath: list)
+    // Not even root can read a link to itself.
+    try files.createSymbolicLink(atPath: list, withDestinationPath: list)
+    let reason = await refusal { try await add(in: "a") }
+    #expect(reason.contains("CLUSTERS cannot be read"), "\(reason)")
+    #expect(try files.destinationOfSymbolicLink(atPath: list) == list)
   }
 
   @Test("a machine that has only some of its files in the folder gets no snapshot on top of its data")

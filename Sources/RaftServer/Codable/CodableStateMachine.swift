@@ -3,7 +3,8 @@
 /// Like every ``StateMachine``, it must be deterministic: no clock, no randomness, and no result that depends on
 /// the order of a `Dictionary` or `Set`. It must be a value, because snapshots are taken from a copy. A class is
 /// refused at the start. Avoid classes in its fields too: if the replica sees one, each snapshot holds it up while it
-/// copies the whole state, and it looks at only one element of each collection.
+/// copies the whole state, and it looks at only one element of each collection. If it misses an object that
+/// commands change, a snapshot can include later commands, which a restart then applies twice.
 ///
 /// Logs and snapshots store fields and cases by name, so these changes keep them readable:
 /// - A case is added or moved, or a field is moved or removed.

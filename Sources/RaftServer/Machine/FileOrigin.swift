@@ -20,24 +20,27 @@ enum FileOrigin {
     )
   }
 
-  /// Throws if a machine has the same data whichever folder it gets.
+  /// Throws if a machine has the same data whichever folder it gets. To find out, it may close the machine and open it again.
   ///
   /// An empty folder is only a hint. Counter-example to refusing that: a machine has a schema on a server for each folder.
   static func expectOwnFiles<Machine: DurableStateMachine>(
-    of machine: Machine, in path: String, _ open: (String) throws -> Machine
+    of machine: inout Machine?, in path: String, _ open: (String) throws -> Machine
   ) throws {
     let probe = "raft-probe"
     func isUnused() throws -> Bool { try VolumeFolder.names(in: path).allSatisfy { $0 == probe } }
     func store(_ record: Bytes?) throws {
-      try machine.begin()
-      try machine.setRecord(record, for: key)
-      try machine.commit()
+      try machine?.begin()
+      try machine?.setRecord(record, for: key)
+      try machine?.commit()
     }
     guard try isUnused() else { return }
-    let isNew = try machine.records().isEmpty
+    let isNew = try machine?.records().isEmpty == true
     if isNew { try store([]) }
     var sign: String?
     if try isUnused() {
+      // Counter-example to leaving it open: the second machine waits forever for its lock on a fixed path.
+      weak let former = machine
+      machine = nil
       try VolumeFolder.makeFolder("\(path)/\(probe)")
       do {
         if try !open("\(path)/\(probe)").records().isEmpty { sign = "finds the same data in a new one" }
@@ -45,6 +48,7 @@ enum FileOrigin {
         sign = "fails in a second one (\(error))"
       }
       try FolderImage.remove("\(path)/\(probe)")
+      machine = try former ?? open(path)
     }
     if isNew { try store(nil) }
     if let sign { throw StoreError.failed("it leaves that folder empty, and \(sign); \(adviceOnPaths)") }

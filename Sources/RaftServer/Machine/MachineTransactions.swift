@@ -46,12 +46,15 @@ final class OpenMachine<Machine: DurableStateMachine>: MachineTransactions, @unc
     guard let folder = state.folder else { throw .failed("this store has no folder for \(Machine.self)") }
     (self.state, self.folder) = (state, folder)
     let path = folder.place.path
-    let machine = try Self.calling("open its files", in: path) { try open(path) }
+    var opened: Machine? = try Self.calling("open its files", in: path) { try open(path) }
+    if folder.clusters != nil {
+      try Self.calling("run", in: path) { try FileOrigin.expectOwnFiles(of: &opened, in: path, open) }
+    }
+    guard let machine = opened else { preconditionFailure("a check that passes leaves the machine open") }
     (self.machine, dataBytes) = (machine, machine.dataBytes)
     let records = try Self.calling("read its records", in: path, machine.records)
     hadState = records.contains { $0.key != FileOrigin.key }
     if let clusters = folder.clusters {
-      try Self.calling("run", in: path) { try FileOrigin.expectOwnFiles(of: machine, in: path, open) }
       try FileOrigin.expect(records.first { $0.key == FileOrigin.key }?.value, among: clusters, in: path)
     }
     folder.attach(records.filter { $0.key != FileOrigin.key }) { () throws(StoreError) in

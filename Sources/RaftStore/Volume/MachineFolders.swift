@@ -36,7 +36,10 @@ final class MachineFolders: ClusterStateHome {
 
   func enter(_ cluster: ClusterID) throws(StoreError) {
     let path = "\(volume.path)/CLUSTERS"
-    var names = (SystemFile.text(of: path) ?? "").split(separator: "\n").map(String.init)
+    let text = SystemFile.text(of: path)
+    // Counter-example to starting a new list: after a recovery, the machine's own files pass for another cluster's.
+    guard text != nil || errno == ENOENT else { throw .file(path, cannotBe: "read") }
+    var names = (text ?? "").split(separator: "\n").map(String.init)
     if names.last != cluster.description {
       names = names.suffix(63) + [cluster.description]
       try PrivateFile.replace(path, with: names.joined(separator: "\n") + "\n")
