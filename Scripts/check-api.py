@@ -2,6 +2,7 @@
 """Checks that programs written for a release still work with the debug build of this checkout.
 
   check-api.py check                     compares the build with the lists in API/, and compiles the examples
+  check-api.py example NAME FOLDER       compiles each release's package Examples/NAME; FOLDER has today's, built
   check-api.py record VERSION CHECKOUT   writes API/VERSION from the debug build in a checkout of that release
 
 API/README.md describes the lists.
@@ -39,7 +40,7 @@ def example_faults(release: pathlib.Path, today: Checkout) -> list[str]:
     commit = (release / "commit").read_text().strip()
 
     def faults(path: str) -> list[str]:
-        return [f"{path}: {line}" for line in examples.errors(today, examples.git(today, "show", f"{commit}:{path}"))]
+        return [f"{path}: {line}" for line in examples.errors(today, examples.git(ROOT, "show", f"{commit}:{path}"))]
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         return [fault for found in pool.map(faults, examples.of_commit(today, commit)) for fault in found]
@@ -65,13 +66,25 @@ def check() -> bool:
     return is_kept
 
 
+def check_example(name: str, package: pathlib.Path) -> bool:
+    results = []
+    for path in sorted(LISTS.glob("*/commit")):
+        faults = examples.package_errors(ROOT, path.read_text().strip(), name, (package / ".build/debug").resolve())
+        if faults is not None:
+            print(f"{name} of {path.parent.name}: {'fails' if faults else 'compiles'}", *faults, sep="\n  ")
+            results.append(not faults)
+    if not results:
+        raise SystemExit(f"no release has the package Examples/{name}")
+    return all(results)
+
+
 def record(version: str, release: Checkout) -> None:
     folder = LISTS / version
     if folder.exists():
         raise SystemExit(f"{folder} exists; the lists of a release never change")
     lists = {module: release.promised_lines(module) for module in release.products("library")}
     lists["programs"] = program.promised(release.build)
-    commit = examples.git(release, "rev-parse", "HEAD")
+    commit = examples.git(release.root, "rev-parse", "HEAD")
     folder.mkdir(parents=True)
     (folder / "commit").write_text(commit)
     for name, lines in lists.items():
@@ -82,13 +95,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("check")
+    example = commands.add_parser("example")
+    example.add_argument("name")
+    example.add_argument("folder", type=pathlib.Path)
     recording = commands.add_parser("record")
     recording.add_argument("version")
     recording.add_argument("checkout", type=pathlib.Path)
     options = parser.parse_args()
     if options.command == "record":
         record(options.version, Checkout(options.checkout))
-    elif not check():
+    elif not (check_example(options.name, options.folder) if options.command == "example" else check()):
         sys.exit(1)
 
 

@@ -166,6 +166,7 @@ def build_more(tests: list[Test]) -> list[Check]:
         tool("build for upgrades", "Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode --build"),
         tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
         tool("build for SQLite", f"Scripts/build.sh --package-path {SQLITE} --build-tests"),
+        tool("released SQLite", f"Scripts/check-api.py example ReplicatedSQLite {SQLITE}", "build for SQLite"),
         tool("coverage", "make fuzz-coverage"),
         *suites(test for test in tests if test.phase == "build-more"),
     ]

@@ -34,16 +34,7 @@ NEIGHBOURS = (
     ("groue/GRDB.swift", "7.10.0", "GRDB"),
     ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
 )
-LIBRARIES = (
-    "RaftCore",
-    "RaftStore",
-    "RaftTransport",
-    "RaftServer",
-    "RaftService",
-    "RaftKV",
-    "RaftSimulation",
-    "RaftTesting",
-)
+LIBRARIES = re.findall(r'\.library\(\s*name: "(\w+)"', (ROOT / "Package.swift").read_text())
 # The dashboard's metrics of keys, clients and certificates, which the example doesn't have.
 ABSENT_METRICS = re.compile(r"raftnode_(\w*keys\w*|connections|client_\w+|login_\w+|certificate_\w+)")
 
@@ -304,6 +295,7 @@ def main() -> None:
         raftnode = publish(folder / "raftnode")
         check_neighbours(folder / "neighbours", raftnode)
         executable = build_service(folder / "service", raftnode)
+        subprocess.run([ROOT / "Scripts/check-api.py", "example", "JobService", folder / "service"], check=True)
         check_worker(folder / "service")
         if not options.build:
             return check_service(executable, folder)
