@@ -99,6 +99,22 @@ struct DestinationTests {
     #expect(try bucket.rotate([450, 550, 650], restorableFrom: 350) == [450, 550, 650])
   }
 
+  @Test("the mark of version 0.5 goes once nobody needs it, and then hides no loss")
+  func oldMark() throws {
+    try bucket.log(101...410)
+    bucket.objects["c1/end.log"] = Bytes(LogPiece(folder: "", first: 101, last: 410).description.utf8)
+    try bucket.log(411...520)
+    #expect(try bucket.rotate([100, 200, 300, 400]).count == 3 && bucket.objects["c1/end.log"] != nil)
+    try bucket.log(521...530)
+    var promise = BackupRotation.Promise(keeping: 3, every: 100)
+    promise.isForOldReaders = false
+    try BackupRotation(in: bucket, after: bucket.backUp(500)).surplus(under: promise).names.forEach(
+      bucket.delete)
+    #expect(try StoredLog(in: bucket).entries(after: 530, of: Bucket.cluster).isEmpty)
+    for name in bucket.names(below: "") where name.contains("530.") { bucket.delete(name) }
+    #expect(throws: BackupError.self) { try StoredLog(in: bucket).entries(after: 520, of: Bucket.cluster) }
+  }
+
   @Test("each object is written once, even if an attempt is repeated", arguments: [false, true])
   func once(losesReplies: Bool) throws {
     bucket.losesReplies = losesReplies

@@ -35,6 +35,7 @@ def test_an_emptied_destination_is_reported_and_mended(place: Place) -> None:
     place.await_stored()
     assert place.state()["log"]["from"] > before["log"]["through"]
     assert "can be restored" in place.run("status", status=1).stdout
+    assert ".snapshot are missing" in place.state()["checked"]["failure"]
     eventually("the new backup is complete", lambda: place.state()["last"] != before["last"])
     place.run("backup", "now")
     eventually("the problem ends", lambda: not place.state()["checked"]["failure"])

@@ -63,13 +63,15 @@ extension BackupHistory {
   }
 
   /// Records a check. Returns whether a backup should start.
-  mutating func record(_ check: BackupCheck) -> Bool {
+  ///
+  /// A running backup may be older than the loss, so the first check after it decides.
+  mutating func record(_ check: BackupCheck, isBackupRunning: Bool) -> Bool {
     var audit = audit ?? BackupAudit()
     if !audit.isConfirmed, span.from > 0, check.from > 0 {
       (span.from, audit.isConfirmed) = (max(span.from, check.from), true)
     }
-    let forces = check.needsBackup && !audit.hasForced
-    audit.hasForced = check.needsBackup || audit.hasForced && check.from == 0
+    let forces = check.needsBackup && !audit.hasForced && !isBackupRunning
+    audit.hasForced = forces || audit.hasForced && (check.needsBackup || check.from == 0)
     audit.check = check
     self.audit = audit
     return forces

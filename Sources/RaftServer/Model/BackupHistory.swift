@@ -116,7 +116,7 @@ extension BackupState {
       guard schedule != nil, !isPaused, span == history.span.id, from == history.span.from,
         check.time > history.audit?.check?.time ?? 0
       else { return false }
-      if history.record(check), run == nil { next = time }
+      if history.record(check, isBackupRunning: run != nil) { next = time }
     case .begin(let span, let cluster, let start):
       guard span == storedSpan?.id else { return false }
       if history.span.cluster == cluster { history.droppedAt = time }

@@ -14,6 +14,8 @@ package struct BackupRotation {
     package var restorableFrom: UInt64?
     /// The backups that outlast the rotation, each with the entries that stay with it.
     package var spared: [(name: String, after: UInt64, through: UInt64)] = []
+    /// Whether version 0.5 must be able to restore the log.
+    package var isForOldReaders = true
 
     package init(keeping count: Int, every seconds: UInt64) {
       (self.count, self.seconds) = (max(count, BackupName.keptMin), seconds)
@@ -53,6 +55,10 @@ package struct BackupRotation {
     for piece in listing.pieces where piece.last <= oldest.index && piece.last < end {
       if promise.spared.contains(where: { piece.last > $0.after && piece.first <= $0.through }) { continue }
       names.append(piece.description)
+    }
+    // That mark no longer moves, so it would hide the loss of the newest piece together with its own mark.
+    if listing.hasOldEnd, listing.end != nil, !promise.isForOldReaders {
+      names.append(listing.folder + LogEnd.oldName)
     }
     return (names + listing.ends.filter { $0.last < end }.map(\.description), oldest.logTime)
   }

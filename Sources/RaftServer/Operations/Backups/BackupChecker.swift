@@ -47,12 +47,7 @@ final class BackupChecker: @unchecked Sendable {
       let history = state.history, let claim = state.claim(at: replica.proposalTime)
     else { return }
     let (now, former) = (replica.proposalTime, history.audit?.check)
-    var check = BackupCheck(
-      node: status.address, time: max(now, (former?.time ?? 0) &+ 1), due: former?.due ?? 0,
-      expiry: former?.expiry ?? 0, stored: claim.stored ?? 0, backup: state.success?.index ?? 0,
-      through: history.span.through)
-    // A check that can't read keeps this. Otherwise, one timeout would let a rotation delete the last good backups.
-    check.needsBackup = former?.needsBackup ?? false
+    var check = state.beginCheck(of: claim, by: status.address, at: now)
     let isAllDue = now >= check.due || check.backup != former?.backup
     guard isAllDue || check.stored != former?.stored else { return }
     let isLate = now >= (former?.due ?? state.success?.time ?? 0) &+ Self.graceMilliseconds / 2
@@ -127,6 +122,18 @@ extension BackupState {
       )
     }
     return claim
+  }
+
+  /// Returns a check that hasn't read anything yet.
+  func beginCheck(of claim: ChainSurvey.Claim, by node: String, at now: UInt64) -> BackupCheck {
+    let former = history?.audit?.check
+    var check = BackupCheck(
+      node: node, time: max(now, (former?.time ?? 0) &+ 1), due: former?.due ?? 0,
+      expiry: former?.expiry ?? 0, stored: claim.stored ?? 0, backup: success?.index ?? 0,
+      through: history?.span.through ?? 0)
+    // A check that can't read keeps this. Otherwise, one timeout would let a rotation delete the last good backups.
+    check.needsBackup = former?.needsBackup ?? false
+    return check
   }
 
   /// Returns the members that may check, the best first. That one has written neither the log nor the last backup.

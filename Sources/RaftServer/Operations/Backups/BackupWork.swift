@@ -97,6 +97,7 @@ final class BackupWork: @unchecked Sendable {
     var promise = BackupRotation.Promise(keeping: Int(schedule.keep), every: schedule.seconds)
     promise.restorableFrom = state.storedSpan.map { max($0.from, state.history?.audit?.check?.from ?? 0) }
     promise.spared = state.history?.spared(at: run.begin) ?? []
+    promise.isForOldReaders = state.history?.audit == nil
     return promise
   }
 

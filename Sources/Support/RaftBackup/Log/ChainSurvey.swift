@@ -148,18 +148,19 @@ package final class ChainSurvey {
     let backups = listing.backups.map(\.description)
     let start = claim.stored.map { listing.start(ofChainTo: $0, without: damaged) } ?? 0
     var finding = Finding()
-    if start != claim.stored, let base = try oldest(of: backups, from: start, in: store) {
-      finding.from = max(base.logTime, 1)
-    }
+    let base = start == claim.stored ? nil : try oldest(of: backups, from: start, in: store)
+    if let base { finding.from = max(base.logTime, 1) }
     finding.needsBackup = finding.from == 0
     if finding.from == 0 || finding.from > claim.from ?? .max {
       let piece = listing.pieces.last { $0.first <= start && start <= $0.last }
       if let name = piece?.description ?? backups.last(where: damaged.contains) {
         (finding.failure, finding.damaged) = ("\(name) is damaged", name)
       } else if backups.isEmpty {
-        finding.failure = "it finds no backup there"
+        finding.failure = "all backups are missing"
       } else if start == claim.stored {
         finding.failure = "the newest piece of the log is missing"
+      } else if let base {
+        finding.failure = "backups or pieces of the log before \(base.name) are missing"
       } else {
         finding.failure = "a backup, or the log up to entry \(start), is missing"
       }

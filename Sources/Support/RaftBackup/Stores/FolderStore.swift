@@ -17,6 +17,8 @@ final class FolderStore: BackupStore {
   private static func failure(_ action: String, _ path: String) -> BackupError {
     let hint =
       switch errno {
+      case ENOENT where action == "read":
+        ". It may have been deleted, or not be mounted here. The folder has to exist on every node"
       case ENOENT: ". The folder has to exist on every node"
       case EACCES where action == "read":
         ". This user lacks the permission to read it; use the user of the nodes, or root"
