@@ -157,4 +157,7 @@ struct Rules: Hashable, Sendable {
   /// Whether a step can have several transactions, can end at a command that has to wait, and gives each script its own
   /// random numbers. A denied call then undoes its transaction, which may have waited since its connection checked it.
   var sharesSteps: Bool { level >= FeatureLevel.ofSharedSteps }
+  /// Whether commands and scripts answer as Redis 7.4 does, where they followed 7.0 or differed from both. Reads follow
+  /// the log in this. Otherwise, ZINCRBY and ZSCORE would write one score in two ways.
+  var followsRedis74: Bool { logLevel >= 8 }
 }
