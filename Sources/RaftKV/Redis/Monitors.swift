@@ -11,11 +11,9 @@ struct Monitors {
     /// Returns the line for a monitor. The time is in microseconds since 1970.
     func line(at time: UInt64, from address: String) -> Bytes {
       let fraction = "\(1_000_000 + time % 1_000_000)".dropFirst()
-      let database =
-        Databases.number(of: namespace).map { Bytes("\($0)".utf8) } ?? Monitors.quoted(namespace[...])
-      var line = Bytes("+\(time / 1_000_000).\(fraction) [".utf8)
-      line += database
-      line += " \(address)]".utf8
+      // Libraries accept only a number here. A named namespace gets one that no database has.
+      let database = Databases.number(of: namespace) ?? Databases.count
+      let line = Bytes("+\(time / 1_000_000).\(fraction) [\(database) \(address)]".utf8)
       return line + words + [0x0D, 0x0A]
     }
   }

@@ -57,7 +57,7 @@ struct TopologyTests {
     var (follower, leader) = (view(of: 1), view(of: 2))
     var roles = [ReplicationRole(topology: follower)]
     (follower.mode, leader.mode) = (.sentinel, .sentinel)
-    roles += [follower, leader].map(ReplicationRole.init)
+    roles += [follower, leader].map { ReplicationRole(topology: $0) }
     let expected = ["*3 master :0 *0", "*5 slave ::1 :2 connected :0", "*3 master :0 *1 *3 a 1 0"]
     #expect(roles.map { text($0.reply) } == expected)
     let list = text(SentinelCommand(topology: follower).reply(to: words("SENTINEL REPLICAS shop")))
@@ -150,7 +150,7 @@ struct TopologyTests {
     let lines = monitors.takeEntries().map {
       String(decoding: $0.line(at: 1_000_002, from: "h:1"), as: UTF8.self)
     }
-    #expect(lines[0].hasPrefix(#"+1.000002 ["a\nb" h:1] "MSET" "\r\n\"\xff" "aaa"#))
+    #expect(lines[0].hasPrefix(#"+1.000002 [16 h:1] "MSET" "\r\n\"\xff" "aaa"#))
     #expect(
       lines[0].hasSuffix(" more bytes)\" \"... (1 more arguments)\"\r\n") && lines[0].utf8.count < 4_300)
     #expect(!lines[1].contains("secret"))
