@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 /// The name of a channel, in one of two separate sets of names.
 struct Channel: Hashable, Sendable {
@@ -6,6 +7,8 @@ struct Channel: Hashable, Sendable {
     case plain
     /// A channel of SPUBLISH and SSUBSCRIBE. No pattern matches it.
     case shard
+
+    var subscription: Subscriptions.Kind { self == .plain ? .channel : .shardChannel }
   }
 
   let name: Bytes
@@ -24,6 +27,13 @@ struct Channel: Hashable, Sendable {
     }
     self.init(name, command == "publish" ? .plain : .shard)
   }
+
+  /// Returns whether a pattern matches within a budget.
+  func matches(_ pattern: GlobPattern, _ meter: inout WorkMeter) -> Bool {
+    // Most patterns differ from the channel in their first bytes, which costs little.
+    (try? meter.charge(8 + pattern.prefix.count / 2)) != nil && name.starts(with: pattern.prefix)
+      && (try? pattern.matches(name, charging: &meter)) ?? false
+  }
 }
 
 /// The channel subscriptions of a node's clients, by client number.
@@ -33,9 +43,19 @@ package final class Channels: @unchecked Sendable {
   /// The clients that subscribe to all commands.
   var monitors = Monitors()
   private var clients: [Channel: [UInt64]] = [:]
-  private var patterns: [(text: Bytes, pattern: GlobPattern, clients: [UInt64])] = []
-  /// The position of each pattern.
-  private var places: [Bytes: Int] = [:]
+  private var patterns = DenseTable<Pattern>()
+  private var others: OtherSubscribers?
+  /// Whether any node has a subscriber. It is stored, because every step asks.
+  private(set) var hasSubscribers = false
+  /// The number of this node's clients that have subscriptions.
+  var clientCount = 0
+
+  private final class Pattern {
+    let glob: GlobPattern
+    var clients: [UInt64] = []
+
+    init(_ text: Bytes) { glob = GlobPattern(text) }
+  }
 
   /// The budget for matching patterns in one turn of a client.
   private var budget = WorkMeter()
@@ -43,86 +63,98 @@ package final class Channels: @unchecked Sendable {
 
   package init() {}
 
+  /// Starts to exchange the numbers of subscribers with the other nodes, unless it has started already.
+  func attach(to replica: KeyValueReplica, settings: RedisSettings) {
+    guard others == nil else { return }
+    others = OtherSubscribers(of: replica, settings: settings)
+    others?.follow { [weak self] in self?.noteChange() }
+  }
+
+  /// The subscribers of other nodes, if there are any that replies include.
+  private var counted: OtherSubscribers? { others.flatMap { !$0.isEmpty && $0.areCounted ? $0 : nil } }
+
+  /// The edition of this node's counts that a confirmation must wait for; 0 if there is none.
+  var pendingEdition: UInt64 { others.flatMap { $0.areCounted ? $0.own.pendingEdition : nil } ?? 0 }
+
+  private func noteChange() { hasSubscribers = !isEmpty || others?.isEmpty == false }
+
+  private func note(_ count: Int, of name: Bytes, _ kind: Subscriptions.Kind) {
+    others?.tell(count, of: name, kind)
+    noteChange()
+  }
+
   /// Ends a client's turn.
   func renewBudget() { if exchange(&isBudgetUsed, with: false) { budget = WorkMeter() } }
 
-  var isEmpty: Bool { clients.isEmpty && patterns.isEmpty }
-  var patternCount: Int { patterns.count }
+  var isEmpty: Bool { clients.isEmpty && patterns.entries.isEmpty }
+  var patternCount: Int { patterns.entries.count }
   /// The clients that subscribe to any pattern.
-  var patternClients: Set<UInt64> { Set(patterns.flatMap(\.clients)) }
+  var patternClients: Set<UInt64> { Set(patterns.entries.flatMap(\.value.clients)) }
 
   /// Returns the clients that may get messages on a channel whose name starts with some bytes.
   func clients(ofChannelsFrom start: Bytes) -> Set<UInt64> {
-    let byPattern = patterns.filter {
-      $0.pattern.prefix.starts(with: start) || start.starts(with: $0.pattern.prefix)
+    let byPattern = patterns.entries.map(\.value).filter {
+      $0.glob.prefix.starts(with: start) || start.starts(with: $0.glob.prefix)
     }
     return Set(
       clients.filter { $0.key.name.starts(with: start) }.flatMap(\.value) + byPattern.flatMap(\.clients))
   }
 
-  func add(_ client: UInt64, to channel: Channel) { clients[channel, default: []].append(client) }
+  func add(_ client: UInt64, to channel: Channel) {
+    clients[channel, default: []].append(client)
+    note(count(of: channel), of: channel.name, channel.kind.subscription)
+  }
 
   func remove(_ client: UInt64, from channel: Channel) {
     clients[channel]?.removeAll { $0 == client }
     if clients[channel]?.isEmpty == true { clients[channel] = nil }
+    note(count(of: channel), of: channel.name, channel.kind.subscription)
   }
 
   func add(_ client: UInt64, toAllLike text: Bytes) {
-    if let place = places[text] {
-      patterns[place].clients.append(client)
-    } else {
-      places[text] = patterns.count
-      patterns.append((text, GlobPattern(text), [client]))
-    }
+    let pattern = patterns[text] ?? Pattern(text)
+    pattern.clients.append(client)
+    patterns[text] = pattern
+    note(pattern.clients.count, of: text, .pattern)
   }
 
   func remove(_ client: UInt64, fromAllLike text: Bytes) {
-    guard let place = places[text] else { return }
-    patterns[place].clients.removeAll { $0 == client }
-    guard patterns[place].clients.isEmpty else { return }
-    places[text] = nil
-    // The last pattern takes its place.
-    let last = patterns.removeLast()
-    guard place < patterns.count else { return }
-    patterns[place] = last
-    places[last.text] = place
+    guard let pattern = patterns[text] else { return }
+    pattern.clients.removeAll { $0 == client }
+    if pattern.clients.isEmpty { patterns[text] = nil }
+    note(pattern.clients.count, of: text, .pattern)
   }
 
-  /// Returns the number of clients that subscribe to a channel by name.
+  /// Returns the number of this node's clients that subscribe to a channel by name.
   func count(of channel: Channel) -> Int { clients[channel]?.count ?? 0 }
 
-  /// Returns the number of channels with subscribers.
+  /// Returns the number of channels with subscribers at this node.
   func nameCount(_ kind: Channel.Kind) -> Int { clients.keys.count { $0.kind == kind } }
 
-  /// Returns the names of channels with subscribers, in the order of their bytes.
+  /// Returns the names of channels with subscribers at any node, in the order of their bytes.
   func names(_ kind: Channel.Kind, like pattern: GlobPattern?) -> [Bytes] {
     isBudgetUsed = true
-    return clients.keys.filter { $0.kind == kind }.map(\.name).filter { name in
+    let own = clients.keys.filter { $0.kind == kind }.map(\.name)
+    return Set(own + (counted?.names(kind.subscription) ?? [])).filter { name in
       guard let pattern else { return true }
       return (try? pattern.matches(name, charging: &budget)) ?? false
     }.sorted { $0.lexicographicallyPrecedes($1) }
   }
 
-  /// Returns the number of times that a message on a channel is delivered.
+  /// Returns the number of times that all nodes deliver a message on a channel.
   func receiverCount(of channel: Channel) -> Int {
     isBudgetUsed = true
-    return matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.clients.count }
+    let own = matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.value.clients.count }
+    return own + (counted?.receiverCount(of: channel, &budget) ?? 0)
   }
 
   /// Returns the patterns that match a channel. They share one budget, and the ones beyond it don't match.
   ///
   /// Counter-example to a budget for each pattern or message: a client subscribes to patterns like `*aaaa…b`,
   /// and publishes thousands of times on a channel of many `a`s. The node then does nothing else for minutes.
-  private func matching(_ channel: Channel, _ meter: inout WorkMeter) -> [(
-    text: Bytes, pattern: GlobPattern, clients: [UInt64]
-  )] {
+  private func matching(_ channel: Channel, _ meter: inout WorkMeter) -> [(key: Bytes, value: Pattern)] {
     guard meter.refusal == nil, channel.kind == .plain else { return [] }
-    return patterns.filter {
-      // Most patterns differ from the channel in their first bytes, which costs little.
-      (try? meter.charge(8 + $0.pattern.prefix.count / 2)) != nil
-        && channel.name.starts(with: $0.pattern.prefix)
-        && (try? $0.pattern.matches(channel.name, charging: &meter)) ?? false
-    }
+    return patterns.entries.filter { channel.matches($0.value.glob, &meter) }
   }
 
   /// Returns the clients that receive a message, each with the pattern that matched; nil if the client
@@ -130,13 +162,13 @@ package final class Channels: @unchecked Sendable {
   func receivers(of channel: Channel, _ meter: inout WorkMeter) -> [(client: UInt64, pattern: Bytes?)] {
     (clients[channel] ?? []).map { ($0, nil) }
       + matching(channel, &meter).flatMap { entry in
-        entry.clients.map { ($0, entry.text) }
+        entry.value.clients.map { ($0, entry.key) }
       }
   }
 }
 
 extension Channels {
-  /// Returns the reply to PUBSUB, which covers the clients of this node only.
+  /// Returns the reply to PUBSUB.
   func reply(to request: Words) -> Reply {
     let kind: Channel.Kind = request[1].lowered.hasPrefix("shard") ? .shard : .plain
     switch (request[1].lowered, request.count) {
@@ -145,8 +177,12 @@ extension Channels {
       return .array(names(kind, like: pattern).map { .bulk($0) })
     case ("numsub", _), ("shardnumsub", _):
       return .array(
-        request.dropFirst(2).flatMap { [.bulk($0), .integer(Int64(count(of: Channel($0, kind))))] })
-    case ("numpat", 2): return .integer(Int64(patternCount))
+        request.dropFirst(2).flatMap { name -> [Reply] in
+          let channel = Channel(name, kind)
+          return [.bulk(name), .integer(Int64(count(of: channel) + (counted?.count(of: channel) ?? 0)))]
+        })
+    case ("numpat", 2):
+      return .integer(Int64(Set(patterns.entries.map(\.key) + (counted?.names(.pattern) ?? [])).count))
     case ("channels", _), ("shardchannels", _), ("numpat", _):
       return .error("ERR wrong number of arguments for 'pubsub|\(request[1].lowered)' command")
     default: return .unknownSubcommand(request)

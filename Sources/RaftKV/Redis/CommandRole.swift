@@ -9,7 +9,7 @@ enum CommandRole {
   case independent
   /// It needs no data, but shows or changes the node, its users or other clients.
   case dependent
-  /// A command on data whose reply is the number of subscribers on this node.
+  /// A command on data whose reply is the number of subscribers.
   case publishing
   /// Any other command on data.
   case data

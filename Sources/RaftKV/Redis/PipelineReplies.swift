@@ -102,7 +102,7 @@ final class PipelineReplies {
     place: Int, count: Int
   ) {
     var (place, next) = (pipeline.firstSlot, range.lowerBound)
-    let (distance, hasSubscribers) = (pipeline.firstCall - next, !channels.isEmpty)
+    let (distance, hasSubscribers) = (pipeline.firstCall - next, channels.hasSubscribers)
     writing: while place < step.end, next < range.upperBound {
       switch pipeline.slots[place] {
       case .call(let work):
@@ -115,7 +115,7 @@ final class PipelineReplies {
         } else if hasSubscribers, case .integer(0) = reply,
           let channel = pipeline.calls[next + distance].publishedChannel
         {
-          // The state machine doesn't know the subscribers on this node.
+          // The state machine doesn't know the subscribers.
           state.writer.write(.integer(Int64(channels.receiverCount(of: channel))))
         } else {
           state.writer.write(reply)

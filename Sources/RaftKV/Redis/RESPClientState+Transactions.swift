@@ -129,9 +129,9 @@ extension RESPClientState {
     if after.isKilled { close() }
   }
 
-  /// Puts the number of subscribers on this node into the replies to PUBLISH.
+  /// Puts the number of subscribers into the replies to PUBLISH.
   private func counted(_ replies: [Reply], to queued: [Transaction.Queued]) -> [Reply] {
-    guard !channels.isEmpty else { return replies }
+    guard channels.hasSubscribers else { return replies }
     var (replies, position) = (replies, 0)
     for item in queued where position < replies.count {
       if case .answered = item { continue }

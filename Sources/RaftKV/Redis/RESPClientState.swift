@@ -20,6 +20,8 @@ final class RESPClientState {
   }
   let transaction: Transaction
   var subscriptions: Subscriptions
+  /// The edition of the node's counts for which ``HeldConfirmations`` holds the output; 0 if it doesn't.
+  var awaitedEdition: UInt64 = 0
   let gate: AccessGate
   /// The latest command, for CLIENT LIST.
   var lastCommand: CommandInfo?
@@ -201,6 +203,7 @@ final class RESPClientState {
     case .subscribing:
       writer.pieceBytes = .max
       subscriptions.change(request, info.name, &writer)
+      awaitOtherNodes()
     case .dependent where info.name == "sync":
       wantsFile = true
       close()
@@ -285,8 +288,11 @@ final class RESPClientState {
     }
   }
 
+  private func awaitOtherNodes() { awaitedEdition = max(awaitedEdition, channels.pendingEdition) }
+
   private func reset() {
     subscriptions.removeAll()
+    awaitOtherNodes()
     session = RESPSession(library: session.library, libraryVersion: session.libraryVersion)
     writer.set(.on)
     cancelTransaction(with: .status("RESET"))

@@ -54,6 +54,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     state.session.login = login ?? access.login(of: connection)
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
+    channels.attach(to: replica, settings: clients.settings)
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
@@ -93,7 +94,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   override func text(of refusal: ClientRefusal) -> Bytes { RESPWriter.encoded(closing: refusal) }
 
+  override func finish(_ last: Bytes = []) { super.finish(clients.confirmations.take(of: state) + last) }
+
   override func forget() {
+    clients.confirmations.take(of: state)
     client.removeAll()
     endAsking()
     isServed = false
@@ -179,7 +183,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private func send(_ bytes: Bytes) {
     guard !bytes.isEmpty else { return }
     statistics.byCommand.sentBytes &+= UInt64(bytes.count)
-    connection.write(bytes)
+    state.awaitedEdition == 0 ? connection.write(bytes) : clients.confirmations.hold(bytes, of: self)
   }
 
   /// Sends the next piece of the answers, and returns whether there was one.
@@ -188,7 +192,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     guard !state.writer.bytes.isEmpty || state.writer.hasRest else { return false }
     let count = state.writer.bytes.count
     statistics.byCommand.sentBytes &+= UInt64(count)
-    connection.write(state.writer.bytes)
+    if state.awaitedEdition == 0 {
+      connection.write(state.writer.bytes)
+    } else {
+      clients.confirmations.hold(state.writer.bytes.withMemory { Bytes($0) }, of: self)
+    }
     state.writer.removePiece(&clients.spareOutput)
     return count > 0
   }
@@ -454,6 +462,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       return settle(wantsReading: client.wantsReading(isBlocked: isBlocked), deadline: client.nextDeadline)
     }
     guard state.wantsFile else { return finish(client.takeOutput()) }
+    clients.confirmations.release(self)
     transfer = transfer ?? RDBTransfer(for: self, as: state.session.login)
     transfer?.pump()
   }

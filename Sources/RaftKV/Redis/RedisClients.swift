@@ -11,6 +11,8 @@ import RaftTransport
 final class RedisClients: ChangeFollower, @unchecked Sendable {
   let waiting = WaitingClients()
   let channels = Channels()
+  let confirmations = HeldConfirmations()
+  let lifetimes = AverageLifetimes()
   let tracking: TrackingClients
   private let feed: ChangeFeed
   /// The settings changed by CONFIG SET.

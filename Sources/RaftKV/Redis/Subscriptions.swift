@@ -7,6 +7,9 @@ struct Subscriptions: Sendable {
     case channel = ""
     case pattern = "p"
     case shardChannel = "s"
+
+    /// The memory for each byte of a name. A pattern takes more once it's parsed.
+    var weight: Int { self == .pattern ? 100 : 1 }
   }
 
   private let id: UInt64
@@ -35,9 +38,9 @@ struct Subscriptions: Sendable {
 
   func count(of kind: Kind) -> Int { numbers[kind]?.count ?? 0 }
 
-  /// Returns the memory for a name. Each byte of a pattern takes up to 100 bytes once it's parsed.
+  /// Returns the memory for a name.
   private static func memory(of name: Bytes, _ kind: Kind) -> Int {
-    (kind == .pattern ? 100 : 1) * name.count + 192
+    kind.weight * name.count + 192
   }
 
   private func names(_ kind: Kind) -> [Bytes] {
@@ -46,6 +49,7 @@ struct Subscriptions: Sendable {
 
   /// Adds a name that is new.
   private mutating func add(_ name: Bytes, _ kind: Kind) {
+    if count == 0 { registry.clientCount += 1 }
     lastNumber += 1
     numbers[kind, default: [:]][name] = lastNumber
     (count, bytes) = (count + 1, bytes + Self.memory(of: name, kind))
@@ -60,6 +64,7 @@ struct Subscriptions: Sendable {
   private mutating func remove(_ name: Bytes, _ kind: Kind) {
     guard numbers[kind]?.removeValue(forKey: name) != nil else { return }
     (count, bytes) = (count - 1, bytes - Self.memory(of: name, kind))
+    if count == 0 { registry.clientCount -= 1 }
     switch kind {
     case .channel: registry.remove(id, from: Channel(name))
     case .pattern: registry.remove(id, fromAllLike: name)

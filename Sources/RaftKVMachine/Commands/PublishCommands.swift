@@ -13,7 +13,7 @@ enum PublishCommands {
     try store.meter.hold(WorkMeter.recordBytes + call.key.count + call.arguments.length(of: 2))
     // The name of the command tells the kind of the channel.
     store.note(.published(call[2]), nil, call.key, named: call.info.name)
-    // Each node knows only its own clients. The connection replaces this with the number of subscribers.
+    // Subscriptions aren't in the log. The connection replaces this with the number of subscribers.
     return .integer(0)
   }
 }

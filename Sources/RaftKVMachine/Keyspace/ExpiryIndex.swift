@@ -38,9 +38,12 @@ struct ExpiryIndex: Sendable {
   }
 
   /// Visits the expiry and the stored key of each value, earliest first, until `visit` returns false.
-  static func scan(_ backend: NodeBackend, _ visit: (_ expiry: UInt64, _ stored: Bytes) -> Bool) {
+  static func scan(
+    _ backend: NodeBackend, from lower: Bytes = StoredTable.expiries.prefix,
+    _ visit: (_ expiry: UInt64, _ stored: Bytes) -> Bool
+  ) {
     let start = StoredTable.prefixBytes
-    backend.scan(from: StoredTable.expiries.prefix, to: StoredTable.expiries.end) { key, _ in
+    backend.scan(from: lower, to: StoredTable.expiries.end) { key, _ in
       key.count >= start + 8
         && visit(key.bigEndian(at: start), StoredTable.values.prefix + key[(start + 8)...])
     }

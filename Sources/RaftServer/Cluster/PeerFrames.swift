@@ -22,6 +22,8 @@ package enum PeerFrames {
     case .check:
       var reader = frame.bodyReader()
       _ = try CheckNote(from: &reader)
+    case .counts: try read(CountUpdate.self, frame)
+    case .countReceipt: try read(CountReceipt.self, frame)
     case .history: try read(HistoryNote.self, frame)
     case .repair: try read(RepairMessage.self, frame)
     default: break

@@ -28,6 +28,7 @@ extension ReplicaHost {
       shareVitals()
       displaceForsakenReads()
     }
+    checkCounts()
     guard running != nil else { return }
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()

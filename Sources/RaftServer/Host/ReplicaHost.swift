@@ -34,6 +34,8 @@ final class ReplicaHost: @unchecked Sendable {
   /// The keeper of this node's certificate; nil without encryption.
   var certificates: CertificateKeeper?
   let activity = RecentActivity()
+  let ownCounts = OwnCounts()
+  let peerCounts = PeerCounts()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -137,6 +139,7 @@ final class ReplicaHost: @unchecked Sendable {
     loop.preconditionOnLoop()
     self.accept = accept
     if options.servesOperators, !machine.hasShortcuts { measureCalls() }
+    startSharingCounts()
     transport.delegate = self
     transport.whileArriving = { [weak self] in self?.note($0) }
     // The interrupted flush has not sent its frames or set its timer yet.
@@ -389,6 +392,7 @@ final class ReplicaHost: @unchecked Sendable {
 extension ReplicaHost: TransportDelegate {
   func inboundUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
     guard trafficClass == .consensus else { return }
+    peerCounts.drop(peer.node)
     noteCall(from: peer)
     withCluster { $0.called(by: peer) }
   }
@@ -405,12 +409,14 @@ extension ReplicaHost: TransportDelegate {
     didDial(peer.address)
     withCluster { $0.connected(to: peer) }
     compareEarlyHistories()
+    shareCounts(with: peer)
   }
 
   func linkDown(address: String, node: NodeID?, class trafficClass: TrafficClass, reason: String) {
     // Counter-example to counting any link: a copy of a member ends, and the member counts as unreachable for good.
     if let node, !transport.hasLink(to: node, class: trafficClass) {
       _ = withDriver { $0.linkDown(node, trafficClass) }
+      ownCounts.scheduleFlush()
     } else if trafficClass == .bulk {
       _ = withDriver { $0.core.didLoseFrames(isFull: false) }
     }
@@ -418,7 +424,10 @@ extension ReplicaHost: TransportDelegate {
   }
 
   func inboundDown(node: NodeID, class trafficClass: TrafficClass, reason: String) {
-    if trafficClass == .consensus { withCluster { $0.hungUp(node) } }
+    if trafficClass == .consensus {
+      peerCounts.drop(node)
+      withCluster { $0.hungUp(node) }
+    }
     _ = withDriver { $0.inboundDown(node, trafficClass) }
   }
 
@@ -433,6 +442,7 @@ extension ReplicaHost: TransportDelegate {
     case .problems: receiveProblems(frame, from: peer)
     case .processLoad, .author: receiveActivity(frame, from: peer)
     case .placement: receivePlacement(frame, from: peer)
+    case .counts, .countReceipt: receiveCounts(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }

@@ -33,6 +33,8 @@ extension FeatureLevel {
   package static var ofAbsentKeys: UInt8 { 6 }
   /// The level from which a replica keeps a schedule of backups beside any state machine.
   static var ofReplicaBackups: UInt8 { 7 }
+  /// The level of the nodes that keep copies of the counts of their peers.
+  static var ofSharedCounts: UInt8 { 8 }
   /// The level from which a new schedule of backups stores the log.
   package static var ofStoredLog: UInt8 { 7 }
   /// The level from which a member reads the backups back.

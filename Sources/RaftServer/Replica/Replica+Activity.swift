@@ -1,5 +1,7 @@
 extension Replica {
   package var recentActivity: RecentActivity { host.activity }
+  package var ownCounts: OwnCounts { host.ownCounts }
+  package var peerCounts: PeerCounts { host.peerCounts }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.
   package var notableLines: AsyncStream<String> {

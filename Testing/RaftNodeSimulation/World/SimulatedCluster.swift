@@ -159,25 +159,16 @@ package final class SimulatedCluster {
   private func send<Value>(
     _ bytes: Bytes, to host: Int, within milliseconds: Int, read: (inout ReplyReader) throws -> Value?
   ) -> Value? {
+    let connection = connect(to: host)
+    defer { connection.close() }
+    return connection.send(bytes, within: milliseconds, read: read)
+  }
+
+  /// Opens a connection, which lasts until it is closed.
+  package func connect(to host: Int) -> SimulatedConnection {
     let socket = SimulatedSocket(
       on: machines.count, in: hosts.network, capacity: .max, random: random.split())
-    defer { socket.close() }
-    let end = timeline.now + .milliseconds(milliseconds)
     socket.connect(to: host)
-    timeline.run(until: end) { socket.isWritable }
-    _ = bytes.withUnsafeBytes { socket.send($0) }
-    var reader = ReplyReader()
-    while timeline.run(until: end, or: { socket.isReadable }) {
-      let arrived = socket.take(atMost: .max)
-      if arrived.isEmpty { break }
-      reader.append(arrived)
-      do {
-        if let value = try read(&reader) { return value }
-      } catch {
-        timeline.fail("a reply is malformed: \(error)")
-        break
-      }
-    }
-    return nil
+    return SimulatedConnection(socket, on: timeline)
   }
 }

@@ -1,0 +1,50 @@
+import RaftCore
+import RaftTransport
+
+// The links and the timer of `OwnCounts` and `PeerCounts`. While no count changes, no frame is sent.
+
+extension ReplicaHost {
+  func startSharingCounts() {
+    ownCounts.send = { [weak self] in self?.send(.counts, $0, to: $1) }
+    ownCounts.scheduleFlush = { [weak self] in self?.loop.async { [weak self] in self?.flushCounts() } }
+  }
+
+  func shareCounts(with peer: RemotePeer) {
+    // An older node would ignore the updates, and clients would wait for its receipts.
+    guard peer.identity.level >= FeatureLevel.ofSharedCounts, identity.cluster != nil,
+      peer.cluster == identity.cluster
+    else { return }
+    ownCounts.connect(peer.node)
+  }
+
+  /// Asks the transport for its links, because it doesn't report those that this node has ended.
+  private func flushCounts() { ownCounts.keepPeers { transport.hasLink(to: $0, class: .consensus) } }
+
+  func checkCounts() {
+    peerCounts.beat(isReachable: isHeard)
+    if !ownCounts.isSettled { ownCounts.beat(at: loop.milliseconds, isReachable: isHeard) }
+  }
+
+  private func isHeard(_ peer: NodeID) -> Bool {
+    let now = Ticks(latestTime / 1_000_000 / UInt64(options.tickMilliseconds))
+    return running?.driver.core.links.isReachable(peer, now: now) ?? false
+  }
+
+  func receiveCounts(_ frame: Frame, from peer: NodeID) {
+    var reader = frame.bodyReader()
+    do throws(MalformedBytes) {
+      if frame.header.kind == .counts {
+        send(.countReceipt, peerCounts.take(try CountUpdate(from: &reader), from: peer), to: peer)
+      } else {
+        ownCounts.take(try CountReceipt(from: &reader), from: peer)
+      }
+    } catch {
+      report(.violation(from: "\(peer)", reason: error.description))
+    }
+  }
+
+  private func send(_ kind: FrameKind, _ body: some ByteCodable, to peer: NodeID) {
+    tell(peer, kind) { body.encode(into: &$0) }
+    scheduleFlush()
+  }
+}

@@ -1,0 +1,64 @@
+import RaftCore
+
+/// This node's copies of the ``OwnCounts`` of its peers. Use it on the loop.
+package final class PeerCounts {
+  private final class Copy {
+    let peer: NodeID
+    var table = CountTable()
+    /// The number of the latest update.
+    var number: UInt64 = 0
+    /// A silent peer doesn't count. Its copy stays, because it sends no new one if its link survives.
+    var isReachable = true
+
+    init(of peer: NodeID) { self.peer = peer }
+  }
+
+  private var copies: [Copy] = []
+  private var observers: [(Bytes) -> Void] = []
+
+  /// Whether no peer has a count, not even a silent one.
+  package var isEmpty: Bool { copies.allSatisfy { $0.table.counts.entries.isEmpty } }
+
+  /// Returns whether any peer has a key, even a silent one.
+  package func contains(_ key: Bytes) -> Bool { copies.contains { $0.table.counts[key] != nil } }
+
+  /// The keys of the reachable peers, with repetitions.
+  package var keys: [Bytes] { copies.flatMap { $0.isReachable ? $0.table.counts.entries.map(\.key) : [] } }
+
+  /// Returns the sum of a key's counts at the reachable peers.
+  package func total(of key: Bytes) -> Int {
+    copies.reduce(0) { $1.isReachable ? $0 + Int($1.table.counts[key] ?? 0) : $0 }
+  }
+
+  /// Passes all keys to an observer, and from then on each key whose count has changed.
+  package func observe(_ observer: @escaping (Bytes) -> Void) {
+    observers.append(observer)
+    for copy in copies { for entry in copy.table.counts.entries { observer(entry.key) } }
+  }
+
+  func take(_ update: CountUpdate, from peer: NodeID) -> CountReceipt {
+    if update.previous == 0 {
+      drop(peer)
+      copies.append(Copy(of: peer))
+    }
+    guard let copy = copies.first(where: { $0.peer == peer }), copy.number == update.previous else {
+      // The lost update may have emptied the table, and then no other one follows.
+      drop(peer)
+      return CountReceipt(number: update.number, isAccepted: false)
+    }
+    (copy.number, copy.isReachable) = (update.number, true)
+    for (key, count) in update.counts where copy.table.set(count, for: key) { report(key) }
+    return CountReceipt(number: update.number, isAccepted: true)
+  }
+
+  func drop(_ peer: NodeID) {
+    guard let place = copies.firstIndex(where: { $0.peer == peer }) else { return }
+    for entry in copies.remove(at: place).table.counts.entries { report(entry.key) }
+  }
+
+  func beat(isReachable: (NodeID) -> Bool) {
+    for copy in copies { copy.isReachable = isReachable(copy.peer) }
+  }
+
+  private func report(_ key: Bytes) { for observer in observers { observer(key) } }
+}
