@@ -102,6 +102,7 @@ struct DataLimitTests {
     client.facts.dataBytes = 77
     client.facts.dataBytesMax = 1_000
     client.facts.clientsMax = 20
+    client.facts.lifetimes = { _ in [0, 0, 0, 70] }
     client.facts.usage = {
       var usage = NodeUsage()
       usage.process = .init(id: 5, residentBytes: 4_096, userMicroseconds: 1_000_001, systemMicroseconds: 30)
@@ -114,7 +115,7 @@ struct DataLimitTests {
       "used_memory:77", "used_memory_rss:4096", "maxmemory:1000", "maxclients:20", "process_id:5",
       "used_cpu_user:1.000001",
       "total_commands_processed:7", "keyspace_hits:3", "keyspace_misses:2", "expired_keys:4",
-      "db3:keys=9,expires=2",
+      "db3:keys=9,expires=2,avg_ttl=70", "mem_fragmentation_ratio:53.19",
     ] { #expect(text.contains("|\(line)|"), "\(line) in \(text)") }
     #expect(client.send("CONFIG GET maxmemory\n") == "*2|$9|maxmemory|$4|1000|")
     #expect(client.send("CONFIG GET proto-max-bulk-len\n") == "*2|$18|proto-max-bulk-len|$8|67108864|")

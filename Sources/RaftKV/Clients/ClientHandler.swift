@@ -93,6 +93,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func refusePlainText(on connection: StreamConnection) { end(.plainText) }
 
   func letGo() {
+    context.statistics.evictedClients &+= 1
     replica.raise(
       rejectionOf: "memory for clients",
       advice: "Let clients send and ask for less at a time, or spread them over more nodes.")

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 /// Statistics about a node's clients, for all protocols.
 ///
@@ -19,6 +20,8 @@ package final class ClientStatistics: @unchecked Sendable {
   private(set) var misses: UInt64 = 0
   /// The number of clients that were turned away because there were too many.
   var rejectedConnections: UInt64 = 0
+  /// The number of clients that were disconnected because all clients together took too much memory.
+  var evictedClients: UInt64 = 0
   let byCommand = CommandCounts()
   /// The number of keys that had expired at the last reset.
   private(set) var expiredBefore: UInt64 = 0
@@ -30,14 +33,28 @@ package final class ClientStatistics: @unchecked Sendable {
   var requests = RequestCounts()
 
   private var rate = CommandRate()
+  /// The traffic of Redis clients in the last full second.
+  private(set) var bytesPerSecond: (received: UInt64, sent: UInt64) = (0, 0)
+  private var lastTraffic: (received: UInt64, sent: UInt64, milliseconds: UInt64) = (0, 0, 0)
 
   package init() {}
 
   /// Counts a client, and gives the replica access to the request durations.
   func connect(_ client: ClientProtocol, to replica: KeyValueReplica) {
-    replica.measureClients { [self] in requests.durations }
+    replica.measureClients { [self, loop = replica.loop] in
+      measureTraffic(at: loop.milliseconds)
+      return requests.durations
+    }
     connectedBy[client, default: 0] += 1
     connections &+= 1
+  }
+
+  /// Ends a second. The replica asks for the durations that often, so this needs no timer.
+  private func measureTraffic(at now: UInt64) {
+    let last = exchange(&lastTraffic, with: (byCommand.receivedBytes, byCommand.sentBytes, now))
+    let span = last.milliseconds == 0 ? 1_000 : max(now - last.milliseconds, 1)
+    bytesPerSecond.received = (lastTraffic.received &- last.received) &* 1_000 / span
+    bytesPerSecond.sent = (lastTraffic.sent &- last.sent) &* 1_000 / span
   }
 
   func disconnect(_ client: ClientProtocol) { connectedBy[client, default: 1] -= 1 }
@@ -56,6 +73,7 @@ package final class ClientStatistics: @unchecked Sendable {
   /// Resets the counts, except for the number of connected clients.
   func reset(expired: UInt64) {
     (connections, commands, hits, misses, rejectedConnections) = (0, 0, 0, 0, 0)
+    (evictedClients, denials.totals, lastTraffic.received, lastTraffic.sent) = (0, [:], 0, 0)
     byCommand.reset()
     expiredBefore = expired
     rate = CommandRate()

@@ -29,6 +29,8 @@ extension RESPHandler {
     facts.term = status.term.rawValue
     facts.applied = status.appliedIndex.rawValue
     facts.usage = { [self] in usage() }
+    facts.details = { [self] in details(status) }
+    facts.lifetimes = { [self] in clients.lifetimes.current(of: replica, count: $0) }
     facts.topology = { [self] in clients.topology(status, at: connection.loop.milliseconds) }
     facts.channels = clients.channels
     facts.waitingClients = clients.waiting.count
@@ -57,6 +59,24 @@ extension RESPHandler {
       (now - connectedAt) / 1_000, (now - max(client.arrival, connectedAt)) / 1_000
     )
     return client.description(facts)
+  }
+
+  private func details(_ status: NodeStatus) -> ServerInfo.Details {
+    var details = ServerInfo.Details()
+    (details.peakDataBytes, details.clientBytes) = (replica.dataSize.peakBytes, context.memory.bytes)
+    details.awaitedKeys = clients.waiting.keyCount
+    details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }
+    let metrics = replica.currentMetrics
+    details.sentSnapshots = metrics.sentSnapshots
+    details.bytesToPeers = metrics.peers.reduce(0) { $0 &+ $1.sentBytes }
+    let backups = try? replica.appliedBackups.get()
+    details.savedAt =
+      (backups?.success).map { replica.timeOffset.date(of: $0.time) / 1_000 } ?? context.startSeconds
+    details.isSaveFailing = backups?.schedule != nil && backups?.isFailing == true
+    if let run = backups?.run, !run.hasFailed {
+      details.savingSeconds = (max(replica.proposalTime, run.begin) - run.begin) / 1_000
+    }
+    return details
   }
 
   private func usage() -> NodeUsage {

@@ -3,6 +3,8 @@ import RaftCore
 /// A node as a master or a replica, for ROLE, INFO and HELLO.
 struct ReplicationRole {
   let topology: Topology
+  /// The time since the leader was last heard; nil if it is unknown.
+  var silenceSeconds: UInt64?
 
   /// Whether the node calls itself a master. Without a list of replicas, clients ask this only to learn whether a node
   /// accepts writes, and every node does.
@@ -32,14 +34,15 @@ struct ReplicationRole {
         ("role", "slave"), ("master_host", master.host), ("master_port", "\(master.port)"),
         ("master_link_status", topology.master == nil ? "down" : "up"), ("master_sync_in_progress", "0"),
         ("slave_repl_offset", offset), ("slave_read_only", "0"), ("connected_slaves", "0"),
-        ("master_repl_offset", offset),
+        ("master_last_io_seconds_ago", silenceSeconds?.description ?? "-1"),
+        ("master_replid", topology.shardID), ("master_repl_offset", offset),
       ]
     }
     var lines = [("role", "master"), ("connected_slaves", "\(connected.count)")]
     for (place, node) in connected.enumerated() {
       lines.append(("slave\(place)", "ip=\(node.host),port=\(node.port),state=online,offset=\(offset),lag=0"))
     }
-    return lines + [("master_repl_offset", offset)]
+    return lines + [("master_replid", topology.shardID), ("master_repl_offset", offset)]
   }
 }
 

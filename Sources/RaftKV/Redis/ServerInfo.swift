@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftSystem
 
 /// The facts about a node that it reports to clients.
 package struct ServerInfo: Sendable {
@@ -59,10 +60,29 @@ package struct ServerInfo: Sendable {
   var channels: Channels?
   /// Returns the facts that only `INFO` needs.
   package var usage: @Sendable () -> NodeUsage = { NodeUsage() }
+  var details: @Sendable () -> Details = { Details() }
+  /// Returns the average remaining lifetime in each numbered database, given the number of keys that have one.
+  var lifetimes: @Sendable (Int) -> [UInt64] = { _ in [] }
+
+  /// The facts for `INFO` that aren't part of the public ``NodeUsage``.
+  struct Details {
+    var peakDataBytes = 0
+    /// The memory that all clients hold.
+    var clientBytes = 0
+    /// The number of keys that clients wait for.
+    var awaitedKeys = 0
+    var leaderSilenceSeconds: UInt64?
+    var sentSnapshots: UInt64 = 0
+    var bytesToPeers: UInt64 = 0
+    /// The end of the last backup in seconds since 1970. Without one, it's the node's start, as in Redis.
+    var savedAt: UInt64 = 0
+    /// The age of the backup in progress.
+    var savingSeconds: UInt64?
+    var isSaveFailing = false
+  }
 
   /// Creates facts with default values.
   package init() {}
-
 }
 
 // MARK: - INFO
@@ -78,27 +98,22 @@ extension ServerInfo {
     func wants(_ name: String) -> Bool {
       wantsAll || sections.contains(name) || wantsUsual && name != "commandstats" && name != "latencystats"
     }
-    let (usage, topology) = (usage(), topology())
+    let (usage, topology, details) = (usage(), topology(), details())
     let all: [(String, Lines)] = [
       ("Server", server(usage, topology.mode)),
+      ("Clients", clients(statistics, details)),
+      ("Memory", memory(usage, details)),
+      ("Persistence", persistence(usage, details)),
       (
-        "Clients",
-        [
-          ("connected_clients", "\(statistics.connected)"), ("maxclients", "\(clientsMax)"),
-          ("blocked_clients", "\(waitingClients)"), ("tracking_clients", "\(tracked.clients)"),
-        ]
+        "Stats",
+        Self.counts(statistics, usage) + subscriptions + Self.traffic(statistics, details)
+          + Self.refusals(statistics)
       ),
-      ("Memory", memory(usage)),
       (
-        "Persistence",
-        [
-          ("loading", "0"), ("rdb_changes_since_last_save", "\(usage.figures?.changes ?? 0)"),
-          ("rdb_bgsave_in_progress", "0"), ("aof_enabled", isDurable ? "1" : "0"),
-        ]
+        "Replication", ReplicationRole(topology: topology, silenceSeconds: details.leaderSilenceSeconds).lines
       ),
-      ("Stats", Self.counts(statistics, usage) + subscriptions),
-      ("Replication", ReplicationRole(topology: topology).lines),
       ("CPU", Self.processor(usage)),
+      ("Modules", []),
       ("Commandstats", wants("commandstats") ? Self.calls(statistics.byCommand) : []),
       ("Errorstats", statistics.byCommand.errors.sorted { $0.key < $1.key }.map(Self.line(ofError:))),
       ("Latencystats", wants("latencystats") ? Self.latencies(statistics.byCommand) : []),
@@ -110,7 +125,7 @@ extension ServerInfo {
           ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
         ]
       ),
-      ("Keyspace", Self.databases(usage)),
+      ("Keyspace", wants("keyspace") ? databases(usage) : []),
     ]
     return all.filter { wants($0.0.lowercased()) }
       .map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
@@ -129,21 +144,74 @@ extension ServerInfo {
     ]
   }
 
+  private func clients(_ statistics: ClientStatistics, _ details: Details) -> Lines {
+    [
+      ("connected_clients", "\(statistics.connected)"), ("maxclients", "\(clientsMax)"),
+      ("blocked_clients", "\(waitingClients)"), ("tracking_clients", "\(tracked.clients)"),
+      ("pubsub_clients", "\(channels?.clientCount ?? 0)"), ("total_blocking_keys", "\(details.awaitedKeys)"),
+    ]
+  }
+
   /// Returns the memory section. `used_memory` is the value that `maxmemory` limits.
-  private func memory(_ usage: NodeUsage) -> Lines {
-    [("used_memory", "\(dataBytes)"), ("used_memory_human", Self.text(bytes: dataBytes))]
-      + (usage.process.map { [("used_memory_rss", "\($0.residentBytes)")] } ?? [])
-      + [
-        ("maxmemory", "\(dataBytesMax ?? 0)"), ("maxmemory_human", Self.text(bytes: dataBytesMax ?? 0)),
-        ("maxmemory_policy", (usage.figures?.settings.policy ?? .noEviction).name),
-      ]
+  private func memory(_ usage: NodeUsage, _ details: Details) -> Lines {
+    func size(_ name: String, _ bytes: Int?) -> Lines {
+      bytes.map { [(name, "\($0)"), ("\(name)_human", Self.text(bytes: $0))] } ?? []
+    }
+    let (resident, peak) = (usage.process?.residentBytes, max(details.peakDataBytes, dataBytes))
+    var lines =
+      size("used_memory", dataBytes) + size("used_memory_rss", resident) + size("used_memory_peak", peak)
+    lines.append(("used_memory_peak_perc", Self.ratio(100 * dataBytes, peak) + "%"))
+    lines.append(("used_memory_dataset", "\(dataBytes)"))
+    lines += size("total_system_memory", MemoryLimit().machineBytes) + size("maxmemory", dataBytesMax ?? 0)
+    lines.append(("maxmemory_policy", (usage.figures?.settings.policy ?? .noEviction).name))
+    if let resident {
+      lines.append(("mem_fragmentation_ratio", Self.ratio(resident, dataBytes)))
+      lines.append(("mem_fragmentation_bytes", "\(resident - dataBytes)"))
+    }
+    return lines + [("mem_clients_normal", "\(details.clientBytes)"), ("active_defrag_running", "0")]
+  }
+
+  /// Returns the section in which a scheduled backup is a save, and the log is the append-only file. A node never rewrites
+  /// its log, and stops if it can't write it.
+  private func persistence(_ usage: NodeUsage, _ details: Details) -> Lines {
+    [
+      ("loading", "0"), ("async_loading", "0"),
+      ("rdb_changes_since_last_save", "\(usage.figures?.changes ?? 0)"),
+      ("rdb_bgsave_in_progress", details.savingSeconds == nil ? "0" : "1"),
+      ("rdb_last_save_time", "\(details.savedAt)"),
+      ("rdb_last_bgsave_status", details.isSaveFailing ? "err" : "ok"),
+      ("rdb_current_bgsave_time_sec", details.savingSeconds?.description ?? "-1"),
+      ("aof_enabled", isDurable ? "1" : "0"), ("aof_rewrite_in_progress", "0"),
+      ("aof_rewrite_scheduled", "0"),
+      ("aof_last_rewrite_time_sec", "-1"), ("aof_current_rewrite_time_sec", "-1"),
+      ("aof_last_bgrewrite_status", "ok"), ("aof_last_write_status", "ok"),
+    ]
+  }
+
+  private static func traffic(_ statistics: ClientStatistics, _ details: Details) -> Lines {
+    [
+      ("instantaneous_input_kbps", ratio(Int(clamping: statistics.bytesPerSecond.received), 1_024)),
+      ("instantaneous_output_kbps", ratio(Int(clamping: statistics.bytesPerSecond.sent), 1_024)),
+      ("total_net_repl_output_bytes", "\(details.bytesToPeers)"), ("sync_full", "\(details.sentSnapshots)"),
+    ]
+  }
+
+  private static func refusals(_ statistics: ClientStatistics) -> Lines {
+    let reasons = [("auth", "auth"), ("cmd", "command"), ("key", "key"), ("channel", "channel")]
+    return [("evicted_clients", "\(statistics.evictedClients)")]
+      + reasons.map { ("acl_access_denied_\($0.0)", "\(statistics.denials.totals[$0.1] ?? 0)") }
+  }
+
+  /// Returns a quotient with two decimals; 0 if there is none.
+  private static func ratio(_ part: Int, _ whole: Int) -> String {
+    let hundredths = whole > 0 ? Int((Double(part) * 100 / Double(whole)).rounded()) : 0
+    return "\(hundredths / 100).\("\(100 + hundredths % 100)".dropFirst())"
   }
 
   /// Returns a size such as `512B` or `1.50M`.
   static func text(bytes: Int) -> String {
     guard let power = (1...5).last(where: { bytes >> (10 * $0) > 0 }) else { return "\(bytes)B" }
-    let hundredths = Int((Double(bytes) * 100 / Double(1 << (10 * power))).rounded())
-    return "\(hundredths / 100).\("\(100 + hundredths % 100)".dropFirst())\(Array("KMGTP")[power - 1])"
+    return "\(ratio(bytes, 1 << (10 * power)))\(Array("KMGTP")[power - 1])"
   }
 
   private static func counts(_ statistics: ClientStatistics, _ usage: NodeUsage) -> Lines {
@@ -162,7 +230,7 @@ extension ServerInfo {
     }
     return lines + [
       ("evicted_keys", "\(usage.figures?.evicted ?? 0)"), ("keyspace_hits", "\(statistics.hits)"),
-      ("keyspace_misses", "\(statistics.misses)"),
+      ("keyspace_misses", "\(statistics.misses)"), ("latest_fork_usec", "0"), ("total_forks", "0"),
     ]
   }
 
@@ -208,14 +276,18 @@ extension ServerInfo {
     return [
       ("used_cpu_sys", seconds(process.systemMicroseconds)),
       ("used_cpu_user", seconds(process.userMicroseconds)),
+      // A node starts no processes.
+      ("used_cpu_sys_children", seconds(0)), ("used_cpu_user_children", seconds(0)),
     ]
   }
 
-  private static func databases(_ usage: NodeUsage) -> Lines {
-    (usage.figures?.databases ?? []).map { database in
-      // The average remaining time is known only if no key expires.
-      let left = database.expiring == 0 ? ",avg_ttl=0" : ""
-      return ("db\(database.number)", "keys=\(database.keys),expires=\(database.expiring)\(left)")
+  private func databases(_ usage: NodeUsage) -> Lines {
+    let databases = usage.figures?.databases ?? []
+    let expiring = databases.reduce(0) { $0 + $1.expiring }
+    let averages = expiring > 0 ? lifetimes(expiring) : []
+    return databases.map { database in
+      let left = database.expiring > 0 && database.number < averages.count ? averages[database.number] : 0
+      return ("db\(database.number)", "keys=\(database.keys),expires=\(database.expiring),avg_ttl=\(left)")
     }
   }
 }

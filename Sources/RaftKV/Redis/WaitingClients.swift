@@ -49,6 +49,9 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
   /// applied right after it, before the BLPOP is answered. The client would never learn of the element.
   var askingCount = 0
 
+  /// The number of keys that clients wait for.
+  var keyCount: Int { lines.count }
+
   var isFollowing: Bool { count > 0 || askingCount > 0 }
 
   /// Adds a client to the end of the queue.

@@ -31,8 +31,11 @@ struct DenialLog: Sendable {
   /// The entries, most recent first.
   private var entries: [Entry] = []
   private var nextID: Int64 = 0
+  /// The number of rejected requests by reason, including those whose entries are gone.
+  var totals: [String: UInt64] = [:]
 
   mutating func note(_ entry: Entry) {
+    totals[entry.reason, default: 0] &+= 1
     var entry = entry
     entry.object = String(decoding: entry.object.utf8.prefix(Self.objectBytesMax), as: UTF8.self)
     entry.user = Bytes(entry.user.prefix(Self.objectBytesMax))

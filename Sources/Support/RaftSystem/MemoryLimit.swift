@@ -12,7 +12,7 @@ package struct MemoryLimit {
   /// a snapshot, which is as long as the data, and needs twice that while it is assembled.
   package var dataShare: Int { bytes / 4 }
 
-  private var machineBytes: Int {
+  package var machineBytes: Int {
     let (pages, pageBytes) = (sysconf(Int32(_SC_PHYS_PAGES)), sysconf(Int32(_SC_PAGESIZE)))
     return pages > 0 && pageBytes > 0 ? pages * pageBytes : 1 << 30
   }
