@@ -26,6 +26,11 @@ struct UserTests {
       ("+get +set +Client|ID -set", "off resetchannels -@all +get +client|id"),
       ("+client|id +client", "off resetchannels -@all +client"),
       ("+@read -get +get", "off resetchannels -@all +@read"),
+      (
+        "+@all -debug -shutdown -client|pause +debug",
+        "off resetchannels +@all -shutdown -client|pause +debug"
+      ),
+      ("+select|1 +get|a -get", "off resetchannels -@all +select|1"),
       ("db=0,shop db=1 db=shop", "off resetchannels db=default,shop,1 -@all"),
       ("db=shop resetdbs", "off resetchannels resetdbs -@all"),
       ("db=shop alldbs +get", "off resetchannels -@all +get"),
@@ -48,6 +53,7 @@ struct UserTests {
       ("nonsense", "Syntax error"), ("+nosuch", "Unknown command or category"),
       ("+@nosuch", "Unknown command"),
       ("%Z~a", "Syntax error"), ("#12", "exactly 64 characters"), ("<none", "does not exist"),
+      ("-select|1", "Unknown command"), ("+select|", "Unknown command"), ("+client|no", "Unknown command"),
       ("db=", "Syntax"),
       ("db=99", "Syntax"), ("(+get", "not supported"),
     ])
@@ -87,6 +93,15 @@ struct UserTests {
       ("+@all %R~r %W~w", "set w 1", nil), ("+@all %R~r %W~w", "set w 1 GET", "the 'w' key"),
       ("+@all %R~r %W~w", "copy r w", nil), ("+@all %R~r %W~w", "copy w r", "the 'w' key"),
       ("+@all %R~r %W~w", "exists r w", nil), ("+@all %R~r %W~w", "incr w", "the 'w' key"),
+      ("+@all %W~w", "lpush w a", nil), ("+@all %W~w", "xadd w * a 1", nil),
+      ("+@all %W~w", "lpop w", "the 'w' key"),
+      ("+@all %R~r %W~w", "zunionstore w 1 r", nil), ("+@all %R~r %W~w", "zunionstore w 1 w", "the 'w' key"),
+      ("+@all %R~r", "bitfield r get u8 0", nil),
+      ("+@all %R~r", "bitfield r get u8 0 set u8 0 1", "the 'r' key"),
+      ("+@all %R~r", "sort r store r", "the 'r' key"), ("+@all %W~w", "xautoclaim w g c 0 0", "the 'w' key"),
+      ("+@all %R~r", "xreadgroup group g c streams r >", "the 'r' key"),
+      ("+select|1", "select 1", nil), ("+select|1", "select 2", "'select' command"),
+      ("+select|1 -@fast", "select 1", "'select' command"), ("+get|a", "get A", "the 'A' key"),
       ("+@all ~*", "mset a 1 b 2", nil), ("+@all ~a", "mset a 1 b 2", "the 'b' key"),
       ("+@all -client|kill", "client kill x", "'client|kill' command"),
       ("+@all -client|kill", "client id", nil), ("-@all +client|id", "client list", "'client|list' command"),
@@ -106,7 +121,7 @@ struct UserTests {
     do throws(Denial) {
       try Rights(user).check(Words(request), info, in: bytes("default"), &meter)
     } catch {
-      found = error.dryRunText
+      found = error.dryRunText(for: user.name)
     }
     if let denial {
       #expect(found?.contains(denial) == true, "\(found ?? "allowed")")

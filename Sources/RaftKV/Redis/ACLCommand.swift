@@ -29,7 +29,7 @@ enum ACLCommand {
       guard CommandCategory.all.contains(category) else {
         return .error("ERR Unknown category '\(String(decoding: request[2], as: UTF8.self))'")
       }
-      return .array((CommandTable.commands(named: "@" + category) ?? []).map { .bulk($0.name) })
+      return CommandCatalog.names(in: category)
     case ("genpass", 2...3):
       guard let bits = request.count == 2 ? 256 : NumberText.integer(request[2]) else {
         return .error(CommandError.notInteger.text)
@@ -49,10 +49,7 @@ enum ACLCommand {
     case ("cat", _), ("genpass", _), ("log", _):
       let shown = String(decoding: request[1].prefix(128), as: UTF8.self)
       return .error("ERR unknown subcommand or wrong number of arguments for '\(shown)'. Try ACL HELP.")
-    case ("whoami", _), ("list", _), ("users", _), ("getuser", _), ("dryrun", _), ("setuser", _),
-      ("deluser", _), ("load", _), ("save", _):
-      return .error("ERR wrong number of arguments for 'acl|\(word)' command")
-    default: return .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 
@@ -83,18 +80,19 @@ enum ACLCommand {
       return .error("ERR User '\(String(decoding: request[2], as: UTF8.self))' not found")
     }
     let command = Words(request.dropFirst(3))
-    guard let info = CommandTable.command(of: command) else {
+    guard let info = CommandTable.command(of: command), let part = CommandCatalog.part(for: command) else {
       return .error("ERR Command '\(String(decoding: command[0], as: UTF8.self))' not found")
     }
-    guard info.accepts(argumentCount: command.count) else {
-      return .error(CommandError.arity(info.name).text)
+    guard part.accepts(argumentCount: command.count) else {
+      return .error(CommandError.arity(part.name).text)
     }
+    guard !info.needsNoLogin else { return .ok }
     var meter = WorkMeter()
     do throws(Denial) {
       try entry.rights.check(command, info, in: namespace, &meter)
       return .ok
     } catch {
-      return .bulk(error.dryRunText)
+      return .bulk(error.dryRunText(for: request[2]))
     }
   }
 }

@@ -1,14 +1,19 @@
 import RaftCore
+import RaftServer
 
 /// Logs a client in, and checks its rights to commands that touch no data. The state machine checks access to data.
 final class AccessGate {
   let statistics: ClientStatistics
   /// The users, if requests need checks.
   var users: UserTable? {
-    didSet { rights = users?.rights(of: login) }
+    didSet { rights = currentRights }
   }
   var login = Login.anonymous {
-    didSet { (rights, edition) = (users?.rights(of: login), nil) }
+    didSet { (rights, edition) = (currentRights, nil) }
+  }
+  /// The feature level that is committed.
+  var level = FeatureLevel.highest {
+    didSet { rights = currentRights }
   }
   /// The ``AccessControl/edition`` of ``users``; nil if they weren't set for this login.
   var edition: Int?
@@ -20,6 +25,13 @@ final class AccessGate {
   var loginNote: (client: String, time: UInt64)?
 
   init(statistics: ClientStatistics) { self.statistics = statistics }
+
+  /// Counter-example to the latest verdicts at every level: the node queues a command that the log still denies, and
+  /// the rest of its transaction runs.
+  private var currentRights: Rights? {
+    let rights = users?.rights(of: login)
+    return level < FeatureLevel.ofKeyEffects ? rights?.former ?? rights : rights
+  }
 
   /// Whether the client belongs to a user, as far as this node knows.
   var isLoggedIn: Bool { rights?.needsLogin != true }

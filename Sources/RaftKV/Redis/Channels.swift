@@ -185,7 +185,7 @@ extension Channels {
       return .integer(Int64(Set(patterns.entries.map(\.key) + (counted?.names(.pattern) ?? [])).count))
     case ("channels", _), ("shardchannels", _), ("numpat", _):
       return .error("ERR wrong number of arguments for 'pubsub|\(request[1].lowered)' command")
-    default: return .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 }

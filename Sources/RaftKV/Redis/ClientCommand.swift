@@ -9,8 +9,7 @@ struct ClientCommand {
   private var id: UInt64 { own.id }
 
   func reply(to request: Words, _ session: inout RESPSession) -> Reply {
-    let word = request[1].lowered
-    switch (word, request.count) {
+    switch (request[1].lowered, request.count) {
     case ("id", 2): return .integer(Int64(id))
     case ("getname", 2): return session.name.isEmpty ? .null : .bulk(session.name)
     case ("setname", 3):
@@ -32,11 +31,7 @@ struct ClientCommand {
     case ("trackinginfo", 2):
       return session.tracking.description(isRedirectBroken: user(of: session.tracking.redirect ?? id) == nil)
     case ("unblock", 3...4): return unblock(request)
-    case ("id", _), ("getname", _), ("setname", _), ("setinfo", _), ("info", _), ("no-evict", _),
-      ("no-touch", _), ("kill", _), ("getredir", _), ("unblock", _), ("tracking", _),
-      ("trackinginfo", _):
-      return .error("ERR wrong number of arguments for 'client|\(word)' command")
-    default: return .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 

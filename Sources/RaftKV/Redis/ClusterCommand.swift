@@ -25,9 +25,7 @@ package struct ClusterCommand {
         return .error("ERR The specified node is not a master")
       }
       return .array(topology.followers.map { .bulk(line(of: $0, under: master)) })
-    default:
-      let isKnown = CommandTable.command(of: request).map { $0.part(for: request) !== $0 } ?? false
-      return isKnown ? .wrongArity(ofSubcommand: request) : .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 

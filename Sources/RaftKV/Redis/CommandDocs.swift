@@ -3,8 +3,10 @@ import RaftCore
 /// COMMAND DOCS, from which redis-cli takes its help and its hints.
 enum CommandDocs {
   static func reply(for names: [Bytes]) -> Reply {
-    let commands = names.isEmpty ? CommandTable.all : names.compactMap { CommandTable.find($0) }
-    return .map(commands.compactMap { entries[$0.name] })
+    let found = (names.isEmpty ? CommandTable.all.map(\.name) : names.map(\.lowered)).compactMap {
+      entries[$0]
+    }
+    return CommandCatalog.areTooLong(found.map(\.value)) ? .error(AnswerLimit.tooLong.text) : .map(found)
   }
 
   private static let entries: [String: Reply.Pair] = {
@@ -17,20 +19,31 @@ enum CommandDocs {
       }
       let names = halves[0].prefix { $0 != " " }
       for name in names.split(separator: ",").map(String.init) {
-        var syntax = halves[0].dropFirst(names.count)
         let parts = CommandTable.find(Bytes(name.utf8))?.subcommands ?? []
-        if !parts.isEmpty {
-          let words = parts.map { $0.name.dropFirst(name.count + 1).uppercased() }
-          syntax = "(\(words.sorted().joined(separator: "|"))) [argument+]"
+        for part in parts {
+          entries[part.name] = SubcommandHelp.synopsis(of: part).map {
+            entry(part.name, $0.syntax, $0.summary, in: group)
+          }
         }
-        var fields = [field("summary", halves[1].dropFirst() + "."), field("group", group)]
-        let arguments = sequence(&syntax).map(\.reply)
-        if !arguments.isEmpty { fields.append(.init(.bulk("arguments"), .array(arguments))) }
-        entries[name] = .init(.bulk(name), .map(fields))
+        let described = parts.compactMap { entries[$0.name] }
+        entries[name] = entry(
+          name, halves[0].dropFirst(names.count), halves[1].dropFirst(), in: group, parts: described)
       }
     }
     return entries
   }()
+
+  private static func entry(
+    _ name: String, _ syntax: Substring, _ summary: Substring, in group: Substring, parts: [Reply.Pair] = []
+  ) -> Reply.Pair {
+    var (syntax, fields) = (syntax, [field("summary", summary + "."), field("group", group)])
+    let arguments = sequence(&syntax).map(\.reply)
+    if !arguments.isEmpty { fields.append(.init(.bulk("arguments"), .array(arguments))) }
+    if !parts.isEmpty { fields.append(.init(.bulk("subcommands"), .map(parts))) }
+    return .init(.bulk(name), .map(fields))
+  }
+
+  private static let keyNames: [Substring] = ["key", "newkey", "source", "destination"]
 
   private static func field(_ name: String, _ text: Substring) -> Reply.Pair {
     .init(.bulk(name), .bulk(String(text)))
@@ -66,7 +79,7 @@ enum CommandDocs {
         repeat { choices.append(joined(sequence(&text), as: "block")) } while text.popFirst() == "|"
         all.append(joined(choices, as: "oneof"))
         if first == "[" { all[all.count - 1].flags.append("optional") }
-      case "a"..."z": all.append(Argument(name: word, type: word == "key" ? "key" : "string"))
+      case "a"..."z": all.append(Argument(name: word, type: keyNames.contains(word) ? "key" : "string"))
       default: all.append(Argument(name: word.lowercased()[...], type: "pure-token", token: word))
       }
     }

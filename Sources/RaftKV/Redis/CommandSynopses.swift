@@ -1,6 +1,6 @@
 /// The syntax and the purpose of each command, below the name of its group.
 ///
-/// Brackets enclose what is optional, `|` separates alternatives, and `+` repeats. Subcommands come from the table.
+/// Brackets enclose what is optional, `|` separates alternatives, and `+` repeats. Subcommands are in `SubcommandHelp`.
 package enum CommandSynopses {
   private static let expiry = "EX seconds|PX milliseconds|EXAT unix-seconds|PXAT unix-milliseconds"
   private static let condition = "[NX|XX|GT|LT]"

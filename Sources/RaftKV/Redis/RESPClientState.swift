@@ -26,7 +26,9 @@ final class RESPClientState {
   /// The latest command, for CLIENT LIST.
   var lastCommand: CommandInfo?
   /// The feature level that is committed. The shell keeps this and the next three conditions current.
-  var level = FeatureLevel.highest
+  var level = FeatureLevel.highest {
+    didSet { if level != oldValue { gate.level = level } }
+  }
   /// Whether the data has reached its limit, so that commands that may make it grow are rejected.
   var isDataFull = false
   /// Whether the disks are the reason for that.
@@ -93,7 +95,8 @@ final class RESPClientState {
       return refusal
     }
     if !gate.allowsAnyRequest(for: info), let denial = gate.denial(of: request, info, in: session.namespace) {
-      return gate.doubtsDenial(of: info) ? LoginRefusal.unconfirmed.text : denial.text
+      return gate.doubtsDenial(of: info)
+        ? LoginRefusal.unconfirmed.text : denial.text(for: session.login.user)
     }
     if isDataFull, CommandRole(info) == .exec ? transaction.mayGrowData : info.addsData(with: request) {
       return areDisksFull ? Reply.disksFullText : Reply.dataFullText

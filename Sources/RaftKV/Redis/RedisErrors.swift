@@ -38,9 +38,13 @@ extension Reply {
     }
   }
 
-  static func unknownSubcommand(_ request: Words) -> Reply {
+  /// Returns the reply to a subcommand that its command has no case for: the help, or an error.
+  static func otherSubcommand(_ request: Words) -> Reply {
     guard let info = CommandTable.command(of: request) else { return .error("ERR syntax error") }
-    return .error(CommandTable.unknownSubcommand(request[1], of: info))
+    let part = info.part(for: request)
+    guard part !== info else { return .error(CommandTable.unknownSubcommand(request[1], of: info)) }
+    return part.isHelp && request.count == 2
+      ? SubcommandHelp.reply(for: info) : wrongArity(ofSubcommand: request)
   }
 
   static func wrongArity(ofSubcommand request: Words) -> Reply {

@@ -18,9 +18,7 @@ struct SentinelCommand {
       return .array(topology.replicas.map { entry(ofReplica: $0, under: master) })
     case ("failover", _), ("monitor", _), ("remove", _), ("reset", _), ("set", _):
       return .error("ERR the nodes choose their leader themselves; to change it, use raftnode transfer")
-    default:
-      let isKnown = CommandTable.command(of: request).map { $0.part(for: request) !== $0 } ?? false
-      return isKnown ? .wrongArity(ofSubcommand: request) : .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 

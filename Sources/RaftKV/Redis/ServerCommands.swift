@@ -97,8 +97,7 @@ struct ServerCommands: Sendable {
       .filter { name, value in !now.contains { $0.0 == name && Bytes($0.1.utf8) == value } }
       return settings.set(pairs).map { .error($0) } ?? .ok
     case ("rewrite", 2): return .error("ERR The server is running without a config file")
-    case ("get", _), ("set", _), ("resetstat", _), ("rewrite", _): return .wrongArity(ofSubcommand: request)
-    default: return .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 
@@ -134,8 +133,7 @@ struct ServerCommands: Sendable {
     case ("reset", 2):
       settings.slow.removeAll()
       return .ok
-    case ("get", _), ("len", _), ("reset", _): return .wrongArity(ofSubcommand: request)
-    default: return .unknownSubcommand(request)
+    default: return .otherSubcommand(request)
     }
   }
 
@@ -148,8 +146,7 @@ struct ServerCommands: Sendable {
     case ("doctor", 2):
       .verbatim(
         format: "txt", text: Bytes("No latency events are recorded. See SLOWLOG GET, and /metrics.\n".utf8))
-    case ("latest", _), ("history", _), ("doctor", _): .wrongArity(ofSubcommand: request)
-    default: .unknownSubcommand(request)
+    default: .otherSubcommand(request)
     }
   }
 }

@@ -21,6 +21,7 @@ struct RuleError: Error, Hashable {
   static let noSuchPassword = RuleError(
     text: "The password you are trying to remove from the user does not exist")
   static let tooManyPasswords = RuleError(text: "a user has at most \(User.passwordsMax) passwords")
+  static let tooManyRules = RuleError(text: "a user has at most \(User.commandRulesMax) rules for commands")
   static let noMemory = RuleError(text: "there is no memory to hash a password")
   static let selector = RuleError(text: "selectors are not supported")
 }
@@ -61,6 +62,7 @@ extension User {
     case UInt8(ascii: "&"): return try add(channel: rest)
     case UInt8(ascii: "+"), UInt8(ascii: "-"): return try change(commands: rule)
     case UInt8(ascii: "("): throw .selector
+    case nil: return
     default: break
     }
     let word = rule.keyword.lowercased()
@@ -220,15 +222,16 @@ extension User {
   private mutating func change(commands rule: Bytes) throws(RuleError) {
     let word = rule.keyword.lowercased()
     let name = String(word.dropFirst())
-    guard let meant = CommandTable.commands(named: name) else { throw .unknownCommand }
+    guard let target = RuleTarget(rule: word) else { throw .unknownCommand }
     if name == "@all" {
       commands = [word]
       return
     }
     // A later rule replaces the earlier ones that it covers. If it then changes nothing, it's left out.
-    let covered = [name] + (name.hasPrefix("@") ? [] : meant.map(\.name))
-    let others = commands.filter { $0.hasSuffix("@all") || !covered.contains(String($0.dropFirst())) }
-    commands = CommandSet(rules: others) == CommandSet(rules: others + [word]) ? others : others + [word]
+    commands.removeAll { $0.dropFirst() == name || $0.dropFirst().hasPrefix(name + "|") }
+    if case .commands = target, CommandSet(rules: commands) == CommandSet(rules: commands + [word]) { return }
+    guard commands.count < Self.commandRulesMax else { throw .tooManyRules }
+    commands.append(word)
   }
 }
 

@@ -15,7 +15,7 @@ public final class CommandInfo: Sendable {
   private let hadFixedArity: Bool
   /// The lowest ``FeatureLevel`` at which the log may contain the command.
   package let level: UInt8
-  /// The flags that clients see.
+  /// The flags, from which COMMAND derives those that clients see.
   public let flags: [String]
   /// The categories for rules of users, without the `@`.
   package let categories: [String]
@@ -39,11 +39,12 @@ public final class CommandInfo: Sendable {
   let isInspecting: Bool
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
+  let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
   /// The further things in a request that a user needs the rights to.
   let reach: Rights.Reach
   /// Whether the connection layer runs the command.
   public let isConnection: Bool
-  /// The subcommands, selected by the first argument.
+  /// The subcommands, selected by the first argument. The last one is HELP.
   public let subcommands: [CommandInfo]
   /// The implementation, if the command works on data.
   let body: Body?
@@ -84,12 +85,15 @@ public final class CommandInfo: Sendable {
     mayShareStep =
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
-    access = User.KeyAccess.needed(by: name, isWrite: isWrite)
+    let effects = KeyEffect.of(name, isWrite: isWrite)
+    access = (effects.first.access, effects.others.access)
+    formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)
     reach = Rights.Reach(of: name)
     self.keys = keys
     self.isConnection = isConnection
-    self.subcommands = subcommands
-    self.body = body
+    self.subcommands =
+      subcommands.isEmpty ? [] : subcommands + [SubcommandHelp.definition(for: name, beside: subcommands)]
+    self.body = subcommands.isEmpty ? body : body.map { SubcommandHelp.added(to: $0) }
     self.lengthFault = lengthFault
     categories = CommandCategory.names(of: words)
   }
@@ -192,7 +196,7 @@ package struct KeyPositions: Hashable, Sendable {
   /// and -1 if the keys follow the word `STREAMS`.
   package var count = 0
   /// The position of the first option, if the option `STORE` or `STOREDIST` names another key; otherwise 0.
-  var optionsStart = 0
+  package var optionsStart = 0
 
   static let none = Self()
   static let counted = Self(count: 2)

@@ -3,6 +3,8 @@ import RaftServer
 extension FeatureLevel {
   /// The level from which the log may change ``ClusterSetting/redisMode``.
   static var ofRedisMode: UInt8 { 7 }
+  /// The level from which rights follow ``KeyEffect``, and rules may name any ``RuleTarget``.
+  @inlinable package static var ofKeyEffects: UInt8 { 8 }
 
   /// The commands that a log may contain below the highest level, by the level that they need. When you raise
   /// ``highest``, add the commands of the level before it.
@@ -53,6 +55,7 @@ extension FeatureLevel {
   /// new, and counts as a string command. During an upgrade, an older node rejects it as unknown while the
   /// others store its result, and the data of the nodes differs from then on.
   static func ofCommand(_ name: String) -> UInt8 {
+    if name.hasSuffix("|help") && name != "object|help" || name == "command|getkeysandflags" { return 8 }
     if name.hasPrefix("cluster|") || name.hasPrefix("pubsub|shard") { return 6 }
     if name.hasPrefix("client|tracking") || name == "client|caching" { return 7 }
     return commands[String(name.prefix { $0 != "|" })] ?? highest

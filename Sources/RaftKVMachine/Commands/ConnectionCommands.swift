@@ -11,18 +11,19 @@ enum ConnectionCommands {
     connection("client", -2, "", subcommands: clientCommands),
     connection(
       "command", -1, "loading stale @connection",
-      subcommands: parts(of: "command", "count docs getkeys info list", "loading stale @connection")),
+      subcommands: parts(
+        of: "command", "count docs+ getkeys.+ getkeysandflags.+ info+ list+", "loading stale @connection")),
     connection(
       "config", -2, "",
-      subcommands: parts(of: "config", "get resetstat rewrite set", "admin noscript loading stale")),
+      subcommands: parts(of: "config", "get.+ resetstat rewrite set..+", "admin noscript loading stale")),
     connection("acl", -2, "", subcommands: userCommands),
     connection("info", -1, "loading stale @dangerous"),
     connection(
       "latency", -2, "",
       subcommands: parts(
-        of: "latency", "doctor histogram history latest reset", "admin noscript loading stale")),
+        of: "latency", "doctor histogram+ history. latest reset+", "admin noscript loading stale")),
     connection(
-      "slowlog", -2, "", subcommands: parts(of: "slowlog", "get len reset", "admin loading stale")),
+      "slowlog", -2, "", subcommands: parts(of: "slowlog", "get+ len reset", "admin loading stale")),
     connection("time", 1, "loading stale fast"),
     connection("multi", 1, "noscript loading stale fast allow_busy @transaction"),
     connection("exec", 1, "noscript loading stale skip_slowlog @transaction"),
@@ -38,7 +39,7 @@ enum ConnectionCommands {
     connection(
       "pubsub", -2, "",
       subcommands: parts(
-        of: "pubsub", "channels numpat numsub shardchannels shardnumsub", "pubsub loading stale @pubsub")),
+        of: "pubsub", "channels+ numpat numsub+ shardchannels+ shardnumsub+", "pubsub loading stale @pubsub")),
     connection("wait", 3, "noscript @connection"),
     connection("waitaof", 4, "noscript @connection"),
     // Libraries send these to find a node, so every user that may connect has the right to them.
@@ -58,26 +59,32 @@ enum ConnectionCommands {
 
   private static let clientCommands =
     parts(
-      of: "client", "caching getname getredir id info no-touch reply setinfo setname tracking trackinginfo",
+      of: "client",
+      "caching. getname getredir id info no-touch. reply. setinfo.. setname. tracking.+ trackinginfo",
       "noscript loading stale @connection")
-    + parts(of: "client", "kill list no-evict unblock", "admin noscript loading stale @connection")
+    + parts(of: "client", "kill.+ list+ no-evict. unblock.+", "admin noscript loading stale @connection")
 
-  private static let clusterCommands = parts(
-    of: "cluster", "info keyslot myid myshardid nodes replicas shards slaves slots", "stale @connection")
+  private static let clusterCommands =
+    parts(of: "cluster", "info keyslot. myid myshardid nodes replicas. slaves.", "stale @connection")
+    + parts(of: "cluster", "shards slots", "loading stale @connection")
 
   private static let sentinelCommands = parts(
     of: "sentinel",
-    "get-master-addr-by-name get-primary-addr-by-name master masters myid primaries primary replicas sentinels slaves",
+    "get-master-addr-by-name. get-primary-addr-by-name. master. masters myid primaries primary. replicas. sentinels. slaves.",
     "noscript loading stale @connection")
 
   private static let userCommands =
-    parts(of: "acl", "cat genpass whoami", "noscript loading stale")
+    parts(of: "acl", "cat+ genpass+ whoami", "noscript loading stale")
     + parts(
-      of: "acl", "deluser dryrun getuser list load log save setuser users", "admin noscript loading stale")
+      of: "acl", "deluser.+ dryrun..+ getuser. list load log+ save setuser.+ users",
+      "admin noscript loading stale")
 
-  /// Returns similar subcommands, which check their number of arguments themselves.
+  /// Returns similar subcommands. A name has a dot for each argument that it needs, and `+` if more may follow.
   private static func parts(of parent: String, _ names: String, _ flags: String) -> [CommandInfo] {
-    names.split(separator: " ").map { CommandInfo("\(parent)|\($0)", -2, flags, isConnection: true) }
+    names.split(separator: " ").map { word in
+      let (name, count) = (word.prefix { !".+".contains($0) }, 2 + word.count { $0 == "." })
+      return connection("\(parent)|\(name)", word.hasSuffix("+") ? -count : count, flags)
+    }
   }
 
   private static func connection(

@@ -30,8 +30,9 @@ extension KeyValueMachine {
     if case .tick = command { return perform(command) }
     // Nodes report on backups themselves, without a user.
     if case .backup(let change) = command, !change.isOfOperator { return perform(command) }
-    let rights = users.rights(of: login)
+    var rights = users.rights(of: login)
     if rights.isUnrestricted { return perform(command) }
+    if !keyspace.rules.followsRedis74, let former = rights.former { rights = former }
     if case .run(let calls, let watched) = command { return perform(calls, watched: watched, with: rights) }
     do throws(Denial) {
       try rights.check(command, &keyspace.meter)

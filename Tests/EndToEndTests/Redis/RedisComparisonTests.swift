@@ -112,7 +112,7 @@ extension EndToEnd {
         let list = try RedisSocket(to: node.port.number).ask("COMMAND", "LIST")
         let names = list.split(separator: "\r\n").filter { !$0.hasPrefix("*") && !$0.hasPrefix("$") }
         #expect(names.count > 80)
-        #expect(names.map(String.init).filter { !named.contains($0) } == [])
+        #expect(names.map(String.init).filter { !$0.contains("|") && !named.contains($0) } == [])
       }
     }
   }

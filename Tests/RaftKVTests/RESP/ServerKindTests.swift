@@ -55,9 +55,11 @@ struct ServerKindTests {
     #expect([1_023, 1_024, 3 << 19].map(ServerInfo.text) == ["1023B", "1.00K", "1.50M"])
   }
 
-  @Test("every command has a line in CommandSynopses")
+  @Test("every command and subcommand has a synopsis")
   func synopses() {
-    let missing = CommandTable.all.map(\.name).filter { CommandDocs.reply(for: [Bytes($0.utf8)]) == .map([]) }
+    let missing = CommandTable.parts.map(\.name).filter {
+      CommandDocs.reply(for: [Bytes($0.utf8)]) == .map([])
+    }
     #expect(missing == [])
   }
 }

@@ -48,7 +48,7 @@ struct ReplayTests {
       let call = KeyValueCall(namespace: [], arguments: [Bytes(info.name.utf8)])
       return !info.isConnection && Int(KeyValueMachine.level(of: .run([call]))) <= level
     }
-    let names = released.flatMap { [$0.name] + $0.subcommands.map(\.name) }
+    let names = released.flatMap { [$0.name] + $0.subcommands.filter { Int($0.level) <= level }.map(\.name) }
     #expect(names.count > 50)
     #expect(names.filter { !used.contains($0) } == [])
   }

@@ -32,7 +32,7 @@ enum KeyCommands {
       "object", -2, "",
       subcommands: ["encoding", "freq", "idletime", "refcount"].map {
         CommandInfo("object|\($0)", 3, "readonly @keyspace", keys: KeyPositions(first: 2, last: 2, step: 1))
-      } + [CommandInfo("object|help", 2, "loading stale @keyspace")], run: ObjectCommand.object),
+      }, run: ObjectCommand.object),
   ]
 
   private static func delete(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {

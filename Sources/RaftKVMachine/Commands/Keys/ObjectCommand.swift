@@ -9,7 +9,6 @@ enum ObjectCommand {
       throw CommandError(CommandTable.unknownSubcommand(call[1], of: call.info))
     }
     guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
-    if word == "HELP" { return .array((call.rules.hasOwnHelp ? help : FormerHelp.lines).map { .status($0) }) }
     let found = try store.value(
       namespace: call.namespace, key: call[2],
       upTo: max(NumberText.longest + 1, StoredCollection.payloadBytes))
@@ -51,18 +50,4 @@ enum ObjectCommand {
     guard value.kind.isString, let number = NumberText.integer(value.payload) else { return 1 }
     return (0..<10_000).contains(number) ? Int64(Int32.max) : 1
   }
-
-  private static let help = [
-    "OBJECT describes the value of a key.",
-    "ENCODING key",
-    "    Names the form of the value, such as int, listpack or hashtable.",
-    "FREQ key",
-    "    Fails, because the data doesn't record how often a key is read.",
-    "IDLETIME key",
-    "    Gives 0, because the data doesn't record when a key was read.",
-    "REFCOUNT key",
-    "    Gives 2147483647 for the integers from 0 to 9999, and 1 for any other value.",
-    "HELP",
-    "    Lists these subcommands.",
-  ]
 }

@@ -21,7 +21,7 @@ package enum CommandCategory {
 
 extension CommandTable {
   /// All commands and subcommands, in alphabetical order.
-  static let parts: [CommandInfo] = all.flatMap { [$0] + $0.subcommands }
+  package static let parts: [CommandInfo] = all.flatMap { [$0] + $0.subcommands }
 
   /// Returns the commands for a word in a rule, such as `@read`, `get`, `client` with all its subcommands, or
   /// `client|kill`. Returns nil if the word is unknown.

@@ -3,21 +3,35 @@ package struct CommandSet: Hashable, Sendable {
   private static let wordCount = (CommandTable.parts.map(\.number).max() ?? 0) / 64 + 1
 
   private var words = [UInt64](repeating: 0, count: wordCount)
+  /// The first arguments, in capitals, with which further commands are allowed.
+  private var firstArguments: [String: Set<String>] = [:]
 
   /// Applies rules such as `+@read` and `-keys`, in order.
   package init(rules: [String]) {
     for rule in rules {
-      set(named: String(rule.dropFirst()), to: rule.hasPrefix("+"))
+      apply(rule)
       // Counter-example to separate rights: stored users with the role `read` have `+@pubsub -publish`, and
       // would gain the right to publish on shard channels.
-      if rule == "-publish" { set(named: "spublish", to: false) }
+      if rule == "-publish" { apply("-spublish") }
     }
   }
 
-  private mutating func set(named name: String, to isAllowed: Bool) {
-    for info in CommandTable.commands(named: name) ?? [] where contains(info) != isAllowed {
-      words[info.number / 64] ^= 1 << UInt64(info.number % 64)
+  private mutating func apply(_ rule: String) {
+    switch RuleTarget(rule: rule) {
+    case .commands(let commands):
+      for info in commands {
+        if contains(info) != rule.hasPrefix("+") { words[info.number / 64] ^= 1 << UInt64(info.number % 64) }
+        if !firstArguments.isEmpty { firstArguments[info.name] = nil }
+      }
+    case .firstArgument(let argument, let command):
+      firstArguments[command, default: []].insert(argument.uppercased())
+    case .absent, nil: break
     }
+  }
+
+  /// Whether a rule such as `+select|1` allows a request.
+  func allowsFirstArgument(of request: Words, _ info: CommandInfo) -> Bool {
+    request.count > 1 && firstArguments[info.name]?.contains(request.option(1)) == true
   }
 
   func contains(_ info: CommandInfo) -> Bool { words[info.number >> 6] &>> UInt64(info.number & 63) & 1 == 1 }

@@ -15,7 +15,7 @@ package enum Denial: Error, Hashable, Sendable {
   /// Comparing the keys with the user's patterns takes too much work.
   case tooMuchWork
 
-  /// The error message for Redis clients. The message for databases is the same as in Valkey.
+  /// The error message of the state machine, which scripts can store. The message for databases is the same as in Valkey.
   package var text: String {
     switch self {
     case .loginRequired: "NOAUTH Authentication required."
@@ -27,15 +27,24 @@ package enum Denial: Error, Hashable, Sendable {
     }
   }
 
-  /// The reply to `ACL DRYRUN`.
-  package var dryRunText: String {
+  /// Returns the error message of a connection, which knows its user.
+  package func text(for user: Bytes) -> String {
     switch self {
-    case .command(let name): "This user has no permissions to run the '\(name)' command"
-    case .key(let key):
-      "This user has no permissions to access the '\(String(decoding: key, as: UTF8.self))' key"
-    case .channel(let name):
-      "This user has no permissions to access the '\(String(decoding: name, as: UTF8.self))' channel"
-    case .database: "This user has no permissions to access the database"
+    case .command: "NOPERM " + dryRunText(for: user)
+    case .key: "NOPERM No permissions to access a key"
+    case .channel: "NOPERM No permissions to access a channel"
+    case .loginRequired, .database, .tooMuchWork: text
+    }
+  }
+
+  /// Returns the reply to `ACL DRYRUN`.
+  package func dryRunText(for user: Bytes) -> String {
+    let start = "User \(String(decoding: user, as: UTF8.self)) has no permissions to"
+    return switch self {
+    case .command(let name): "\(start) run the '\(name)' command"
+    case .key(let name), .channel(let name):
+      "\(start) access the '\(String(decoding: name, as: UTF8.self))' \(reason)"
+    case .database: "\(start) access the database"
     case .loginRequired, .tooMuchWork: text
     }
   }

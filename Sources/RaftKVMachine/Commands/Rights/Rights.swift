@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 
 extension WorkMeter {
   /// A budget for checking the rights to one request outside the log, about four milliseconds. Each request
@@ -14,20 +15,23 @@ extension WorkMeter {
 ///
 /// The result of a check depends only on the rules and the command, so all replicas agree.
 package final class Rights: Sendable {
-  /// The rights of a connection that has to log in first.
-  package static let beforeLogin = Rights(User(name: []), needsLogin: true)
+  /// The rights of a connection that has to log in first. They allow no command.
+  package static let beforeLogin = Rights(User(name: []), former: nil, needsLogin: true)
 
   /// The things that a command can reach besides the keys at its positions, in its own database.
   enum Reach {
     case nothing
     /// The old value, with an option of SET.
     case oldValue
+    /// Nothing, and BITFIELD may even only read its key.
+    case fields
     /// Channels, other databases, or further keys.
     case more
 
     init(of command: String) {
       switch command {
       case "set": self = .oldValue
+      case "bitfield": self = .fields
       case "select", "flushall", "namespaces", "monitor", "copy", "move", "watch", "sort", "sort_ro",
         "publish",
         "spublish", "subscribe", "ssubscribe", "psubscribe":
@@ -51,13 +55,19 @@ package final class Rights: Sendable {
   private let allowsAllChannels: Bool
   /// The allowed databases by name; nil for all.
   private let databases: [Bytes]?
+  /// Whether these rights give the verdicts of version 0.5.
+  private let isFormer: Bool
+  /// The same rules with the verdicts of version 0.5, for a log below level 8; nil if these are such rights.
+  package let former: Rights?
 
-  init(_ user: User, needsLogin: Bool = false) {
-    self.needsLogin = needsLogin
-    commands = CommandSet(rules: user.commands)
-    keys = user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
+  convenience init(_ user: User) { self.init(user, former: Rights(user, former: nil)) }
+
+  private init(_ user: User, former: Rights?, needsLogin: Bool = false) {
+    (self.needsLogin, self.former, isFormer) = (needsLogin, former, former == nil)
+    commands = former?.commands ?? CommandSet(rules: user.commands)
+    keys = former?.keys ?? user.keys.map { ($0.access, $0.pattern, GlobPattern($0.pattern)) }
     allowsAllKeys = user.keys == User.untouchedDefault.keys
-    channels = user.channels.map { ($0, GlobPattern($0)) }
+    channels = former?.channels ?? user.channels.map { ($0, GlobPattern($0)) }
     allowsAllChannels = user.channels == User.untouchedDefault.channels
     databases = user.flags.contains(.allDatabases) ? nil : user.databases
     limitsData = !allowsAllKeys || databases != nil
@@ -125,20 +135,32 @@ package final class Rights: Sendable {
   package func check(
     _ request: Words, _ info: CommandInfo, in namespace: Bytes, _ meter: inout WorkMeter
   ) throws(Denial) {
-    try checkLogin()
-    let part = info.part(for: request)
-    guard commands.contains(part) else { throw .command(part.name) }
+    let part = info.subcommands.isEmpty ? info : subcommand(of: info, in: request)
+    if !commands.contains(part) { try checkFirstArgument(request, part) }
     guard limitsArguments else { return }
     guard info.reach != .more else { return try checkWideRequest(request, info, in: namespace, &meter) }
     if !info.isConnection { try checkDatabase(namespace) }
     if !allowsAllKeys { try checkKeys(request, part, &meter) }
   }
 
+  /// Older replicas check the right to the command itself if they don't know the subcommand.
+  private func subcommand(of info: CommandInfo, in request: Words) -> CommandInfo {
+    let part = info.part(for: request)
+    return isFormer && part.level >= FeatureLevel.ofKeyEffects ? info : part
+  }
+
+  /// Checks a command that the rules don't allow as a whole.
+  @inline(never)
+  private func checkFirstArgument(_ request: Words, _ part: CommandInfo) throws(Denial) {
+    try checkLogin()
+    guard commands.allowsFirstArgument(of: request, part) else { throw .command(part.name) }
+  }
+
   /// Whether a command is allowed whatever its words are, so that ``check(_:_:in:_:)`` would pass without a charge.
   @inline(__always)
   package func allowsAnyRequest(for info: CommandInfo) -> Bool {
     // Most users have no right to channels, which doesn't matter to other commands.
-    !needsLogin && !(info.reach == .more ? limitsArguments : limitsData) && info.subcommands.isEmpty
+    !(info.reach == .more ? limitsArguments : limitsData) && info.subcommands.isEmpty
       && commands.contains(info)
   }
 
@@ -172,15 +194,18 @@ package final class Rights: Sendable {
   }
 
   private func checkKeys(_ request: Words, _ part: CommandInfo, _ meter: inout WorkMeter) throws(Denial) {
-    var access = part.access.first
-    if part.reach == .oldValue, request.count > 3 {
-      for index in 3..<request.count where request.has("GET", at: index) { access = .all }
+    let needed = isFormer ? part.formerAccess : part.access
+    var access = needed.first
+    if part.reach == .oldValue {
+      if request.asksForOldValue { access = .all }
+    } else if part.reach == .fields, !isFormer, request.onlyGetsFields {
+      access = .read
     }
     for position in part.keyIndices(of: request) {
       if let denial = request.withWord(position, { denial(ofKey: BorrowedBytes($0), access, &meter) }) {
         throw denial
       }
-      if position == part.keys.first { access = part.access.others }
+      if position == part.keys.first { access = needed.others }
     }
   }
 
@@ -253,26 +278,6 @@ package final class Rights: Sendable {
     case "move": return [namespace, request.count > 2 ? Databases.namespace(named: request[2]) : nil]
     case "watch": return [namespace]
     default: return info.isConnection ? [] : [namespace]
-    }
-  }
-}
-
-extension User.KeyAccess {
-  /// Returns the access that a command needs to its first key and to the others, as in Redis. Any access is enough to
-  /// learn whether a key exists, and the type and length of its value.
-  static func needed(by command: String, isWrite: Bool) -> (first: Self, others: Self) {
-    switch command {
-    case "exists", "touch", "type", "strlen", "watch", "object|encoding", "object|freq", "object|idletime",
-      "object|refcount":
-      ([], [])
-    case "set", "setnx", "setex", "psetex", "mset", "msetnx", "append", "setrange", "del", "unlink", "expire",
-      "pexpire", "expireat", "pexpireat", "persist", "pfadd", "bf.reserve":
-      (.write, .write)
-    case "rename", "renamenx": (.all, .write)
-    case "copy", "georadius", "georadiusbymember": (.read, .write)
-    case "geosearchstore": (.write, .read)
-    case "pfmerge": (.all, .read)
-    default: isWrite ? (.all, .all) : (.read, .read)
     }
   }
 }

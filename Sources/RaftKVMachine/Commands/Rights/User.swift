@@ -40,6 +40,7 @@ public struct User: ByteCodable, Hashable {
   }
 
   private static let version: UInt8 = 1
+  package static let commandRulesMax = 512
   package static let defaultName = Bytes("default".utf8)
 
   package var name: Bytes
@@ -109,8 +110,8 @@ public struct User: ByteCodable, Hashable {
       passwords.append(password)
     }
     commands = try Self.list(from: &reader).map { String(decoding: $0, as: UTF8.self) }
-    guard commands.count <= 512,
-      commands.allSatisfy({ CommandTable.commands(named: String($0.dropFirst())) != nil })
+    guard commands.count <= Self.commandRulesMax,
+      commands.allSatisfy({ RuleTarget(rule: $0) != nil })
     else {
       throw MalformedBytes("a rule of commands that this version does not know", offset: reader.offset)
     }
@@ -163,7 +164,6 @@ public struct UserChange: ByteCodable, Hashable {
 extension User {
   /// The feature level that the log needs for this user. Version 0.3 can't read a rule with a later command.
   var level: UInt8 {
-    let named = commands.map { String($0.dropFirst()) }.filter { !$0.hasPrefix("@") }
-    return named.map(FeatureLevel.ofCommand).filter { $0 > 5 }.max() ?? 2
+    commands.map(RuleTarget.level).filter { $0 > 5 }.max() ?? 2
   }
 }
