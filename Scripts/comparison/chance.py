@@ -6,6 +6,15 @@ from harness.clients import Reply
 
 SPARE = "spare"
 CHOSEN = Reply(b"$6\r\nchosen\r\n", b"chosen")
+# In Redis, even SORT_RO turns a sorted set into a skiplist, which then keeps the sign of a zero. This turns it back.
+REPACKING = "if redis.call('type', KEYS[1]).ok == 'zset' then redis.call('zunionstore', KEYS[1], 1, KEYS[1]) end"
+# The commands that draw, each with the read of all that it may draw.
+DRAWS = {
+    "RANDOMKEY": "KEYS *",
+    "SRANDMEMBER": "SMEMBERS key",
+    "HRANDFIELD": "HGETALL key",
+    "ZRANDMEMBER": "ZRANGE key 0 -1 WITHSCORES",
+}
 
 
 def pops_one(words: Sequence[str]) -> bool:
@@ -21,7 +30,28 @@ def surrounded(words: list[str]) -> list[list[str]]:
     if pops_one(words):
         key = words[1]
         return [["COPY", key, SPARE], words, ["SDIFF", SPARE, key], ["SCARD", key], ["RENAME", SPARE, key]]
-    return [["TYPE", words[1]], words] if skips_sorting(words) else [words]
+    if words[0] in DRAWS:
+        return [["".join(words[1:2]) if word == "key" else word for word in DRAWS[words[0]].split()], words]
+    if words[0].startswith("SORT") and len(words) > 1:
+        return [["TYPE", words[1]], words, ["EVAL", REPACKING, "1", words[1]]]
+    return [words]
+
+
+def leaves(reply: Reply) -> list[bytes]:
+    return [leaf for item in reply.items for leaf in leaves(item)] if reply.raw[:1] in b"*~%" else [reply.raw]
+
+
+def is_drawn(words: Sequence[str], reply: Reply, whole: Reply) -> bool:
+    """Whether a reply has only members of `whole`, with their own values. Only a negative count may repeat them."""
+    step, width = 2 if words[0][0] in "HZ" else 1, 2 if len(words) == 4 else 1
+    offered, found = leaves(whole), leaves(reply)
+    members = {tuple(offered[start : start + width]) for start in range(0, len(offered), step)}
+    drawn = [tuple(found[start : start + width]) for start in range(0, len(found), width)]
+    return set(drawn) <= members and (len(set(drawn)) == len(drawn) or words[2].startswith("-"))
+
+
+def hidden(reply: Reply) -> Reply:
+    return with_items(reply, [hidden(item) for item in reply.items]) if reply.raw[:1] in b"*~%" else CHOSEN
 
 
 def with_items(reply: Reply, items: Sequence[Reply]) -> Reply:
@@ -42,6 +72,8 @@ class Choices:
         previous, self.previous = self.previous, reply
         if pops_one(words) and reply.raw.startswith(b"$") and reply.raw != b"$-1\r\n":
             return CHOSEN
+        if words[0] in DRAWS and reply.raw[:1] in b"$*~%" and is_drawn(words, reply, previous):
+            return hidden(reply)
         if words[:2] == ["SDIFF", SPARE] and reply.items == (previous,):
             return with_items(reply, [CHOSEN])
         if skips_sorting(words) and previous.text == b"set" and reply.items:

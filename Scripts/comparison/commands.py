@@ -7,16 +7,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from . import chance
-
 SCRIPTS = [
     "return redis.call('get', KEYS[1])",
     "return {redis.pcall('incr', KEYS[1]), redis.call('type', KEYS[1])}",
     "redis.call('rpush', KEYS[1], ARGV[1]) return redis.call('lpop', KEYS[1], 2)",
     "redis.call('set', KEYS[1], ARGV[1]) return redis.call('del', KEYS[1])",
 ]
-# In Redis, even SORT_RO turns a sorted set into a skiplist, which then keeps the sign of a zero. This turns it back.
-REPACKING = "if redis.call('type', KEYS[1]).ok == 'zset' then redis.call('zunionstore', KEYS[1], 1, KEYS[1]) end"
 KEYS = {kind: [f"{kind}:1", f"{kind}:2"] for kind in ("str", "hash", "set", "list", "zset", "stream")}
 SLOTS = {
     "key": [key for keys in KEYS.values() for key in keys],
@@ -48,16 +44,14 @@ SLOTS = {
     "library": ["#!lua name=lib\nredis.register_function('f', function(keys) return redis.call('incr', keys[1]) end)"],
     "libname": ["lib", "other"],
     "function": ["f", "g"],
+    "fraction": ["1.1", "-2.675", "1e-7", "0.00001", "1e15", "1e17", "123456789.123", ".5", "+3", "5e-324", "0x10"],
+    "huge": ["9223372036854775807", "-9223372036854775808"],
+    "lookup": ["str:*", "hash:*->a", "#"],
 }
-# The lines of patterns.txt that Redis 7.0 lacks, and the same together with those that fill and read their keys.
-NEWER = r"FIELDS|NOVALUES|WITHSCORE\b"
-AROUND_NEWER = NEWER + r"| hash|ZADD zset \(|ENCODING \(|UNLINK|COPY|HELLO"
+# Generated dates lie after this second, and all lifetimes that are counted from now end before it.
+FIRST_DATE = 5_000_000_000
 # Wrong words. None is a short time to live, because the two servers would not expire a key between the same commands.
 JUNK = ["", "junk", "-1", "1.5", "nan", " 1", "99999999999999999999"]
-# Commands that get no wrong words: they might wait forever, or an arbitrary word means something else to a node.
-FRAGILE = re.compile(
-    r"B[LRZ].*|XREAD|WAIT|SELECT|SCAN|[HSZ]SCAN|SPOP|HELLO|CONFIG|COMMAND|GEO.*|PF.*|Z.*LEX.*|ZRANGE(STORE)?"
-)
 
 
 @dataclass
@@ -90,23 +84,30 @@ def parse(tokens: Iterator[str]) -> list[list[Part]]:
 class Commands:
     """An endless sequence of commands. Most are valid and meet keys of their type."""
 
+    FILES = ["patterns.txt"]
+    # The lines that need `has_newer`, because Redis 7.0 lacks them.
+    NEWER = r"FIELDS|NOVALUES|WITHSCORE\b"
+    # Commands that get no wrong words: they might wait forever, or an arbitrary word means something else to a node.
+    FRAGILE = r"B[LRZ].*|XREAD|WAIT|SELECT|SCAN|[HSZ]SCAN|SPOP|HELLO|CONFIG|COMMAND|GEO.*|PF.*|Z.*LEX.*|ZRANGE(STORE)?"
+
     def __init__(self, seed: int, only: str, has_newer: bool = False) -> None:
         self.random = random.Random(seed)
         self.patterns: list[list[Part]] = []
         self.weights: list[float] = []
         self.entry = 0
         self.moment = 0
-        for line in (Path(__file__).parent / "patterns.txt").read_text().splitlines():
-            if not has_newer and re.search(NEWER, line):
+        for line in "".join((Path(__file__).parent / name).read_text() for name in self.FILES).splitlines():
+            if not has_newer and re.search(self.NEWER, line):
                 continue
             if (match := re.fullmatch(r"(?:([\d.]+) )?([A-Z(].*)", line)) and re.search(only, line):
                 self.weights.append(float(match[1] or 1))
-                self.patterns.append(parse(iter(re.findall(r"\.\.\.|[][()|]|[\w#$>=-]+(?:\.\d+)?", match[2])))[0])
+                self.patterns.append(parse(iter(re.findall(r"\.\.\.|[][()|]|[\w#$>=~+-]+(?:\.\d+)?", match[2])))[0])
         self.computed: dict[str, Callable[[], list[str]]] = {
             "seconds": lambda: [self.time(0, 1)],
             "millis": lambda: [self.time(0, 1000)],
-            "date": lambda: [self.time(5_000_000_000, 1)],
-            "datems": lambda: [self.time(5_000_000_000, 1000)],
+            "date": lambda: [self.time(FIRST_DATE, 1)],
+            "datems": lambda: [self.time(FIRST_DATE, 1000)],
+            "oddms": lambda: [re.sub("000$", self.random.choice(["001", "499", "500"]), self.time(FIRST_DATE, 1000))],
             "longitude": lambda: [f"{self.random.uniform(5, 15):.5f}"],
             "latitude": lambda: [f"{self.random.uniform(45, 55):.5f}"],
             "newid": lambda: [self.new_id()],
@@ -148,20 +149,26 @@ class Commands:
     def valid(self) -> list[str]:
         return list(self.words(self.random.choices(self.patterns, self.weights)[0]))
 
-    def steps(self, count: int) -> Iterator[tuple[int, int, list[str]]]:
-        """Yields the number, the connection and the words of each command."""
-        for number in range(count):
-            words, client = self.next(), self.random.randrange(2)
-            for each in chance.surrounded(words):
-                yield number, client, each
-            if words[0].startswith("SORT") and len(words) > 1:
-                yield number, client, ["EVAL", REPACKING, "1", words[1]]
-
     def next(self) -> list[str]:
         """Returns a command. One in twenty has a word too few, too many, or a wrong one."""
         words = self.valid()
-        if self.random.random() < 0.95 or FRAGILE.fullmatch(words[0]) or "lex:1" in words:
+        if self.random.random() < 0.95 or re.fullmatch(self.FRAGILE, words[0]) or {"lex:1", "BLOCK"} & set(words):
             return words
         place = self.random.randrange(1, len(words) + 1)
         junk = [self.random.choice(JUNK)]
         return self.random.choice([words[:place], words + junk, words[:place] + junk + words[place + 1 :]])
+
+
+class ComparedCommands(Commands):
+    """The commands for Redis 7.4 and later."""
+
+    FILES = ["patterns.txt", "rare.txt"]
+    NEWER = r"HSETEX|HGETEX|HGETDEL|IFEQ"
+    # The same lines, together with those that fill and read their keys.
+    AROUND_NEWER = NEWER + r"| hash|SET str|ENCODING \(|UNLINK|COPY|HELLO"
+    FRAGILE = r"B[LRZ].*|WAIT|SELECT|[HSZ]?SCAN|SPOP|HELLO|CONFIG|COMMAND|PF.*"
+
+    def valid(self) -> list[str]:
+        words = super().valid()
+        # The descriptions of all commands have a comparison of their own.
+        return self.valid() if words[:2] == ["COMMAND", "INFO"] else words

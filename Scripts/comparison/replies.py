@@ -1,97 +1,133 @@
-"""The parts of replies that two correct servers agree on."""
+"""The parts of replies that two correct servers agree on. Everything that isn't named here is compared byte by byte."""
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from harness.clients import Reply
 
+from .commands import FIRST_DATE
+
+# These have the order of a hash table, which differs between two starts of Redis.
 UNORDERED = {"KEYS", "SMEMBERS", "SUNION", "SINTER", "SDIFF", "HKEYS", "HVALS", "SPOP", "ACL CAT", "PUBSUB CHANNELS"}
-# The reads whose order is defined if all of their keys have one of these encodings.
+# The reads whose order is defined after all, if all of their keys have one of these encodings.
 SMALL = {b"listpack", b"listpackex", b"intset"}
 ORDERED_IN = dict.fromkeys(["HGETALL", "HKEYS", "HVALS", "HSCAN", "SMEMBERS", "SINTER", "SSCAN", "ZSCAN"], SMALL)
 ORDERED_IN |= dict.fromkeys(["SUNION", "SDIFF"], {b"intset"})
-# Random choices, times, and figures of the implementation.
-ONLY_SHAPE = {
-    "RANDOMKEY",
-    "SRANDMEMBER",
-    "HRANDFIELD",
-    "ZRANDMEMBER",
-    "DUMP",
-    "TIME",
-    "HELLO",
-    "CLIENT ID",
-    "MEMORY USAGE",
+# The replies of which only the type counts, each with the reason.
+ONLY_TYPE = {
+    "DUMP": "a value has many valid dumps, so each server restores that of the other instead",
+    "CLIENT ID": "each server numbers its own connections",
+    "MEMORY USAGE": "the servers store values differently",
+    "OBJECT IDLETIME": "a read changes nothing on a node, so no key is ever idle",
+    "OBJECT REFCOUNT": "Redis shares small integers between keys",
 }
-ONLY_SHAPE |= {"OBJECT IDLETIME", "OBJECT REFCOUNT"}
-# Redis 7.0 lacks these times.
-NEWER_FIELDS = {b"inactive", b"active-time"}
-# Redis 7.0 miscounts `lag` and `entries-read` once entries were removed.
-MASKED_FIELDS = {b"lag", b"entries-read", b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes"}
-# The difference between the clocks of two servers that counts as none, in seconds. Generated times are hours apart.
-SLACK = 600
+# The same for the fields of HELLO and XINFO.
+ONLY_TYPE_OF_FIELD = {
+    b"id": "each server numbers its own connections",
+    b"version": "a node reports no patch release",
+    b"modules": "a node names its Bloom filters",
+    b"radix-tree-keys": "a node has no such tree",
+    b"radix-tree-nodes": "a node has no such tree",
+}
+TIME_FIELDS = {b"idle", b"inactive", b"seen-time", b"active-time"}
 
 
-def shape(reply: Reply) -> object:
-    if reply.is_error or reply.raw in (b"$-1\r\n", b"*-1\r\n"):
+@dataclass(eq=False, repr=False)
+class Time:
+    """A time that equals all others within `slack`. It prints the same in every run."""
+
+    value: float
+    slack: float
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Time) and abs(self.value - other.value) <= self.slack
+
+    def __repr__(self) -> str:
+        return "time"
+
+
+def time(reply: Reply, slack: float) -> object:
+    """A negative number is no time, but a code."""
+    return Time(int(reply.text), slack) if re.fullmatch(rb":\d+\r\n", reply.raw) else reply.raw
+
+
+def lifetime(name: str, reply: Reply, slack: float) -> object:
+    if reply.items:
+        return [lifetime(name, item, slack) for item in reply.items]
+    has_milliseconds = name.startswith(("P", "HP"))
+    first_date = FIRST_DATE * (1000 if has_milliseconds else 1)
+    if name.endswith("TIME") and reply.text.isdigit() and int(reply.text) >= first_date:
+        # The client has chosen this date, so no clock has a part in it.
         return reply.raw
-    return reply.raw[:1], [shape(item) for item in reply.items]
+    return time(reply, slack if has_milliseconds else slack // 1000 + 1)
 
 
 def groups(items: Sequence[Reply], size: int) -> list[list[bytes]]:
     return sorted([item.raw for item in items[start : start + size]] for start in range(0, len(items), size))
 
 
-def without_times(reply: Reply) -> object:
-    """Masks the times and sizes in a description of a stream or its pending entries."""
-    if not reply.items:
-        return b"time" if re.fullmatch(rb":\d{13}\r\n", reply.raw) else reply.raw
+def pending(reply: Reply, slack: float) -> object:
+    """Each pending entry ends with its time and its number of deliveries."""
+    entries = (entry.items for entry in reply.items)
+    return [([item.raw for item in names], time(moment, slack), count.raw) for *names, moment, count in entries]
+
+
+def described(reply: Reply, slack: float, name: bytes = b"") -> object:
+    """Reads nested names and values."""
+    if name in ONLY_TYPE_OF_FIELD:
+        return reply.raw[:1]
+    if name in TIME_FIELDS:
+        return time(reply, slack)
+    if not reply.items or name == b"entries":
+        return reply.raw
+    if name == b"pending":
+        return pending(reply, slack)
     names = [b"", *(item.text for item in reply.items)]
-    return reply.raw[:1], [
-        name in MASKED_FIELDS or without_times(item)
-        for name, item in zip(names, reply.items, strict=False)
-        if not {name, item.text} & NEWER_FIELDS
-    ]
+    return reply.raw[:1], [described(item, slack, name) for name, item in zip(names, reply.items, strict=False)]
 
 
-def essence(words: Sequence[str], reply: Reply) -> object:
+def essence(words: Sequence[str], reply: Reply, slack: float = 0) -> object:
+    """Returns what must be equal. Times may differ by `slack` milliseconds."""
     names = {words[0], " ".join(words[:2])}
-    if words[0] == "HELLO" and reply.items:
-        # The last item lists the modules.
-        return reply.raw[:1], [shape(item) for item in reply.items[:-1]]
-    if names & ONLY_SHAPE:
-        return shape(reply)
+    if names & ONLY_TYPE.keys() and re.match(rb"[$:]\d", reply.raw):
+        return reply.raw[:1]
+    if re.fullmatch("H?P?(TTL|EXPIRETIME)", words[0]):
+        return lifetime(words[0], reply, slack)
+    if words[0] == "XADD" and "*" in words and (match := re.fullmatch(rb"(\d+)-0", reply.text)):
+        return Time(int(match[1]), slack)
     if not reply.items:
         return reply.raw
+    if words[0] == "TIME":
+        seconds, microseconds = (int(item.text) for item in reply.items)
+        return [item.raw[:1] for item in reply.items], Time(seconds * 1000 + microseconds / 1000, slack)
     if names & UNORDERED or words[0] == "HGETALL":
         return reply.raw[:1], groups(reply.items, 2 if words[0] == "HGETALL" else 1)
     if words[0].endswith("SCAN"):
         has_pairs = words[0] in ("HSCAN", "ZSCAN") and "NOVALUES" not in words
         return reply.items[0].raw, groups(reply.items[1].items, 2 if has_pairs else 1)
-    if words[0] == "XINFO":
-        return without_times(reply)
-    if words[0] == "XPENDING" and len(words) > 3:
-        return [[item.raw for place, item in enumerate(entry.items) if place != 2] for entry in reply.items]
-    if "COMMAND INFO" in names:
-        # The name, the arity, and the positions of keys.
-        return [[item.raw for place, item in enumerate(info.items[:6]) if place != 2] for info in reply.items]
-    return reply.raw
+    if words[0] in ("XINFO", "HELLO"):
+        return described(reply, slack)
+    return pending(reply, slack) if words[0] == "XPENDING" and len(words) > 3 else reply.raw
 
 
-def lasting(words: Sequence[str], reply: Reply) -> object:
-    """Returns the part of a reply that is the same in every run."""
-    if re.fullmatch("H?P?(TTL|EXPIRETIME)", words[0]):
-        return re.sub(rb":\d+", b":time", reply.raw)
-    return essence(words, reply)
+def agree(words: Sequence[str], redis: Reply, node: Reply, slack: float) -> bool:
+    return redis.raw == node.raw or essence(words, redis, slack) == essence(words, node, slack)
 
 
-def agree(words: Sequence[str], redis: Reply, node: Reply) -> bool:
-    if redis.raw == node.raw:
-        return True
-    if re.fullmatch("HP?(TTL|EXPIRETIME)", words[0]) and len(redis.items) == len(node.items) > 0:
-        return all(agree([words[0][1:]], *pair) for pair in zip(redis.items, node.items, strict=True))
-    if words[-1] == "WITHSCORE" and len(redis.items) == len(node.items) == 2:
-        # Scores have the digits of Redis 7.0, which lacks this option.
-        return len({tuple((item.raw[:1], float(item.text)) for item in reply.items) for reply in (redis, node)}) == 1
-    if re.fullmatch("P?(TTL|EXPIRETIME)", words[0]) and all(re.fullmatch(rb":\d+\r\n", r.raw) for r in (redis, node)):
-        return abs(int(redis.text) - int(node.text)) < SLACK * (1000 if words[0][0] == "P" else 1)
-    return essence(words, redis) == essence(words, node)
+def unequal_fields(redis: object, node: object, name: str = "") -> list[str]:
+    """Returns the names of the fields in which two results of `described` differ."""
+    if redis == node:
+        return []
+    if not (isinstance(redis, tuple) and isinstance(node, tuple) and len(redis[1]) == len(node[1])):
+        return [name]
+    names = [name, *(item.split()[-1].decode() if isinstance(item, bytes) else name for item in redis[1])]
+    return sorted({found for each in zip(redis[1], node[1], names, strict=False) for found in unequal_fields(*each)})
+
+
+def contrast(words: Sequence[str], redis: Reply, node: Reply, slack: float) -> str:
+    """Describes a difference. For XINFO, it names all fields that differ, so that a listed one can't hide another."""
+    fields = ""
+    if words[0] == "XINFO" and redis.items and node.items:
+        fields = f" in {' and '.join(unequal_fields(described(redis, slack), described(node, slack)))}"
+    return f"{' '.join(words)!r}{fields}: Redis {redis.raw!r}, node {node.raw!r}"
