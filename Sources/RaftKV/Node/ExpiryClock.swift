@@ -24,6 +24,8 @@ public final class ExpiryClock: @unchecked Sendable {
   private var isBusy = false
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
+  /// The clock for reads that was set last, and the time at which to set it again.
+  private var setting: (clock: ReadClock?, due: UInt64) = (nil, 0)
   private let evictor = Evictor()
   private let reporter: ReadReporter
 
@@ -41,8 +43,22 @@ public final class ExpiryClock: @unchecked Sendable {
     }
   }
 
+  /// Sets the clock for reads every five seconds. In between, it runs by the loop's clock.
+  private func setReadClock(of replica: KeyValueReplica) {
+    let (loop, start) = (replica.loop, replica.loop.milliseconds)
+    guard let clock = (replica.shortcuts as? KeyValueShortcuts)?.clock,
+      clock !== setting.clock || start >= setting.due
+    else { return }
+    let time = replica.proposalTime
+    guard time > 0 else { return }
+    let lead = time &- loop.milliseconds
+    clock.follow { [weak loop] in loop.map { $0.milliseconds &+ lead } ?? 0 }
+    setting = (clock, start + 5_000)
+  }
+
   private func look() {
     guard let replica else { return }
+    setReadClock(of: replica)
     evictor.refresh()
     if evictor.settings.policy.followsUse { reporter.report(to: replica) }
     evictor.start(on: replica)

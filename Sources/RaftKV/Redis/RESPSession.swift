@@ -103,7 +103,7 @@ extension RESPSession {
 
   mutating func setInfo(_ request: Words) -> Reply {
     guard Self.isName(request[3]) else {
-      let option = request[2].lowered
+      let option = String(decoding: request[2].prefix(128), as: UTF8.self)
       return .error("ERR \(option) cannot contain spaces, newlines or special characters.")
     }
     switch request[2].lowered {

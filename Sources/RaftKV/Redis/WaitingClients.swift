@@ -108,7 +108,9 @@ final class WaitingClients: ChangeFollower, @unchecked Sendable {
     case .published: return
     case .put(let record): if StoredValue.Header(record)?.kind == .stream { return }
     case .cleared: places = lines.keys.filter { event.namespace == nil || $0.namespace == event.namespace }
-    case .groupChanged: if event.command == "xgroup-createconsumer" { return }
+    // A waiter that tried again would create the consumer that was just removed.
+    case .groupChanged:
+      if event.command == "xgroup-createconsumer" || event.command == "xgroup-delconsumer" { return }
     case .deleted, .expired: break
     }
     for place in places {

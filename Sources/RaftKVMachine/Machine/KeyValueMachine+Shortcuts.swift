@@ -16,6 +16,8 @@ package final class KeyValueShortcuts: MachineShortcuts {
   private var notable: [NotableChange] = []
   /// The use of keys, as the current machine knows it.
   package private(set) var use: KeyUse?
+  /// The clock for the reads of the current machine.
+  package private(set) var clock: ReadClock?
   /// Whether ticks may free the members of removed collections.
   package private(set) var hasGarbage = false
 
@@ -36,7 +38,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
     }
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
     hasGarbage = machine.keyspace.garbage.isPending
-    if use !== machine.use { use = machine.use }
+    if use !== machine.use { (use, clock) = (machine.use, machine.readContext.clock) }
   }
 
   package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }

@@ -147,10 +147,13 @@ extension StoredStream {
     return isNew
   }
 
-  /// Records a request that has found no entries, if its consumer exists.
-  func seeInVain(_ consumer: Bytes, of group: StreamGroup, _ store: inout Keyspace) throws(CommandError) {
+  /// Records a request that has found no entries. Since Redis 7.2, that also creates its consumer.
+  func seeInVain(_ consumer: Bytes, of group: StreamGroup, mayCreate: Bool = true, _ store: inout Keyspace)
+    throws(CommandError)
+  {
     guard store.rules.indexesConsumers,
-      try store.hasMember(record.stored(.consumers, group.prefix + consumer))
+      mayCreate && store.rules.followsRedis74
+        ? true : try store.hasMember(record.stored(.consumers, group.prefix + consumer))
     else { return }
     try see(consumer, of: group, isServed: false, &store)
   }

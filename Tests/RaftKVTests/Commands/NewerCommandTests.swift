@@ -98,6 +98,27 @@ struct NewerCommandTests {
   }
 
   @Test(
+    "from level 8 on, deliveries, consumers and ranges of bits are those of Redis 7.4",
+    arguments: [
+      ("XREADGROUP GROUP g c STREAMS s 0; XPENDING s g - + 1", "c 2 1", "c 1 2"),
+      ("XCLAIM s g d 0 2 FORCE; XPENDING s g 2 2 1", "d 1 1", "d 1 2"),
+      ("XCLAIM s g d 0 1 RETRYCOUNT -1 JUSTID", "Invalid", "1-0"),
+      ("XCLAIM s g d 0 9; XINFO GROUPS s", "consumers 1", "consumers 2"),
+      (
+        "XCLAIM s g d 0 9 TIME 1 RETRYCOUNT 1 FORCE JUSTID LASTID 1; XINFO GROUPS s", "consumers 1",
+        "consumers 1"
+      ),
+      ("XAUTOCLAIM s g d 0 9; XINFO GROUPS s", "consumers 1", "consumers 2"),
+      ("XDEL s 2; XREADGROUP GROUP g d STREAMS s >; XINFO GROUPS s", "consumers 1", "consumers 2"),
+      ("BITCOUNT absent 1", "0", "syntax"), ("BITPOS absent 1 x", "-1", "integer"),
+    ])
+  func levelEight(script: String, before: String, after: String) {
+    let start = "XADD s 1 f v; XADD s 2 f v; XGROUP CREATE s g 0; XREADGROUP GROUP g c COUNT 1 STREAMS s >;"
+    check("\(start) \(script) => \(before)")
+    check("\(start) \(script) => \(after)", level: 8)
+  }
+
+  @Test(
     "The index by consumer gives the replies of a scan, also while it catches up", arguments: [30, 2_300])
   func index(count: Int) {
     var (plain, random) = (MachineLog(), RandomSource(seed: UInt64(count)))

@@ -29,7 +29,7 @@ enum StreamInfoCommands {
       return .array(groups)
     case "CONSUMERS":
       guard let group = try stream.group(call[3], &store) else { throw .noGroup(call[3], call[2]) }
-      return .array(try consumers(of: group, stream, &store))
+      return .array(try consumers(of: group, stream, at: call.present(in: store), &store))
     default:
       guard call.count > 3 else { return .map(try facts(of: stream, &store)) }
       guard call.option(3) == "FULL", call.count == 4 || call.count == 6 && call.option(4) == "COUNT" else {
@@ -40,10 +40,12 @@ enum StreamInfoCommands {
     }
   }
 
-  private static func consumers(of group: StreamGroup, _ stream: StoredStream, _ store: inout Keyspace)
+  private static func consumers(
+    of group: StreamGroup, _ stream: StoredStream, at now: UInt64, _ store: inout Keyspace
+  )
     throws(CommandError) -> [Reply]
   {
-    let (counts, now) = (try PendingList(of: group, in: stream).summary(&store).counts, store.time)
+    let counts = try PendingList(of: group, in: stream).summary(&store).counts
     func age(_ time: UInt64?) -> Reply { .integer(time.map { Int64(clamping: now - min($0, now)) } ?? -1) }
     var replies: [Reply] = []
     for consumer in try stream.consumers(of: group, &store) {

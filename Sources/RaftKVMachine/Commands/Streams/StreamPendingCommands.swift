@@ -23,7 +23,7 @@ enum StreamPendingCommands {
     let limit = try call.integer(index + 2)
     let places = try StreamCommands.places(call.arguments.slice(index), call.arguments.slice(index + 1))
     let (stream, group) = try StreamGroupCommands.group(call[2], call[1], call, &store)
-    let (now, consumer) = (store.time, call.count - index == 4 ? call[index + 3] : nil)
+    let (now, consumer) = (call.present(in: store), call.count - index == 4 ? call[index + 3] : nil)
     let pending = PendingList(of: group, in: stream)
     let entries = try pending.entries(of: consumer, at: places, limit: Int(max(limit, 0)), &store) { entry in
       Int64(clamping: now - min(entry.time, now)) >= idle
@@ -61,6 +61,9 @@ enum StreamPendingCommands {
     var showsNumbers = false
     var last: StreamID?
 
+    /// Whether it has all options, like the claims that Redis sends to its replicas.
+    var isReplicated: Bool { isForced && showsNumbers && time != nil && count != nil && last != nil }
+
     init(_ call: CommandCall, at now: UInt64, _ offset: TimeOffset) throws(CommandError) {
       var index = 5
       while index < call.count, let id = try? StreamID(call.arguments.slice(index)) {
@@ -73,15 +76,21 @@ enum StreamPendingCommands {
         case "JUSTID": showsNumbers = true
         case "IDLE" where index + 1 < call.count:
           index += 1
-          time = now - min(UInt64(max(try call.integer(index), 0)), now)
+          let idle = UInt64(max(try call.integer(index), 0))
+          // A time before 1970 counts as now, like one in the future.
+          time = idle > now && call.rules.followsRedis74 ? now : now - min(idle, now)
         case "TIME" where index + 1 < call.count:
           index += 1
-          time = min(offset.logTime(of: UInt64(max(try call.integer(index), 0))), now)
+          let date = try call.integer(index)
+          time =
+            date < 0 && call.rules.followsRedis74 ? now : min(offset.logTime(of: UInt64(max(date, 0))), now)
         case "RETRYCOUNT" where index + 1 < call.count:
           index += 1
           let number = try call.integer(index)
-          guard number >= 0 else { throw CommandError("ERR Invalid RETRYCOUNT option argument for XCLAIM") }
-          count = UInt64(number)
+          guard number >= 0 || call.rules.followsRedis74 else {
+            throw CommandError("ERR Invalid RETRYCOUNT option argument for XCLAIM")
+          }
+          count = UInt64(exactly: number)
         case "LASTID" where index + 1 < call.count:
           index += 1
           last = try StreamID(call.arguments.slice(index))
@@ -113,9 +122,11 @@ enum StreamPendingCommands {
         if found != nil { try pending.remove(id, &store) }
         continue
       }
-      guard
-        var claimed = found ?? (request.isForced ? PendingEntry(id, consumer: [], time: 0, count: 0) : nil),
-        Int64(clamping: now - min(claimed.time, now)) >= idle
+      // An entry that FORCE creates has been delivered once, and is claimed whatever the least idle time is.
+      let isCreated = found == nil && store.rules.followsRedis74
+      let forced = PendingEntry(id, consumer: [], time: 0, count: isCreated ? 1 : 0)
+      guard var claimed = found ?? (request.isForced ? forced : nil),
+        isCreated || Int64(clamping: now - min(claimed.time, now)) >= idle
       else { continue }
       if replies.isEmpty { try stream.see(call[3], of: group, isServed: true, &store) }
       claimed.consumer = call[3]
@@ -125,7 +136,9 @@ enum StreamPendingCommands {
       replies.append(request.showsNumbers ? .bulk(id.text) : entry)
     }
     try pending.save(&store)
-    if replies.isEmpty { try stream.seeInVain(call[3], of: group, &store) }
+    // Counter-example to always creating the consumer: Redis 7.0 drops a deleted entry in the name of a consumer that it
+    // doesn't create, and an import that follows it ends with one consumer too many.
+    if replies.isEmpty { try stream.seeInVain(call[3], of: group, mayCreate: !request.isReplicated, &store) }
     return .array(replies)
   }
 

@@ -51,8 +51,9 @@ enum StreamReadCommands {
       let count = call.count - index
       guard count > 0 else { throw .syntax }
       guard count % 2 == 0 else {
+        let name = call.rules.followsRedis74 ? "'\(call.info.name)'" : call.info.name.uppercased()
         throw CommandError(
-          "ERR Unbalanced \(call.info.name.uppercased()) list of streams: for each stream key an ID or '\(call.info.isWrite ? ">" : "$")' "
+          "ERR Unbalanced \(name) list of streams: for each stream key an ID or '\(call.info.isWrite ? ">" : "$")' "
             + "must be specified.")
       }
       guard group != nil || !call.info.isWrite else {
@@ -114,10 +115,11 @@ enum StreamReadCommands {
     for (place, key) in request.keys.enumerated() {
       let word = call.arguments.slice(request.first + place)
       let (stream, group) = try StreamGroupCommands.group(name, key, call, &store)
-      guard !word.elementsEqual("$".utf8) else {
+      if word.elementsEqual("$".utf8) || word.elementsEqual("+".utf8) && store.rules.followsRedis74 {
+        let id = String(decoding: word, as: UTF8.self)
         throw CommandError(
-          "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "
-            + "specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+          "ERR The \(id) ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by "
+            + "specifying a proper ID, or use the > ID to get new messages. The \(id) ID would just return an empty result set."
         )
       }
       let isNew = word.elementsEqual(">".utf8)
@@ -183,7 +185,10 @@ enum StreamReadCommands {
     try pending.save(&store)
   }
 
-  /// Returns the entries that a consumer has received but not acknowledged.
+  /// Returns the entries that a consumer has received but not acknowledged, which counts as another delivery.
+  ///
+  /// Counter-example to only reading them: an entry crashes its consumer at each start, and never reaches the number of
+  /// deliveries at which the application sets it aside.
   private static func history(
     of consumer: Bytes, after start: StreamID, _ group: StreamGroup, _ stream: StoredStream,
     _ request: StreamRequest, _ store: inout Keyspace
@@ -194,8 +199,12 @@ enum StreamReadCommands {
     let entries = try pending.entries(
       of: consumer, at: OrderRange(lower: next.place), limit: request.limit, &store)
     var replies: [Reply] = []
-    for entry in entries {
-      replies.append(try stream.reply(for: entry.id, &store) ?? .array([.bulk(entry.id.text), .nullArray]))
+    for var entry in entries {
+      let reply = try stream.reply(for: entry.id, &store)
+      replies.append(reply ?? .array([.bulk(entry.id.text), .nullArray]))
+      guard reply != nil, store.rules.followsRedis74 else { continue }
+      (entry.time, entry.count) = (store.time, entry.count &+ 1)
+      try pending.set(entry, takingFrom: consumer, &store)
     }
     return .array(replies)
   }

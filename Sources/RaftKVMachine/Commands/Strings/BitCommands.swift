@@ -56,13 +56,18 @@ enum BitCommands {
   }
 
   private static func countBits(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    // Redis 7.0 looked at the key first, so a wrong range went unnoticed while the key was absent.
+    if call.count > 2, store.rules.followsRedis74 {
+      guard call.count == 4 || call.count == 5 else { throw .syntax }
+      _ = (try call.integer(2), try call.integer(3), try bitUnit(call, at: 4))
+    }
     guard let (header, length) = try StoredString.measure(call.key, in: call.namespace, &store) else {
       return .integer(0)
     }
     guard call.count != 2 else { return try countBits(in: 0..<length * 8, behind: header, call, &store) }
     guard call.count == 4 || call.count == 5 else { throw .syntax }
     let (start, end) = (try call.integer(2), try call.integer(3))
-    // If the positions are in the wrong order, Redis answers before it reads the unit.
+    // If the positions are in the wrong order, Redis 7.0 answers before it reads the unit.
     guard !(start < 0 && end < 0 && start > end) else { return .integer(0) }
     let unit = try bitUnit(call, at: 4)
     guard let range = StringCommands.byteRange(start, end, count: length * 8 / unit) else {
@@ -92,13 +97,11 @@ enum BitCommands {
   private static func findBit(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let number = try call.integer(2)
     guard number == 0 || number == 1 else { throw CommandError("ERR The bit argument must be 1 or 0.") }
+    let checked = store.rules.followsRedis74 ? try searchedRange(call) : nil
     guard let (header, bytesInAll) = try StoredString.measure(call.key, in: call.namespace, &store) else {
       return .integer(number == 1 ? -1 : 0)
     }
-    guard call.count <= 6 else { throw .syntax }
-    let start = call.count > 3 ? try call.integer(3) : 0
-    let unit = try bitUnit(call, at: 5)
-    let end = call.count > 4 ? try call.integer(4) : -1
+    let (start, end, unit) = if let checked { checked } else { try searchedRange(call) }
     let count = bytesInAll * 8 / unit
     let length = Int64(count)
     let first = max(start < 0 ? start + length : start, 0)
@@ -112,6 +115,15 @@ enum BitCommands {
     }
     // If the request has no end position, the string is followed by zeros.
     return .integer(number == 0 && call.count <= 4 ? Int64(bytesInAll * 8) : -1)
+  }
+
+  private static func searchedRange(_ call: CommandCall) throws(CommandError) -> (
+    start: Int64, end: Int64, unit: Int
+  ) {
+    guard call.count <= 6 else { throw .syntax }
+    let start = call.count > 3 ? try call.integer(3) : 0
+    let unit = try bitUnit(call, at: 5)
+    return (start, call.count > 4 ? try call.integer(4) : -1, unit)
   }
 
   /// Returns the size of the unit in which positions count, in bits.
