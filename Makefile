@@ -107,9 +107,11 @@ redis-tests: release ## Run the Redis 7.0 tests for its data types against three
 	@Scripts/prerequisites.sh python3 tclsh=tcl redis-server redis-cli=redis-tools
 	@python3 Scripts/redis-tests.py .build/release/raftnode $(UNITS)
 
-redis-compare: release ## Compare with Redis 7.0, and the newest Redis and Valkey (needs micromamba), on 100,000 generated commands and 2,000 scripts; SEED is the first of ten seeds
-	@Scripts/prerequisites.sh python3 redis-server
+redis-compare: release ## Compare with Redis 7.4, also through a Cluster client, and with the newest Redis and Valkey (needs micromamba), on 100,000 generated commands and 2,000 scripts; SEED is the first of ten seeds
+	@Scripts/prerequisites.sh python3 python3-venv
+	@Scripts/install-python.sh python
 	@Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1)
+	@Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1) --cluster
 	@for name in redis-server valkey-server; do \
 	  [ -x .build/$$name/bin/$$name ] || micromamba create --quiet --yes --prefix "$$PWD/.build/$$name" --channel conda-forge $$name || exit 1; \
 	  Scripts/python.sh Tests/Scenarios/compare-redis.py .build/release/raftnode --seed $(or $(SEED),1) --newer .build/$$name/bin/$$name || exit 1; \

@@ -86,6 +86,9 @@ class Judge:
         sources = [Recorded(content) for content in states]
         rows = [[source.read() for source in sources] for _ in range(len(reads) + 2)][1:]
         for words, (*expected, node), following in zip(reads, rows, rows[1:], strict=False):
+            # Redis says `listpackex` after a mere attempt. Reporting that here would clear the data all the time.
+            if words[0] == "OBJECT" and (expected[-1].text, node.text) == (b"listpackex", b"listpack"):
+                continue
             found = list(self.differences(words, expected, node))
             # The read after the members is that of their encoding.
             is_ordered = words[0] in replies.ORDERED_IN and all(reply.text in replies.SMALL for reply in following)

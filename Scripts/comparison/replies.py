@@ -26,7 +26,7 @@ ONLY_TYPE = {
 ONLY_TYPE_OF_FIELD = {
     b"id": "each server numbers its own connections",
     b"version": "a node reports no patch release",
-    b"modules": "a node names its Bloom filters",
+    b"modules": "Redis 8 and Valkey have built-in modules",
     b"radix-tree-keys": "a node has no such tree",
     b"radix-tree-nodes": "a node has no such tree",
 }

@@ -3,19 +3,14 @@ import Testing
 
 @testable import RaftSmokeTests
 
-private let hasRedis = {
-  guard let process = try? ChildProcess("redis-server", ["--version"]), (try? process.awaitEnd()) != nil
-  else { return false }
-  return process.output.contains("v=7.0.")
-}()
-
 extension EndToEnd {
-  @Suite("Generated commands and scripts beside Redis", .enabled(if: hasRedis))
+  @Suite("Generated commands and scripts beside Redis", .enabled(if: RedisComparisonTests.hasReference))
   struct GeneratedComparisonTests {
-    static func compare(seeds: Int, commands: Int, scripts: Int) throws {
+    static func compare(seeds: Int, commands: Int, scripts: Int, options: [String] = []) throws {
       let program = BuiltProduct.packageFolder.appendingPathComponent("Tests/Scenarios/compare-redis.py").path
       let sizes = ["--seeds", "\(seeds)", "--commands", "\(commands)", "--scripts", "\(scripts)"]
-      let process = try ChildProcess(scenarioPython, [program, try BuiltProduct.path("raftnode")] + sizes)
+      let process = try ChildProcess(
+        scenarioPython, [program, try BuiltProduct.path("raftnode")] + sizes + options)
       #expect(try process.awaitEnd(within: 900) == .exited(0), "\(process.output)\(process.errors)")
       #expect(process.output.contains("\(seeds * commands) commands and \(seeds * scripts) scripts"))
     }
@@ -24,9 +19,17 @@ extension EndToEnd {
     func quick() throws { try Self.compare(seeds: 1, commands: 2_000, scripts: 200) }
   }
 
-  @Suite("Many generated commands and scripts beside Redis", .tags(.heavy), .enabled(if: hasRedis))
+  @Suite(
+    "Many generated commands and scripts beside Redis", .tags(.heavy),
+    .enabled(if: RedisComparisonTests.hasReference))
   struct WideComparisonTests {
     @Test("differ only where the manual says so")
     func long() throws { try GeneratedComparisonTests.compare(seeds: 10, commands: 2_500, scripts: 100) }
+
+    @Test("also through a Cluster client and three nodes")
+    func routed() throws {
+      try GeneratedComparisonTests.compare(
+        seeds: 1, commands: 3_000, scripts: 20, options: ["--cluster", "--nodes", "3"])
+    }
   }
 }

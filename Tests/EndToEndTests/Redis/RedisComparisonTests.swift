@@ -6,6 +6,11 @@ import Testing
 extension EndToEnd {
   @Suite("Answers beside those of Redis")
   struct RedisComparisonTests {
+    /// Redis 7.4, where `Scripts/install-redis.sh` puts it.
+    static let reference = BuiltProduct.packageFolder.appendingPathComponent(
+      ".build/redis-7.4/bin/redis-server"
+    ).path
+    static let hasReference = FileManager.default.isExecutableFile(atPath: reference)
     static let hasRedis = version.contains("v=7.0.")
     private static let version: String = {
       guard let process = try? ChildProcess("redis-server", ["--version"]), (try? process.awaitEnd()) != nil
@@ -31,11 +36,11 @@ extension EndToEnd {
 
     @Test(
       "are the same bytes, in RESP2 and RESP3, where they are not meant to differ", .tags(.heavy),
-      .enabled("there is a redis-server 7.0") { hasRedis }, arguments: [2, 3])
+      .enabled("Scripts/install-redis.sh has run") { hasReference }, arguments: [2, 3])
     func comparison(version: Int) async throws {
       let port = try Port()
       let server = try ChildProcess(
-        "redis-server",
+        Self.reference,
         ["--port", "\(port.number)", "--bind", "127.0.0.1", "--save", "", "--appendonly", "no"])
       try eventually("redis-server answers; it printed:\n\(server.output)") {
         (try? RedisSocket(to: port.number).ask("PING")) == "+PONG\r\n"

@@ -90,8 +90,6 @@ extension RedisCase.Comparison {
     case .fields:
       func fields(_ text: String) -> String {
         text.replacing(#/=[^ \n]*/#, with: "=").replacing(#/^[$=][0-9]*/#, with: "$")
-          // Redis 7.0 lacks these.
-          .replacing(#/ (watch|lib-name|lib-ver)=/#, with: "")
       }
       return fields(text) == fields(otherText)
     case .sorted:
