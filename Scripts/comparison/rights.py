@@ -71,10 +71,9 @@ def differences(redis: int, node: int, seed: int) -> Iterator[str]:
             for name in sorted(shared)
             if b"+R" not in theirs[name].items[8].raw and b"+OW" not in theirs[name].items[8].raw
         ]
-        users = [(["+@all", "%R~*:1", "%W~*:2"], 600)] + [
-            ([source.random.choice(["+@all", "-@all"]), *(rule(source.random, names, categories) for _ in range(8))], 60)
-            for _ in range(8)
-        ]
+        users = [(["+@all", "%R~*:1", "%W~*:2"], 600)]
+        for start in ["+@all", "-@all"] * 4:
+            users.append(([start, *(rule(source.random, names, categories) for _ in range(8))], 60))
         for rules, count in users:
             yield from acceptance(clients, [[each] for each in ["reset", *rules]])
             requests = [words for words in (source.valid() for _ in range(count)) if words[0].lower() in shared]

@@ -40,8 +40,8 @@ enum ConnectionCommands {
       "pubsub", -2, "",
       subcommands: parts(
         of: "pubsub", "channels+ numpat numsub+ shardchannels+ shardnumsub+", "pubsub loading stale @pubsub")),
-    connection("wait", 3, "noscript @connection"),
-    connection("waitaof", 4, "noscript @connection"),
+    connection("wait", 3, "@connection"),
+    connection("waitaof", 4, "@connection"),
     // Libraries send these to find a node, so every user that may connect has the right to them.
     connection("cluster", -2, "", subcommands: clusterCommands),
     connection("sentinel", -2, "noscript", subcommands: sentinelCommands),

@@ -87,6 +87,7 @@ enum FunctionCommands {
 
   private static func functionFlags(of subcommand: String) -> String {
     if subcommand == "load" { return "denyoom noscript @write @scripting" }
+    if ["kill", "stats"].contains(subcommand) { return "noscript allow_busy @scripting" }
     return ["delete", "flush"].contains(subcommand) ? "noscript @write @scripting" : "noscript @scripting"
   }
 

@@ -19,8 +19,8 @@ enum ScriptCommands {
       subcommands: [
         CommandInfo("script|exists", -3, "noscript @scripting"),
         CommandInfo("script|flush", -2, "noscript @scripting"),
-        CommandInfo("script|kill", 2, "noscript @scripting"),
-        CommandInfo("script|load", 3, "noscript @scripting"),
+        CommandInfo("script|kill", 2, "noscript allow_busy @scripting"),
+        CommandInfo("script|load", 3, "noscript stale @scripting"),
       ], run: script),
   ]
 
