@@ -1,6 +1,7 @@
 // What only macOS has. On other systems, this is empty.
 #if defined(__APPLE__)
 
+#include <mach-o/dyld.h>
 #include <mach/mach.h>
 #include <sys/sysctl.h>
 

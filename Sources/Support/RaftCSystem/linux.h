@@ -10,6 +10,9 @@
 // Names the calling thread for debuggers, by the first 15 bytes of the name.
 static inline void csystem_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
+// Swift can't call `prctl`, which is variadic.
+static inline int csystem_control_process(int option, unsigned long value) { return prctl(option, value, 0, 0, 0); }
+
 // <fcntl.h> declares it only for those that ask for GNU's extensions, which the C library's own module does not.
 extern int sync_file_range(int descriptor, long long offset, long long bytes, unsigned int flags);
 

@@ -31,6 +31,11 @@ package enum SystemFile {
       close(descriptor)
       errno = reason
     }
+    return contents(from: descriptor, upTo: limit)
+  }
+
+  /// Returns the next `limit` bytes of an open file, or fewer at its end.
+  package static func contents(from descriptor: Int32, upTo limit: Int) -> [UInt8]? {
     let pieceBytes = 1 << 20
     var bytes: [UInt8] = []
     while let piece = read(min(pieceBytes, limit - bytes.count), from: descriptor) {
