@@ -33,14 +33,14 @@ public struct FencingToken: Hashable, Comparable, Codable, Sendable, CustomStrin
 
 /// The keys that hold locks. They are in the lock's namespace and begin with its name, so a user who may write
 /// a key of that name may also take the lock.
-enum LockKeys {
+package enum LockKeys {
   /// The key that holds a random number of the lock's holder, and expires with its lease.
   static func lock(_ name: String) -> String { name + "#raftnode.lock" }
 
   /// The key that holds the name of an election's leader, and expires together with its lock.
   static func leader(_ name: String) -> String { name + "#raftnode.leader" }
 
-  static func contain(_ key: String?) -> Bool {
+  package static func contain(_ key: String?) -> Bool {
     guard let key else { return false }
     return [lock(""), leader("")].contains { key.utf8.reversed().starts(with: $0.utf8.reversed()) }
   }

@@ -35,6 +35,8 @@ struct ScanPages: Sendable {
   private var items: ArraySlice<StoreAnswer> = []
   private var cursor: String?
   private var isLastPage = false
+  /// The version as of which the first page was read.
+  private(set) var firstVersion: UInt64?
 
   init(store: KeyValueStore, request: StoreRequest, timeout: Duration?) {
     (self.store, self.request, self.timeout) = (store, request, timeout)
@@ -45,6 +47,7 @@ struct ScanPages: Sendable {
     while items.isEmpty, !isLastPage {
       let page = try await store.perform(request.with("cursor", cursor), until: store.deadline(timeout))
       items = page.objects("data").filter { !LockKeys.contain($0["key"]?.string) }[...]
+      firstVersion = firstVersion ?? page["index"]?.integer()
       cursor = page["cursor"]?.string
       isLastPage = cursor == nil
     }

@@ -24,6 +24,19 @@ extension KeyValueStore {
     return try await lock.run(holding: hold, body)
   }
 
+  /// Holds a lock for work that a cancellation can't end in time. `patience` also covers outages. `leaseBegan` receives the
+  /// time at which each successful write of the lock was first sent, on the clock of the store's loop.
+  package func withLock<Outcome: Sendable>(
+    _ name: String, lease: Duration, outlasting patience: Duration?,
+    leaseBegan: @escaping @Sendable (Duration) -> Void,
+    body: @escaping @Sendable (FencingToken) async throws -> Outcome
+  ) async throws -> Outcome {
+    var lock = try LeasedLock(name, in: self, lease: lease)
+    lock.leaseBegan = leaseBegan
+    let hold = try await lock.acquire(outlasting: patience.map { deadline($0) } ?? .never)
+    return try await lock.run(holding: hold, body)
+  }
+
   /// Returns the same store, but its writes take effect only while the lock is held with this token. The cluster
   /// checks that atomically with each write. Otherwise, the write throws ``KeyValueError/Code/lockLost``.
   public func fenced(by token: FencingToken) -> KeyValueStore {
@@ -54,11 +67,7 @@ extension KeyValueStore {
   ) async throws -> Outcome {
     let lock = try LeasedLock(election, in: self, lease: lease, candidate: candidate)
     while true {
-      let hold: LeasedLock.Hold
-      do { hold = try await lock.acquire(until: .never) } catch {
-        guard [.timedOut, .sessionExpired, .lockLost].contains(error.code) else { throw error }
-        continue
-      }
+      let hold = try await lock.acquire(outlasting: .never)
       do { return try await lock.run(holding: hold, body) } catch let error as KeyValueError {
         guard error.lostToken == hold.token else { throw error }
       }

@@ -8,6 +8,8 @@ extension KeyValueStore {
     /// Returns the context for a new connection.
     let context: @Sendable () throws -> TLSContext
 
+    package init(context: @escaping @Sendable () throws -> TLSContext) { self.context = context }
+
     /// Trusts the nodes that this authority has signed, and presents no certificate.
     ///
     /// - Throws: `TLSError` if the text holds no certificate.

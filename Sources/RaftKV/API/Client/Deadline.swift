@@ -2,7 +2,7 @@ import RaftTransport
 
 /// The time by which a call must end, on the clock of the store's loop.
 struct Deadline: Sendable {
-  private var instant = Duration.zero
+  private(set) var instant = Duration.zero
   /// The loop; nil if the time never comes.
   private var loop: EventLoop?
 

@@ -14,6 +14,8 @@ struct LeasedLock: Sendable {
   private let lease: Duration
   /// The name to publish while the lock is held; nil if it isn't the lock of an election.
   private let candidate: String?
+  /// The receiver of ``Hold/since``, before the body runs and after each renewal.
+  var leaseBegan: (@Sendable (Duration) -> Void)?
 
   static let leases = Duration.milliseconds(100)...Duration.seconds(365 * 86_400)
 
@@ -90,6 +92,17 @@ struct LeasedLock: Sendable {
     }
   }
 
+  /// Waits for the lock like ``acquire(until:)``, but also through outages.
+  func acquire(outlasting limit: Deadline) async throws(KeyValueError) -> Hold {
+    while true {
+      do { return try await acquire(until: limit) } catch {
+        guard [.timedOut, .sessionExpired, .lockLost].contains(error.code), !limit.hasPassed else {
+          throw error
+        }
+      }
+    }
+  }
+
   /// Waits until it is worth trying again. It reports no errors, because the next attempt meets them too.
   private func awaitRelease(after version: UInt64, until limit: Deadline) async {
     await withTaskGroup(of: Void.self) { group in
@@ -114,6 +127,7 @@ struct LeasedLock: Sendable {
   func run<Outcome: Sendable>(
     holding hold: Hold, _ body: @escaping @Sendable (FencingToken) async throws -> Outcome
   ) async throws -> Outcome {
+    leaseBegan?(hold.since.instant)
     let executor = store.client.loop.world?.executor
     let work = Task(executorPreference: executor) { try await body(hold.token) }
     // This is no child task, because a cancelled body still needs the lock while it cleans up.
@@ -151,6 +165,7 @@ struct LeasedLock: Sendable {
       guard !Task.isCancelled else { return nil }
       do {
         try await renew(&hold, until: end(of: hold))
+        leaseBegan?(hold.since.instant)
         next = renewal(of: hold)
       } catch {
         guard error.code != .conditionFailed else { return hold.token.loss("it has expired or was removed") }
