@@ -167,7 +167,9 @@ struct NodeTextTests {
       (" true ", "true"),
     ])
   func put(_ written: String, _ sent: String) throws {
-    let line = String(decoding: try PutCommand.parse(["k", written]).request.line, as: UTF8.self)
+    let line = String(
+      decoding: try PutCommand.parse(["k", written]).request(PutCommand.json(of: written)).line, as: UTF8.self
+    )
     #expect(line == #"{"type":"put","key":"k","namespace":"default","value":\#(sent)}"# + "\n")
   }
 

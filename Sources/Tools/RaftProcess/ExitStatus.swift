@@ -24,12 +24,13 @@ package enum ExitStatus: Int32, CaseIterable {
     switch self {
     case .success: "stopped by SIGTERM or SIGINT, or only printed help"
     case .negative:
-      "get: no such key; status: the cluster has a problem; verify: the nodes differ; check: the directory has a problem"
+      "get: no such key; put, delete: a condition does not hold; lock: another holds it; status: the cluster has a problem; verify: the nodes differ; check: the directory has a problem"
     case .usage: "invalid or contradictory options"
     case .unavailable:
       "cannot reach the node, or cannot listen at --listen or --ip: in use, not permitted, or not an address of this machine"
     case .storeFailed: "the store failed"
-    case .refused: "a node rejected the request, or stopped without leaving its cluster"
+    case .refused:
+      "a node rejected the request, or stopped without leaving its cluster; lock: the lock was lost"
     case .tooOld:
       "this version is too old for the node's data, or for its cluster: install the version that the other nodes run"
     case .removed: "the node was removed from its cluster"

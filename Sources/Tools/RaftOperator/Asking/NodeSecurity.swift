@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftKV
 import RaftProcess
 import RaftTransport
 import Synchronization
@@ -6,6 +7,11 @@ import Synchronization
 /// The encryption of requests to nodes.
 package struct NodeSecurity: Sendable {
   let context: TLSContext
+  private let read: @Sendable () throws -> TLSContext
+
+  init(read: @escaping @Sendable () throws -> TLSContext) rethrows {
+    (context, self.read) = (try read(), read)
+  }
 
   /// The environment variable that names the key file, for commands without `--key`.
   static let variable = "RAFTNODE_KEY"
@@ -18,6 +24,13 @@ package struct NodeSecurity: Sendable {
 
   /// The TLS context of connections to nodes; nil for plain text.
   package static var context: TLSContext? { current.withLock { $0 }?.context }
+
+  /// The encryption for a store. Each connection reads the files again, because a watch outlives keys and certificates.
+  static var ofStore: KeyValueStore.Security? {
+    current.withLock { $0 }.map { security in
+      KeyValueStore.Security { (try? security.read()) ?? security.context.fresh }
+    }
+  }
 
   /// Creates the TLS session of a connection to a node; nil for plain text.
   package static func session(to endpoint: Endpoint) -> TLSSession? {
@@ -33,13 +46,12 @@ package struct NodeSecurity: Sendable {
       authority = key == nil ? Environment.text(of: "RAFTNODE_AUTHORITY") : nil
     }
     if key == nil, certificate == nil, let authority {
-      return NodeSecurity(context: try trusting(authority)).use()
+      return try NodeSecurity { try trusting(authority) }.use()
     }
     guard let files = try SecurityFiles(key: key, certificate: certificate, authority: authority) else {
       return
     }
-    let context = try files.context(of: try files.contents(), hosts: [])
-    NodeSecurity(context: context).use()
+    try NodeSecurity { try files.context(of: try files.contents(), hosts: []) }.use()
   }
 
   /// Returns a context that verifies nodes by their authority, without a certificate of its own.

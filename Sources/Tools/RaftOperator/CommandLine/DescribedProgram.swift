@@ -13,7 +13,8 @@ extension DescribedProgram {
   package static var operatorCommands: [any ParsableCommand.Type] {
     [
       StatusCommand.self, MemberCommand.self, TransferCommand.self, GetCommand.self, PutCommand.self,
-      DeleteCommand.self, ScanCommand.self, UserCommand.self, SnapshotCommand.self, BackupCommand.self,
+      DeleteCommand.self, ScanCommand.self, WatchCommand.self, LockCommand.self, RegisterCommand.self,
+      UserCommand.self, SnapshotCommand.self, BackupCommand.self,
       HistoryCommand.self, importCommand, ExportCommand.self,
       ConfigCommand.self, ClockCommand.self, VerifyCommand.self, CheckCommand.self, RecoverCommand.self,
       ClusterKeyCommand.self,

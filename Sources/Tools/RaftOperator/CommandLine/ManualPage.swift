@@ -29,6 +29,7 @@ struct ManualPage {
   struct Argument {
     var kind: String
     var isOptional: Bool
+    var followsDashes: Bool
     /// The names, with the short ones first.
     var spellings: [String]
     var valueName: String?
@@ -40,6 +41,7 @@ struct ManualPage {
     init(_ description: JSONValue) {
       kind = description["kind"]?.string ?? ""
       isOptional = description["isOptional"]?.bool ?? false
+      followsDashes = description["parsingStrategy"]?.string == "postTerminator"
       let names = (description["names"]?.elements ?? []).map { name in
         (name["kind"]?.string == "long" ? "--" : "-") + (name["name"]?.string ?? "")
       }
@@ -87,7 +89,7 @@ struct ManualPage {
     section("OPTIONS OF A NODE")
     for argument in root.shownArguments { write(argument) }
     section("COMMANDS")
-    paragraph("Each command queries a running node, or inspects the data of a stopped one, and exits.")
+    paragraph("Each command queries a running node, or inspects the data of a stopped one.")
     for command in root.shownSubcommands where command.commandName != "run" {
       write(command, after: root.commandName)
     }
@@ -130,6 +132,9 @@ struct ManualPage {
       "RAFTNODE_IP, RAFTNODE_KEY, ...",
       "Each option of a node, in capitals and with underscores. The command line overrides them, and they override the file of --config."
     )
+    item(
+      LockCommand.tokenVariable,
+      "Set by lock for its command: a number that is higher for each holder of the lock.")
     section("FILES")
     item("data", "The directory of a node without --volume, below the one where the node was started.")
     item(
@@ -147,7 +152,8 @@ struct ManualPage {
     let name = "\(path) \(command.commandName)"
     let subcommands = command.shownSubcommands
     let positional = command.shownArguments.filter(\.isPositional).map { argument in
-      let value = (argument.valueName ?? "value").uppercased()
+      let word = (argument.valueName ?? "value").uppercased()
+      let value = argument.followsDashes ? "-- \(word)..." : word
       return argument.isOptional ? "[\(value)]" : value
     }
     let options = command.shownArguments.filter { !$0.isPositional }

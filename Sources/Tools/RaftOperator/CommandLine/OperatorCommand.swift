@@ -154,6 +154,9 @@ extension OperatorCommand {
     } catch let error as NodeError {
       StandardError.write("raftnode: \(error)")
       throw ArgumentParser.ExitCode(error.status.rawValue)
+    } catch let error as KeyValueError {
+      StandardError.write("raftnode: \(error.advice)")
+      throw ArgumentParser.ExitCode(error.status.rawValue)
     } catch let refusal as VolumeRefusal {
       StandardError.write("raftnode: \(refusal)")
       throw ArgumentParser.ExitCode(refusal.status.rawValue)

@@ -64,7 +64,7 @@ struct ClusterKeyCommand: ParsableCommand {
     /// Checks that all members present certificates of the renewed key.
     private func check(_ key: ClusterKey) throws {
       let context = try key.context(hosts: [])
-      NodeSecurity(context: context).use()
+      NodeSecurity { [context] in context }.use()
       let view = try NodeStatus(try node.ask(.status), of: node.ip)
       for address in view.members.map(\.address) {
         let issuer = try NodeLink.issuer(at: address, seconds: node.patience)

@@ -13,53 +13,46 @@ struct GetCommand: OperatorCommand {
 
   @OptionGroup var node: NodeOptions
   @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
+  @Flag(help: "Print a string byte for byte, without quotes, and nothing if there is no such key.") var raw =
+    false
+  @Flag(help: "Print the version and a tab before the value. An absent key has version 0.") var showVersion =
+    false
   @Argument(help: "The key.") var key: String
 
-  func perform() throws {
-    let reply = try node.ask(NodeRequest("get", [("key", key), ("namespace", namespace)]))
-    guard let value = reply["data"]?["value"] else { throw NodeError.unreadable(node.ip) }
-    node.show(reply, String(decoding: value.text, as: UTF8.self))
-    if value.kind == .null { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
-  }
-}
-
-struct PutCommand: OperatorCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "put", abstract: "Set the value of a key.",
-    discussion:
-      #"Valid JSON is stored as written: 1, "one", {"a":1}. Anything else is stored as a string."#)
-
-  @OptionGroup var node: NodeOptions
-  @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
-  @Argument(help: "The key.") var key: String
-  @Argument(help: "The value.") var value: String
-
-  func perform() throws {
-    node.show(try node.ask(try request, isRepeatable: false), "done")
+  func validate() throws {
+    guard !raw || !node.json else { throw UsageError("--raw and --json are two forms of output; use one") }
   }
 
-  /// The request. It keeps the digits of numbers and the order of members as on the command line.
-  var request: NodeRequest {
-    get throws {
-      var request = NodeRequest("put", [("key", key), ("namespace", namespace)])
-      request.add("value", json: NodeReply.document(Bytes(value.utf8))?.text ?? value.json.text)
-      return request
+  func perform() throws {
+    var request = NodeRequest("get", [("key", key), ("namespace", namespace)])
+    if showVersion { request.add("version", true) }
+    let reply: NodeReply
+    do { reply = try node.ask(request) } catch {
+      guard raw, !showVersion, case .refused(let failure) = error, failure.code == "not_text" else {
+        throw error
+      }
+      guard
+        case .bulk(let bytes) = try StoreAccess(node, namespace: namespace).command("GET", [Bytes(key.utf8)])
+      else {
+        throw ExitCode(ExitStatus.negative.rawValue)
+      }
+      return try printBare(bytes)
     }
+    guard let value = reply["data"]?["value"] else { throw NodeError.unreadable(node.ip) }
+    let version = reply["data"]?["version"]?.digits.map { "\($0)\t" } ?? ""
+    if raw {
+      try printBare(Bytes(version.utf8) + (value.bytes ?? Bytes(value.unlessNull?.text ?? [])))
+    } else {
+      node.show(reply, version + String(decoding: value.text, as: UTF8.self))
+    }
+    if value.kind == .null { throw ExitCode(ExitStatus.negative.rawValue) }
   }
-}
 
-struct DeleteCommand: OperatorCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "delete", abstract: "Remove a key.",
-    discussion: "Exits with status 0 even if there was no such key.")
-
-  @OptionGroup var node: NodeOptions
-  @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
-  @Argument(help: "The key.") var key: String
-
-  func perform() throws {
-    let request = NodeRequest("delete", [("key", key), ("namespace", namespace)])
-    node.show(try node.ask(request, isRepeatable: false), "done")
+  /// Adds a newline only on a terminal, so that a stored file comes back unchanged.
+  private func printBare(_ bytes: Bytes) throws {
+    let newline = UInt8(ascii: "\n")
+    try StandardOutput.write(
+      isatty(STDOUT_FILENO) == 1 && (bytes.last ?? newline) != newline ? bytes + [newline] : bytes)
   }
 }
 

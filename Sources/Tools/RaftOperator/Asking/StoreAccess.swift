@@ -1,0 +1,69 @@
+import Dispatch
+import RaftCore
+import RaftKV
+import RaftProcess
+import Synchronization
+
+/// The nodes, login and namespace with which a command uses a `KeyValueStore`.
+struct StoreAccess: Sendable {
+  private let addresses: [String]
+  private let namespace: String
+  private var options = KeyValueStore.Options()
+
+  /// Takes the options of a command.
+  ///
+  /// - Parameter lifetime: The milliseconds within which a renewal must get past a silent node.
+  init(_ node: NodeOptions, namespace: String, lifetime: Int? = nil) {
+    (addresses, self.namespace) = (node.addresses, namespace)
+    options.timeout = .seconds(node.patience)
+    let share = lifetime.map { $0 / 10 } ?? 1_000
+    options.failoverTimeout = .milliseconds(max(250, min(share, 1_000, node.patience * 1_000 / 4)))
+  }
+
+  func use<Outcome>(_ body: (KeyValueStore) async throws -> Outcome) async throws -> Outcome {
+    let login = Password.login
+    let store = try await KeyValueStore.connect(
+      to: addresses, security: NodeSecurity.ofStore, user: login?.user, password: login?.password ?? "",
+      options: options)
+    let result = await Result(awaiting: { try await body(store.inNamespace(namespace)) })
+    await store.close()
+    return try result.get()
+  }
+
+  /// Runs a Redis command, for keys and values that JSON can't hold.
+  func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
+    var patient = self
+    // The store bears 16 times this silence, and a long value may take all of `--patience` to arrive.
+    patient.options.failoverTimeout = max(options.failoverTimeout, options.timeout / 16)
+    let outcome = Mutex<Result<Reply, any Error>>(.failure(CancellationError()))
+    let done = DispatchSemaphore(value: 0)
+    let finish: @Sendable (Result<Reply, any Error>) -> Void = { result in
+      outcome.withLock { $0 = result }
+      done.signal()
+    }
+    let words = [Bytes(name.utf8)] + arguments
+    Task.detached(priority: .medium) { [patient] in
+      finish(await Result(awaiting: { try await patient.use { try await $0.command(bytes: words) } }))
+    }
+    done.wait()
+    return try outcome.withLock { $0 }.get()
+  }
+}
+
+extension KeyValueError {
+  /// The message in the words of the command line.
+  var advice: String {
+    guard code == .loginRequired || code == .tlsRequired else { return description }
+    return NodeError.refused(NodeFailure(code: code.rawValue, message: message, outcome: "not_executed"))
+      .description
+  }
+
+  var status: ExitStatus {
+    switch code {
+    case .lockHeld: .negative
+    case .invalidArgument: .usage
+    case .timedOut, .tlsFailed: mayHaveBeenApplied ? .refused : .unavailable
+    default: .refused
+    }
+  }
+}

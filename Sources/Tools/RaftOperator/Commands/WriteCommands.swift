@@ -1,0 +1,181 @@
+import ArgumentParser
+import RaftCore
+import RaftKV
+import RaftProcess
+import RaftServer
+import RaftSystem
+import RaftText
+
+/// The conditions of `put` and `delete`.
+struct WriteConditions: ParsableArguments {
+  @Option(help: ArgumentHelp("Only if the key has this value, as get prints it.", valueName: "value"))
+  var ifValue: String?
+  @Option(
+    help: ArgumentHelp("Only if the key has this version; see get --show-version.", valueName: "version"))
+  var ifVersion: UInt64?
+
+  var isEmpty: Bool { ifValue == nil && ifVersion == nil }
+
+  /// Sends a write with the conditions, and prints the answer.
+  func send(_ request: NodeRequest, to node: NodeOptions) throws {
+    var request = request
+    if let ifValue { request.add("if_value", json: PutCommand.json(of: ifValue)) }
+    if let ifVersion { request.add("if_version", ifVersion) }
+    do { node.show(try node.ask(request, isRepeatable: false), "done") } catch {
+      if case .refused(let failure) = error, failure.code == "condition_failed" { try Self.fail() }
+      throw error
+    }
+  }
+
+  static func fail() throws -> Never {
+    StandardError.write("raftnode: the condition does not hold; nothing was changed")
+    throw ExitCode(ExitStatus.negative.rawValue)
+  }
+}
+
+struct PutCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "put", abstract: "Set the value of a key.",
+    discussion: """
+      Valid JSON is stored as written: 1, "one", {"a":1}. Anything else is stored as a string. Exits with status 1 if a \
+      condition does not hold.
+      """)
+
+  /// The size of the longest file to read. Nodes may have a lower limit.
+  private static let fileBytesMax = 512 << 20
+
+  @OptionGroup var node: NodeOptions
+  @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
+  @Option(
+    help: ArgumentHelp("The time after which the key expires. (default: never)", valueName: "time"),
+    transform: { try Quantity.milliseconds($0) })
+  var ttl: Int?
+  @Flag(help: "Only if the key does not exist.") var ifAbsent = false
+  @OptionGroup var conditions: WriteConditions
+  @Option(
+    help: "Instead of a value: a file to store as a string, byte for byte; - for standard input.",
+    completion: .file())
+  var file: String?
+  @Argument(help: "The key.") var key: String
+  @Argument(help: "The value.") var value: String?
+
+  func validate() throws {
+    guard (value == nil) != (file == nil) else { throw UsageError("give either a <value> or --file") }
+    guard (1...36_500 * Quantity.day).contains(ttl ?? 1) else {
+      throw UsageError("--ttl must be 1ms to 100 years")
+    }
+    guard !ifAbsent || conditions.isEmpty else {
+      throw UsageError("--if-absent excludes the other conditions")
+    }
+  }
+
+  func perform() throws {
+    guard let file else { return try conditions.send(request(Self.json(of: value ?? "")), to: node) }
+    let bytes = try Self.contents(of: file)
+    guard let json = String(validating: bytes, as: UTF8.self)?.json.text,
+      json.count <= JSONProtocolOptions().valueBytesMax
+    else { return try putBinary(bytes) }
+    try conditions.send(request(json), to: node)
+  }
+
+  /// Returns the JSON text for a typed value. It keeps the digits of numbers and the order of members.
+  static func json(of value: String) -> Bytes {
+    NodeReply.document(Bytes(value.utf8))?.text ?? value.json.text
+  }
+
+  func request(_ json: Bytes) -> NodeRequest {
+    var request = NodeRequest("put", [("key", key), ("namespace", namespace)])
+    request.add("value", json: json)
+    if let ttl { request.add("ttl", json: Bytes("\(ttl)e-3".utf8)) }
+    if ifAbsent { request.add("if_absent", true) }
+    return request
+  }
+
+  private static func contents(of file: String) throws -> Bytes {
+    let bytes =
+      try file == "-"
+      ? SystemFile.contents(from: STDIN_FILENO, upTo: fileBytesMax + 1)
+      : SystemFile.contents(of: TypedText.path(file), upTo: fileBytesMax + 1)
+    guard let bytes else { throw UsageError("--file \(file) cannot be read: \(systemReason())") }
+    guard bytes.count <= fileBytesMax else {
+      throw UsageError("--file \(file) has more than \(Quantity.text(bytes: fileBytesMax))")
+    }
+    return bytes
+  }
+
+  private func putBinary(_ bytes: Bytes) throws {
+    guard conditions.isEmpty else {
+      throw UsageError(
+        "--if-value and --if-version need a value that JSON can hold; this one is binary or too long")
+    }
+    var options = ifAbsent ? ["NX"] : []
+    if let ttl { options += ["PX", "\(ttl)"] }
+    let arguments = [Bytes(key.utf8), bytes] + options.map { Bytes($0.utf8) }
+    if case .null = try StoreAccess(node, namespace: namespace).command("SET", arguments) {
+      try WriteConditions.fail()
+    }
+    print(node.json ? #"{"type":"put","data":true}"# : "done")
+  }
+}
+
+struct DeleteCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "delete", abstract: "Remove a key, or all keys with a prefix.",
+    discussion: "Exits with status 0 even if there was no such key, and with 1 if a condition does not hold.")
+
+  @OptionGroup var node: NodeOptions
+  @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
+  @Flag(help: "Remove all keys that begin with the key, in batches. Locks stay.") var prefix = false
+  @Flag(help: "Allow an empty prefix, which removes all keys of the namespace.") var all = false
+  @OptionGroup var conditions: WriteConditions
+  @Argument(help: "The key.") var key: String
+
+  func validate() throws {
+    guard !prefix || conditions.isEmpty else {
+      throw UsageError("a condition is for one key, and excludes --prefix")
+    }
+    guard prefix || !all else { throw UsageError("--all needs --prefix") }
+    guard !prefix || !key.isEmpty || all else {
+      throw UsageError("the prefix is empty; to remove all keys of the namespace, add --all")
+    }
+  }
+
+  func perform() throws {
+    guard prefix else {
+      return try conditions.send(NodeRequest("delete", [("key", key), ("namespace", namespace)]), to: node)
+    }
+    var count = 0
+    var words: String { "deleted \(count) \(count == 1 ? "key" : "keys")" }
+    var cursor: String?
+    do {
+      repeat {
+        var request = NodeRequest("scan", [("prefix", key), ("namespace", namespace), ("cursor", cursor)])
+        request.add("limit", UInt64(ScanCommand.portion))
+        request.add("values", false)
+        let page = try node.ask(request)
+        let former = exchange(&cursor, with: page["cursor"]?.string)
+        guard let items = page["data"]?.elements, cursor == nil || cursor != former else {
+          throw NodeError.unreadable(node.ip)
+        }
+        count += try delete(items)
+      } while cursor != nil
+    } catch {
+      if count > 0 { StandardError.write("raftnode: \(words) before this error:") }
+      throw error
+    }
+    print(node.json ? #"{"type":"delete","data":true,"count":\#(count)}"# : words)
+  }
+
+  /// Deletes the keys of a page, and returns their number.
+  private func delete(_ items: [JSONSlice]) throws -> Int {
+    let texts = items.compactMap { $0["key"]?.string }.filter { !LockKeys.contain($0) }
+    let others = items.compactMap { $0["key_base64"]?.bytes }.compactMap { Bytes(base64: $0) }
+    if !texts.isEmpty {
+      var request = NodeRequest("batch", [("namespace", namespace)])
+      request.add("ops", texts.map { JSONValue(["type": "delete", "key": $0]) })
+      _ = try node.ask(request, isRepeatable: false)
+    }
+    if !others.isEmpty { _ = try StoreAccess(node, namespace: namespace).command("DEL", others) }
+    return texts.count + others.count
+  }
+}

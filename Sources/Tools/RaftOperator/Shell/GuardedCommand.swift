@@ -1,0 +1,44 @@
+import RaftSystem
+
+/// A command that runs once, below a ``CommandGuard``.
+struct GuardedCommand: Sendable {
+  private let program: UserProgram
+  private let link: GuardLink
+  /// The guard's end. It stays open here too, so that no message raises SIGPIPE.
+  private let farEnd: Int32
+
+  init(_ command: [String]) throws {
+    program = try UserProgram(command)
+    var ends: [Int32] = [0, 0]
+    guard socketpair(AF_UNIX, SystemSocket.stream, 0, &ends) == 0 else { throw UserProgram.systemFailure }
+    (link, farEnd) = (GuardLink(ends[0]), ends[1])
+  }
+
+  /// Lets the command run for most of a lease, in milliseconds. The lease may end a tenth early, because the time of the
+  /// log can run fast.
+  func allow(lease: Int, from start: Int) {
+    link.send(.killAt, start + lease * 85 / 100)
+    link.send(.terminateAt, start + lease * 70 / 100)
+  }
+
+  /// Returns when all processes of the command have ended. Cancelling the task ends them.
+  ///
+  /// - Returns: The command's status; nil if it was cut short.
+  func run(in foreground: Foreground, variables: [String: String] = [:]) async throws -> Int32? {
+    var tree = ProcessTree()
+    _ = try await withTaskCancellationHandler {
+      try await foreground.runChild {
+        try program.start(as: .guarding, farEnd, variables: variables)
+      } forwarding: { _, number in
+        link.send(.signal, Int(number))
+      }
+    } onCancel: {
+      link.send(.endWithin, 1_000)
+    }
+    var report: (message: GuardLink.Message, number: Int)?
+    link.receive { report = ($0, $1) }
+    if let report { return report.message == .ended ? Int32(report.number) : nil }
+    while tree.send(SIGKILL) { usleep(10_000) }
+    throw NodeError.notInTime("the command was ended, because its process \(CommandGuard.name) was killed")
+  }
+}

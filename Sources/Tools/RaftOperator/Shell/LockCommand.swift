@@ -1,0 +1,66 @@
+import ArgumentParser
+import RaftKV
+import RaftProcess
+
+/// The options of the commands that hold a key while another command runs.
+struct HoldOptions: ParsableArguments {
+  @Option(name: .shortAndLong, help: "The namespace.") var namespace = "default"
+  @Option(
+    help: ArgumentHelp(
+      "How long it outlives a crash of this machine; 1s to 1 year. (default: 10s)", valueName: "time"),
+    transform: { try Quantity.milliseconds($0) })
+  var ttl = 10_000
+
+  func validate() throws {
+    guard (1_000...365 * Quantity.day).contains(ttl) else { throw UsageError("--ttl must be 1s to 1 year") }
+  }
+}
+
+struct LockCommand: OperatorCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "lock", abstract: "Run a command while holding a lock.",
+    usage: "raftnode lock [<options>] <name> -- <command> ...",
+    discussion: """
+      Waits for the lock, and runs the command with the fencing token in \(tokenVariable). If the lock can't be renewed, \
+      the command and all its processes get SIGTERM and then SIGKILL, before the lock can expire.
+      Exits with the command's status, with 1 if --wait has passed, and with 75 if the lock was lost.
+      """)
+
+  static let tokenVariable = "RAFTNODE_FENCING_TOKEN"
+
+  @OptionGroup var node: NodeOptions
+  @OptionGroup var hold: HoldOptions
+  @Option(
+    help: ArgumentHelp(
+      "How long to wait while another holds the lock; 0 to try once. (default: no limit)", valueName: "time"),
+    transform: { try Quantity.milliseconds($0) })
+  var wait: Int?
+  @Argument(help: "The name of the lock.") var name: String
+  @Argument(parsing: .postTerminator, help: "The command and its arguments, after --.") var command: [String]
+
+  func validate() throws {
+    guard !name.isEmpty else { throw UsageError("the name of the lock is empty") }
+    guard !command.isEmpty else { throw UsageError("there is nothing to run; write NAME -- COMMAND") }
+  }
+
+  func perform() throws {
+    let guarded = try GuardedCommand(command)
+    let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
+    try Foreground.run { [name, wait, ttl = hold.ttl] foreground in
+      let status = try await access.use { store in
+        try await store.withLock(name, lease: .milliseconds(ttl), outlasting: wait.map { .milliseconds($0) })
+        { start in
+          guarded.allow(lease: ttl, from: Int(start / .milliseconds(1)))
+        } body: { token in
+          try await guarded.run(in: foreground, variables: [Self.tokenVariable: "\(token)"])
+        }
+      }
+      guard let status else {
+        throw NodeError.notInTime(
+          "\(name.debugDescription): the lock is lost, because it couldn't be renewed in time; the command was ended"
+        )
+      }
+      return status
+    }
+  }
+}

@@ -1,0 +1,50 @@
+import RaftSystem
+
+/// The processes that this one starts from now on, and all that they start.
+///
+/// A process group wouldn't do. Programs such as `timeout` and `setsid` leave theirs, and a command in a group of its own
+/// can't share the terminal with the rest of its pipeline.
+struct ProcessTree {
+  /// Whether orphans stay in the tree. If not, it knows only those that ``members()`` has seen before.
+  let adoptsOrphans = SystemProcess.adoptOrphans()
+  /// The children from before an `exec`, such as the reader of `> >(logger)`.
+  private let strangers = SystemProcess.all.filter { $0.parent == getpid() }.map(\.id)
+  private var seen: Set<pid_t> = []
+
+  /// Returns the processes, parents first. Otherwise, a shell whose child is killed could start its next step.
+  mutating func members() -> [pid_t] {
+    let all = SystemProcess.all
+    var children = Dictionary(grouping: all, by: \.parent)
+    let own = getpid()
+    var found = all.filter {
+      $0.parent == own ? !strangers.contains($0.id) : seen.contains($0.id) && !seen.contains($0.parent)
+    }.map(\.id)
+    var position = 0
+    while position < found.count {
+      found += (children.removeValue(forKey: found[position]) ?? []).map(\.id)
+      position += 1
+    }
+    if !adoptsOrphans { seen = Set(found) }
+    return found
+  }
+
+  /// Sends signals to all processes, and returns whether there was one.
+  @discardableResult
+  mutating func send(_ signals: Int32...) -> Bool {
+    let members = members()
+    for number in signals { for member in members { kill(member, number) } }
+    return !members.isEmpty
+  }
+
+  /// Collects the children that have ended, each with the status that a shell would show. Returns whether any is left.
+  @discardableResult
+  static func reap(_ ended: (pid_t, Int32) -> Void) -> Bool {
+    while true {
+      var status: Int32 = 0
+      let child = waitpid(-1, &status, WNOHANG)
+      guard child > 0 else { return child == 0 }
+      let signal = status & 0x7F
+      ended(child, signal == 0 ? (status >> 8) & 0xFF : 128 + signal)
+    }
+  }
+}
