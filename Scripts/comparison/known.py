@@ -3,8 +3,18 @@
 import re
 from pathlib import Path
 
+# An error about the words of a request. Two errors about the data must be the same.
+WORDING = r"b.-ERR (syntax|Invalid|invalid|value is|wrong number|unknown subcommand|numkeys|[^,]*the provided max_del)"
 # Each has words from the manual, and a pattern for the line that reports the difference.
 KNOWN = [
+    ("Redis may store the highest", r": '(?=GET |BITFIELD ).*SAT [^;]*SET (u\d+ \S+ -|i\d \S+ -\d{19})"),
+    ("several faults", rf": '(X[A-Z]+|[LZ]MPOP|SORT(_RO)?) [^']*': (?=.*{WORDING})Redis b.-.*, node b.-"),
+    ("several faults", r": 'FCALL_RO .*: Redis b.-ERR (Number|Bad number) of keys.*, node b'-ERR Can not execute"),
+    ("below a deleted entry", r": 'XSETID .*Redis b'-ERR .* smaller than current max_deleted_entry_id"),
+    ("`MAXDELETEDID 0`", r" in (lag and )?max-deleted-entry-id: .*, after .*MAXDELETEDID 0(-0)?[;']"),
+    ("that Redis sends to replicas", r" in consumers: .*, after .*(IDLE|TIME) \S+ RETRYCOUNT \d+ FORCE JUSTID LASTID"),
+    ("A dump doesn't keep `active-time`", r" in active-time: .*, after 'RESTORE restored"),
+    ("`PFMERGE` with one key", r": 'COMMAND GETKEYS PFMERGE \S+': Redis b'-ERR Invalid arguments"),
     ("a string's encoding depends only on its value", r": 'OBJECT ENCODING .*node b'\$\d....(int|embstr|raw)\\r"),
     ("`skiplist` after `SORT`", r"command \d+: 'OBJECT ENCODING .*skiplist.*node b'.*listpack"),
     ("an attempt is enough", r": 'OBJECT ENCODING .*listpackex.*node b'.*listpack\\r"),
@@ -25,14 +35,13 @@ KNOWN = [
     ("changes nothing", r"events: only Redis \[(b'[^']* ltrim'(, )?)+\], only the node \[\]"),
     ("changes nothing", r"events: only Redis \[\], only the node \[(b'[^']* (zincr|setbit)'(, )?)+\]"),
     (
-        "`coroutine`, `getfenv`, `setfenv`, `newproxy`, `string.dump`",
-        r": return (coroutine\.|[gs]etfenv|newproxy|string\.dump)",
+        "`coroutine`",
+        r": return (coroutine\.|string\.dump)",
     ),
     (
         "internal names",
-        r": return (__redis__err__handler|cmsgpack\._(COPYRIGHT|DESCRIPTION))|ignore_error_stats_update",
+        r": return (__redis__err__handler|cmsgpack\._(COPYRIGHT|DESCRIPTION))",
     ),
-    ("`redis.set_repl`, `redis.breakpoint`", r": return redis\.(set_repl|breakpoint)\("),
     ("aren't valid UTF-8", r": return redis\.(error|status)_reply\('\\200"),
     ("a zero byte", r": return (redis\.\w+_reply|tonumber)\('a\\0"),
     ("an unknown subcommand", r"Redis b.-ERR unknown subcommand '.*node b'\+QUEUED"),

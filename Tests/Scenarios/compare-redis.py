@@ -13,7 +13,7 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
-from comparison import known, quiet
+from comparison import catalog, information, known, quiet, rights, scripting
 from comparison.commands import ComparedCommands
 from comparison.findings import Findings
 from comparison.judge import Judge
@@ -23,7 +23,13 @@ from harness.redis_server import RedisServer
 
 ROOT = Path(__file__).resolve().parents[2]
 # The comparisons that make their own connections. They run once, with the first seed.
-SUBJECTS = {"quiet seconds": quiet.differences}
+SUBJECTS = {
+    "COMMAND": catalog.differences,
+    "ACL": rights.differences,
+    "INFO": information.differences,
+    "scripting": scripting.differences,
+    "quiet seconds": quiet.differences,
+}
 
 
 def parsed_options() -> argparse.Namespace:
