@@ -54,7 +54,7 @@ struct UserTests {
       ("+@nosuch", "Unknown command"),
       ("%Z~a", "Syntax error"), ("#12", "exactly 64 characters"), ("<none", "does not exist"),
       ("-select|1", "Unknown command"), ("+select|", "Unknown command"), ("+client|no", "Unknown command"),
-      ("db=", "Syntax"),
+      ("db=", "Syntax"), ("+select|shop", "use db=NAME"),
       ("db=99", "Syntax"), ("(+get", "not supported"),
     ])
   func badRules(_ rule: String, _ text: String) {
@@ -102,6 +102,9 @@ struct UserTests {
       ("+@all %R~r", "xreadgroup group g c streams r >", "the 'r' key"),
       ("+select|1", "select 1", nil), ("+select|1", "select 2", "'select' command"),
       ("+select|1 -@fast", "select 1", "'select' command"), ("+get|a", "get A", "the 'A' key"),
+      ("+@all ~* -xdel", "xdelex s ids 1 1", "'xdelex' command"),
+      ("+@all ~* -xdel +xdelex", "xdelex s ids 1 1", nil),
+      ("+@all ~* -bf.add", "bf.insert f items a", "'bf.insert' command"),
       ("+@all ~*", "mset a 1 b 2", nil), ("+@all ~a", "mset a 1 b 2", "the 'b' key"),
       ("+@all -client|kill", "client kill x", "'client|kill' command"),
       ("+@all -client|kill", "client id", nil), ("-@all +client|id", "client list", "'client|list' command"),

@@ -22,6 +22,7 @@ struct RuleError: Error, Hashable {
     text: "The password you are trying to remove from the user does not exist")
   static let tooManyPasswords = RuleError(text: "a user has at most \(User.passwordsMax) passwords")
   static let tooManyRules = RuleError(text: "a user has at most \(User.commandRulesMax) rules for commands")
+  static let namedDatabase = RuleError(text: "only a number may follow; to allow a namespace, use db=NAME")
   static let noMemory = RuleError(text: "there is no memory to hash a password")
   static let selector = RuleError(text: "selectors are not supported")
 }
@@ -223,6 +224,8 @@ extension User {
     let word = rule.keyword.lowercased()
     let name = String(word.dropFirst())
     guard let target = RuleTarget(rule: word) else { throw .unknownCommand }
+    // First arguments ignore case, so `+select|shop` would open the namespace SHOP too.
+    if case .firstArgument(let argument, of: "select") = target, Int(argument) == nil { throw .namedDatabase }
     if name == "@all" {
       commands = [word]
       return

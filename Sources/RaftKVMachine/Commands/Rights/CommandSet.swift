@@ -2,6 +2,15 @@
 package struct CommandSet: Hashable, Sendable {
   private static let wordCount = (CommandTable.parts.map(\.number).max() ?? 0) / 64 + 1
 
+  /// The denials that also cover a later command with the same effect.
+  ///
+  /// Counter-example to separate rights: stored users with the role `read` have `+@pubsub -publish`, and would gain the
+  /// right to publish on shard channels.
+  private static let impliedRules: [String: [String]] = [
+    "-publish": ["-spublish"], "-xdel": ["-xdelex", "-xackdel"], "-xack": ["-xackdel"],
+    "-bf.add": ["-bf.insert"], "-bf.reserve": ["-bf.insert"],
+  ]
+
   private var words = [UInt64](repeating: 0, count: wordCount)
   /// The first arguments, in capitals, with which further commands are allowed.
   private var firstArguments: [String: Set<String>] = [:]
@@ -10,9 +19,7 @@ package struct CommandSet: Hashable, Sendable {
   package init(rules: [String]) {
     for rule in rules {
       apply(rule)
-      // Counter-example to separate rights: stored users with the role `read` have `+@pubsub -publish`, and
-      // would gain the right to publish on shard channels.
-      if rule == "-publish" { apply("-spublish") }
+      for implied in Self.impliedRules[rule] ?? [] { apply(implied) }
     }
   }
 

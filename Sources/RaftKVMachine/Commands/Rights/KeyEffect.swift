@@ -6,7 +6,7 @@ package enum KeyEffect: String, Sendable {
   case inspects = "RO"
   case reads = "RO access"
 
-  // These reveal nothing of the value.
+  // These reply with no more than a number, such as a length or a new score.
   case creates = "OW insert"
   case replaces = "OW update"
   case removes = "RM delete"
@@ -14,7 +14,7 @@ package enum KeyEffect: String, Sendable {
   case changes = "RW update"
   case prunes = "RW delete"
 
-  // These reveal a part of it.
+  // These reveal a part of the value.
   case merges = "RW access insert"
   case exchanges = "RW access update"
   case takes = "RW access delete"
