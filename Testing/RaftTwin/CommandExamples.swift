@@ -33,6 +33,7 @@ enum CommandExamples {
       rename|renamenx hash b; copy stream c DB 0 REPLACE; copy zset d; move list 1; scan 0 MATCH * COUNT 5 TYPE zset
       object encoding zset; memory usage hash SAMPLES 1; dump stream; dump zset; dump hash; dump bloom
       pfcount log; pfmerge e log; bf.reserve f 0.01 100 EXPANSION 2; bf.madd|bf.mexists bloom a b; bf.info bloom
+      bf.card bloom; bf.insert f CAPACITY 9 ERROR 0.1 EXPANSION 3 ITEMS a b; bf.insert bloom NOCREATE ITEMS a
       hset|hmset|hsetnx|hincrby|hincrbyfloat hash f 2; hget|hmget|hdel|hstrlen|hexists hash g
       hlen|hkeys|hvals|hgetall hash; hrandfield hash -3 WITHVALUES; hscan hash 0 MATCH * COUNT 1
       sadd|srem|sismember|smismember|spop|srandmember set 2; scard|smembers set; smove set g 1; sscan set 0 COUNT 1
@@ -57,6 +58,7 @@ enum CommandExamples {
       hsetex hash FXX PX 1500 FIELDS 1 f 2; hsetex hash KEEPTTL FIELDS 2 g 1 a 2; hgetex hash EX 1 FIELDS 2 f g
       hgetex hash PERSIST FIELDS 1 f; hgetdel hash FIELDS 1 g; hscan hash 0 NOVALUES; zrank zset a WITHSCORE
       xadd stream MAXLEN ~ 2 LIMIT 5 * f v; xtrim stream MINID = 2; xdel stream 1-1; xlen stream
+      xdelex stream DELREF IDS 1 1-1; xackdel stream group ACKED IDS 2 1-1 2-1
       xrange stream (1 + COUNT 2; xrevrange stream + - COUNT 2; xsetid stream 9999999999999 ENTRIESADDED 900 MAXDELETEDID 1
       xread COUNT 1 BLOCK 1 STREAMS stream 0; xreadgroup GROUP group other COUNT 1 NOACK STREAMS stream >
       xreadgroup GROUP group reader STREAMS stream 0; xack stream group 1-1; xgroup setid stream group 1 ENTRIESREAD 1

@@ -36,6 +36,7 @@ struct CommandSyntax {
     zadd key 0 wide (0 member)+; zrangebylex key name name; zremrangebyrank key 0 (-1|count); dump key
     xgroup CREATE key G 0 MKSTREAM; xadd key 1 F V; xreadgroup GROUP G C STREAMS key >; xinfo CONSUMERS key G
     xadd key 1 F V; xgroup CREATE key G 0; xclaim key G C 0 1 FORCE; xdel key id; xautoclaim key G D count 0
+    xadd key 1 F V; xgroup CREATE key G 0; xreadgroup GROUP G C STREAMS key >; xackdel key G [DELREF|ACKED] IDS 2 1 id
     rpush key 1 2; set W1 value; hset W2 F value; sort key BY (W*|W*->F) [GET W*] [ALPHA]
     function LOAD REPLACE library; fcall function 0; fcall_ro function 0
     """.split(separator: "\n").map { line in line.split(separator: ";").map { tokens($0) } }
@@ -75,7 +76,7 @@ struct CommandSyntax {
     error-rate 0.5 0.01 1e-19
     digest 0123456789abcdef
     sha1 930269f31393d0be681588b6ab08dccee7d6bb67
-    function echo one one two
+    function echo one one two ONE
     all all
     other other
     wide \(String(repeating: "w", count: 70))
@@ -141,7 +142,7 @@ struct CommandSyntax {
     switch token {
     case "key", "source": return (random.isOne(in: 7) ? nil : key) ?? CommandMaker.key(&random)
     case "destination", "newkey": return CommandMaker.key(&random)
-    case "numkeys", "numfields": return Bytes("\(repetitions)".utf8)
+    case "numkeys", "numfields", "numids": return Bytes("\(repetitions)".utf8)
     case "script", "library": return ScriptMaker.text(of: token, &random)
     case "dump": return DumpMaker.dump(&random)
     case "sketch": return CommandMaker.sketch(&random)

@@ -184,10 +184,12 @@ package enum CommandSynopses {
     zunionstore destination \(weighted): Stores the result of ZUNION
     stream
     xack key group id+: Marks pending entries as done
+    xackdel key group [KEEPREF|DELREF|ACKED] IDS numids id+: Marks pending entries as done, and removes them
     xadd key [NOMKSTREAM] [\(trim)] (*|id) (field value)+: Adds an entry
     xautoclaim key group consumer min-idle start [COUNT count] [JUSTID]: Finds idle entries and claims them
     xclaim key group consumer min-idle id+ [IDLE milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID]: Gives pending entries to a consumer
     xdel key id+: Removes entries
+    xdelex key [KEEPREF|DELREF|ACKED] IDS numids id+: Removes entries with regard to their groups
     xgroup: Changes groups and their consumers
     xinfo: Describes a stream, its groups or their consumers
     xlen key: Counts the entries
@@ -215,8 +217,10 @@ package enum CommandSynopses {
     pfmerge destination [key+]: Joins counts
     bf
     bf.add key item: Adds an item to a Bloom filter
+    bf.card key: Counts the items that were added
     bf.exists key item: Tests whether a filter may have an item
     bf.info key: Describes a filter
+    bf.insert key [CAPACITY capacity] [ERROR error-rate] [EXPANSION factor] [NOCREATE] [NONSCALING] ITEMS item+: Adds items, with options for a new filter
     bf.madd key item+: Adds several items
     bf.mexists key item+: Tests for several items
     bf.reserve key error-rate capacity [EXPANSION factor] [NONSCALING]: Creates an empty filter

@@ -50,11 +50,15 @@ enum MemberForecast: Sendable {
     case "xdel": self = read("xrange", upTo: 3, "+", "count", "1")
     case "xtrim": self = read("xrange", upTo: 2, "-", "+", "count", "1")
     case "xack": self = read("xpending", upTo: 4, "+", "1")
+    // Options come first, so the last word stands for the IDs.
+    case "xdelex" where count > 2, "xackdel" where count > 2:
+      let id = String(decoding: words.slice(count - 1).prefix(41), as: UTF8.self)
+      self = read("xrange", upTo: 2, id, "+", "count", "1")
     case "setbit": self = read("getbit", upTo: 3)
     case "append": self = read("getrange", upTo: 2, "-1", "-1")
     case "setrange" where count > 2:
       self = read("getrange", upTo: 3, String(decoding: words.slice(2).prefix(20), as: UTF8.self))
-    case "bf.add", "bf.madd": self = read("bf.mexists", upTo: count)
+    case "bf.add", "bf.madd", "bf.insert": self = read("bf.mexists", upTo: count)
     case "hlen", "llen", "scard", "zcard", "xlen", "strlen": return nil
     default:
       guard !info.isWrite, !info.isScript, !info.isConnection, !info.isInspecting else { return nil }

@@ -13,6 +13,7 @@ enum GrowthRequests {
     dbsize|flushall|flushdb; scan 0; scan 0 MATCH *none; scan 0 TYPE stream; publish|spublish c m
     object encoding set; object refcount set; object idletime set; memory usage hash; memory usage stream
     pfadd|pfcount|pfmerge new a; bf.reserve new 0.1 10; bf.add|bf.madd|bf.exists|bf.mexists bloom a; bf.info bloom
+    bf.card bloom; bf.insert bloom ITEMS a
     eval|eval_ro return(1) 0; evalsha|evalsha_ro 930269f31393d0be681588b6ab08dccee7d6bb67 0; script flush
     fcall|fcall_ro f 0; function list
     hset|hmset|hsetnx|hincrby|hincrbyfloat hash $mid 1; hget|hmget|hdel|hstrlen|hexists hash $mid
@@ -50,6 +51,7 @@ enum GrowthRequests {
     geosearch places FROMMEMBER 7 BYBOX 1 1 m; geosearchstore new places FROMMEMBER 7 BYRADIUS 1 m
     xadd stream $end-1 f v; xadd stream MAXLEN $end $end-1 f v; xtrim stream MINID 3; xtrim stream MAXLEN ~ $end
     xdel stream $mid; xsetid stream $end-1; xrevrange stream $mid - COUNT 2; xread STREAMS stream +
+    xdelex stream DELREF IDS 1 $mid; xackdel stream g ACKED IDS 1 $mid
     xpending stream g; xinfo stream stream; xinfo stream stream FULL
     """
 

@@ -99,7 +99,7 @@ struct FetchingTests {
       "hgetall h", "lrange l 0 -1", "zrange z 0 -1", "zrank z f", "zrem z f", "xrange x - +",
       "xread streams x 1-1",
       "xdel x 1-1", "get bits", "setbit bits 400000 1", "setrange bits 5000 x", "append bits x",
-      "bf.exists bloom e",
+      "bf.exists bloom e", "xdelex x ids 1 1-1", "bf.card bloom",
     ])
   func forecast(line: String) throws {
     let device = ColdDevice()

@@ -17,14 +17,31 @@ enum BloomFilterCommands {
       "bf.mexists", -3, "readonly fast", keys: .one,
       run: { call, store throws(CommandError) in .array(try contains(call, &store)) }),
     CommandInfo("bf.info", -2, "readonly fast", keys: .one, run: info),
+    CommandInfo("bf.insert", -4, "write denyoom", keys: .one, run: insert),
+    CommandInfo(
+      "bf.card", 2, "readonly fast", keys: .one,
+      run: { call, store throws(CommandError) in
+        .integer(Int64(clamping: try filter(call, &store)?.count ?? 0))
+      }),
   ]
 
-  /// The bytes of the filter that is created when an element is added to a missing key.
-  private static let usual =
-    BloomFilter(errorRate: 0.01, capacity: 100, expansion: BloomFilter.defaultExpansion)?.bytes ?? []
+  /// The properties of the filter that is created when an element is added to a missing key.
+  private struct Shape {
+    var errorRate = 0.01
+    var capacity: UInt64 = 100
+    var expansion: UInt64? = BloomFilter.defaultExpansion
 
-  /// Returns the filter of the command's key. If it `creates`, an absent key gets the usual one.
-  private static func filter(_ call: CommandCall, creates: Bool = false, _ store: inout Keyspace)
+    /// The bytes of an empty filter; nil if it would be too large.
+    var bytes: Bytes? { BloomFilter(errorRate: errorRate, capacity: capacity, expansion: expansion)?.bytes }
+  }
+
+  private static let usual = Shape().bytes
+  private static let expansions: ClosedRange<Int64> = 0...32_768
+
+  /// Returns the filter of the command's key. An absent key gets the bytes of `new`, if there are any.
+  private static func filter(
+    _ call: CommandCall, or new: @autoclosure () -> Bytes? = nil, _ store: inout Keyspace
+  )
     throws(CommandError)
     -> BloomChain<ValueDraft>?
   {
@@ -32,8 +49,8 @@ enum BloomFilterCommands {
     if let header = draft.header {
       guard header.kind == .bloomFilter else { throw .wrongType }
     } else {
-      guard creates else { return nil }
-      draft.write(usual[...], at: 0)
+      guard let bytes = new() else { return nil }
+      draft.write(bytes[...], at: 0)
     }
     let filter = BloomChain(draft)
     try draft.chargeForPages(&store)
@@ -60,7 +77,7 @@ enum BloomFilterCommands {
   // MARK: - Creating
 
   private static func reserve(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
-    let (errorRate, capacity) = (try errorRate(call), try capacity(call))
+    let (errorRate, capacity) = (try errorRate(call, at: 2), try capacity(call))
     let expansion = try expansion(call)
     guard try filter(call, &store) == nil else { throw CommandError("ERR item exists") }
     guard
@@ -76,9 +93,9 @@ enum BloomFilterCommands {
     call.rules.limitsErrorRates ? BloomFilter.smallestErrorRate : .leastNonzeroMagnitude
   }
 
-  private static func errorRate(_ call: CommandCall) throws(CommandError) -> Double {
+  private static func errorRate(_ call: CommandCall, at index: Int) throws(CommandError) -> Double {
     // Words such as `nan` are not valid error rates, although `Double` accepts them.
-    guard let text = String(validating: call[2], as: UTF8.self), let last = call[2].last,
+    guard let text = String(validating: call[index], as: UTF8.self), let last = call[index].last,
       last == UInt8(ascii: ".") || NumberText.digit(last) != nil, let rate = Double(text)
     else { throw CommandError("ERR bad error rate") }
     guard rate > 0, rate < 1 else { throw CommandError("ERR (0 < error rate range < 1)") }
@@ -102,7 +119,7 @@ enum BloomFilterCommands {
       return isFixed ? nil : BloomFilter.defaultExpansion
     }
     guard index + 1 < words.count else { throw CommandError("ERR no expansion") }
-    guard let number = NumberText.integer(call[index + 5]), (0...32_768).contains(number) else {
+    guard let number = NumberText.integer(call[index + 5]), expansions.contains(number) else {
       throw CommandError("ERR bad expansion")
     }
     guard number > 0 else { return nil }
@@ -112,12 +129,59 @@ enum BloomFilterCommands {
 
   // MARK: - Adding
 
-  /// Adds elements until one of them fails.
+  private static func insert(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    var (shape, creates, grows, index) = (Shape(), true, true, 2)
+    while index < call.count, case let word = call.option(index), word != "ITEMS" {
+      index += 1
+      switch word {
+      case "NOCREATE": creates = false
+      case "NONSCALING": grows = false
+      case "ERROR", "CAPACITY", "EXPANSION":
+        guard index < call.count else { throw call.wrongArity }
+        try read(word, at: index, of: call, into: &shape)
+        index += 1
+      default: throw CommandError("Unknown argument received")
+      }
+    }
+    guard index + 1 < call.count else { throw call.wrongArity }
+    if !grows { shape.expansion = nil }
+    guard var filter = try filter(call, or: creates ? shape.bytes : nil, &store) else {
+      throw CommandError(creates ? "ERR could not create filter" : "ERR not found")
+    }
+    return .array(try add(call, from: index + 1, to: &filter, &store))
+  }
+
+  /// Reads the value of an option of BF.INSERT.
+  private static func read(_ option: String, at index: Int, of call: CommandCall, into shape: inout Shape)
+    throws(CommandError)
+  {
+    switch option {
+    case "ERROR":
+      guard let rate = try? errorRate(call, at: index) else { throw CommandError("Bad error rate") }
+      shape.errorRate = rate
+    case "CAPACITY":
+      guard let number = call.arguments.integer(index), number > 0 else { throw CommandError("Bad capacity") }
+      shape.capacity = UInt64(number)
+    default:
+      guard let number = call.arguments.integer(index), expansions.contains(number) else {
+        throw CommandError("Bad expansion")
+      }
+      shape.expansion = number > 0 ? UInt64(number) : nil
+    }
+  }
+
   private static func add(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> [Reply] {
-    guard var filter = try filter(call, creates: true, &store) else { throw damagedFilter }
+    guard var filter = try filter(call, or: usual, &store) else { throw damagedFilter }
+    return try add(call, from: 2, to: &filter, &store)
+  }
+
+  /// Adds the arguments from an index on, until one of them fails.
+  private static func add(
+    _ call: CommandCall, from first: Int, to filter: inout BloomChain<ValueDraft>, _ store: inout Keyspace
+  ) throws(CommandError) -> [Reply] {
     var replies: [Reply] = []
     var isChanged = false
-    elements: for element in call.arguments.dropFirst(2) {
+    elements: for element in call.arguments.dropFirst(first) {
       try store.meter.charge(filter.work(for: element))
       let insertion = filter.insert(element, smallestRate: smallestRate(call))
       try filter.bytes.chargeForPages(&store)
