@@ -21,6 +21,7 @@ FRAME = """local function show(v, depth)
   if kind == 'string' then return '"' .. v:gsub('^%%a+: 0x%%x+$', 'address') .. '"' end
   if kind ~= 'table' or depth > 4 then return kind == 'boolean' and tostring(v) or kind end
   local parts = {}
+  if rawget(v, 'err') then v.ignore_error_stats_update = nil end -- Redis's note for its own statistics
   for key, value in pairs(v) do parts[#parts + 1] = show(key, depth + 1) .. '=' .. show(value, depth + 1) end
   table.sort(parts)
   return '{' .. table.concat(parts, ',') .. '}'
@@ -92,6 +93,8 @@ BODIES = {
     r"getmetatable": ["return type(@($A))", "return @(setmetatable({}, {__metatable = $A}))"],
     r"loadstring": ["return @('return ' .. $I .. ' + ...')(2)", "return (@($S))"],
     r"load": ["local t = {'return ', $I} return @(function() return table.remove(t, 1) end)()"],
+    # No two clocks show the same time.
+    r"os\.clock": ["local start = @() while @() - start < 0.001 do end return start >= 0"],
     r"collectgarbage|gcinfo": ["return type(@('count'))"],
     r"cjson\.encode": ["return @($A)", "return cjson.decode(@($T))"],
     r"cjson\.decode": ["return @($J)"],

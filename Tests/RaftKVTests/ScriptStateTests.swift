@@ -95,9 +95,11 @@ struct ScriptStateTests {
     }
   }
 
-  @Test("a snapshot contains the cached scripts; old ones are dropped if there are too many")
-  func digests() throws {
-    var log = Log()
+  @Test(
+    "a snapshot contains the cached scripts; only below level 8 does EVAL drop loaded ones",
+    arguments: [7, 8])
+  func digests(level: UInt8) throws {
+    var log = Log(level: level)
     guard case .bulk(let digest)? = log.run(["SCRIPT", "LOAD", "return ARGV[1]"]).first else {
       Issue.record("no digest")
       return
@@ -109,7 +111,40 @@ struct ScriptStateTests {
     restored.index = log.index
     #expect(restored.run(["EVALSHA", name, "0", "x"]) == [.bulk("x")])
     for number in 0..<500 { _ = log.run(["EVAL", "return \(number)", "0"]) }
-    #expect(log.run(["SCRIPT", "EXISTS", name]) == [.array([.integer(0)])])
+    #expect(log.run(["SCRIPT", "EXISTS", name]) == [.array([.integer(level == 7 ? 0 : 1)])])
+  }
+
+  private func digest(_ text: String) -> String {
+    String(decoding: CompiledScripts.digest(of: Bytes(text.utf8)), as: UTF8.self)
+  }
+
+  @Test("EVAL evicts the least recently used of its own scripts, also after a snapshot")
+  func eviction() throws {
+    var log = Log(level: 7)
+    let texts = ["old", "loaded", "called", "resent", "idle", "next"].map { "return '\($0)'" }
+    for text in texts {
+      _ = log.run(["EVAL", text, "0"])
+      log.level = 8
+    }
+    _ = log.run(["SCRIPT", "LOAD", texts[1]], ["EVALSHA", digest(texts[2]), "0"], ["EVAL", texts[3], "0"])
+    var reader = SnapshotReader(log.snapshot)
+    try log.machine.restore(from: &reader)
+    for number in 0..<497 { _ = log.run(["EVAL", "return \(number)", "0"]) }
+    let kept: [Int64] = [1, 1, 1, 1, 0, 1]
+    #expect(log.run(["SCRIPT", "EXISTS"] + texts.map(digest)) == [.array(kept.map(Reply.integer))])
+    #expect(log.run(["EVALSHA_RO", digest(texts[2]).uppercased(), "0"]) == [.bulk("called")])
+  }
+
+  @Test("long scripts are limited by their size", arguments: [false, true])
+  func storedBytes(areLoaded: Bool) throws {
+    var store = Log().machine.keyspace
+    let text = Bytes(repeating: 0x20, count: areLoaded ? 8 << 20 : 2 << 20)
+    let names = ["a", "b", "c"].map { Bytes(digest($0).utf8) }
+    for name in names {
+      try areLoaded
+        ? StoredScripts.load(text, named: name, &store) : StoredScripts.keep(text, named: name, &store)
+    }
+    #expect(names.map { StoredScripts.contains($0, store) } == [false, !areLoaded, true])
   }
 
   @Test("each of many scripts is found by its text and by its digest")

@@ -33,9 +33,9 @@ struct ReplyList: ByteStringList {
     if !addFlat(item, isDouble: false) { add(reply: .bulk(item.array)) }
   }
 
-  mutating func add(score: Double) {
-    guard isFlat, addFlat(ScoreText.bytes(score), isDouble: true) else {
-      return add(reply: ScoreText.reply(score))
+  mutating func add(score: Double, by rules: Rules) {
+    guard isFlat, addFlat(ScoreText.bytes(score, by: rules), isDouble: true) else {
+      return add(reply: ScoreText.reply(score, by: rules))
     }
   }
 

@@ -40,12 +40,26 @@ enum ScoreText {
     return LuaNumber.text(score, digits: digits ?? 17)
   }
 
-  /// Returns a score as a reply, with the fewest digits that identify it.
-  static func reply(_ score: Double) -> Reply {
-    .double(String(decoding: bytes(score), as: UTF8.self))
+  static func reply(_ score: Double, by rules: Rules) -> Reply {
+    .double(String(decoding: bytes(score, by: rules), as: UTF8.self))
   }
 
-  static func bytes(_ score: Double) -> Bytes { LuaNumber.text(score, digits: 17) }
+  /// The maximum size of a score's text: a sign, 17 digits and 7 zeros.
+  static var bytesMax: Int { 25 }
+
+  /// Returns a score as Redis writes it.
+  static func bytes(_ score: Double, by rules: Rules) -> Bytes {
+    guard rules.followsRedis74 else { return long(score) }
+    if abs(score) <= 0x1p62, Double(Int(score)).bitPattern == score.bitPattern {
+      return LuaNumber.decimal(Int(score))
+    }
+    guard score.isFinite, score != 0 else { return long(score) }
+    let text = DecimalDigits(score).text
+    return score < 0 ? [UInt8(ascii: "-")] + text : text
+  }
+
+  /// Returns a score with up to 17 digits, as in `1.1000000000000001`.
+  static func long(_ score: Double) -> Bytes { LuaNumber.text(score, digits: 17) }
 }
 
 extension WorkMeter {

@@ -35,13 +35,15 @@ struct ShownMembers: ScoredList {
     bytes.append(upTo: member.count) { $0.append(string: member) }
   }
 
-  func reply(hasScores: Bool, mayBeFlat: Bool, _ meter: inout WorkMeter) throws(CommandError) -> Reply {
+  func reply(hasScores: Bool, mayBeFlat: Bool, by rules: Rules, _ meter: inout WorkMeter) throws(CommandError)
+    -> Reply
+  {
     for row in rows where hasScores { try meter.charge(score: row.score) }
     var list = ReplyList(hasScores ? .pairs : .array, mayBeFlat: mayBeFlat)
     bytes.withMemory { memory in
       for row in rows {
         list.add(BorrowedBytes(memory).part(from: row.start, upTo: row.count))
-        if hasScores { list.add(score: row.score) }
+        if hasScores { list.add(score: row.score, by: rules) }
       }
     }
     return list.finish()

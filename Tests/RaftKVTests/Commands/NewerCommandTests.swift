@@ -11,7 +11,7 @@ extension Reply {
     switch self {
     case .bulk(let bytes): String(decoding: bytes, as: UTF8.self)
     case .integer(let number): "\(number)"
-    case .status(let text), .error(let text): text
+    case .status(let text), .error(let text), .double(let text): text
     case .array(let items): items.map(\.flat).joined(separator: " ")
     case .map(let pairs), .streams(let pairs): Reply.array(pairs.flatMap { [$0.key, $0.value] }).flat
     default: "nil"
@@ -31,6 +31,95 @@ struct NewerCommandTests {
       #expect(isRight, "\(line): \(reply)")
       bench.wait(1)
     }
+  }
+
+  @Test(
+    "a score keeps its short text",
+    arguments: [
+      "1.1", "-0.00001", "1e-7", "1.2345e-4", "0.0012345678", "1.23451234567e+4", "4611686018427387904",
+      "1e+19",
+      "99999999999999990000000", "5e-324", "1.7976931348623157e+308", "-inf",
+    ])
+  func scores(_ text: String) {
+    let reads = ["ZINCRBY z \(text) a", "ZSCORE z a", "ZSCAN z 0", "ZMPOP 1 z MIN"]
+    let scripts = ["{double = ARGV[1] + 0}", "redis.call('echo', ARGV[1] + 0)"].map {
+      "EVAL \"return \($0)\" 0 \(text)"
+    }
+    check((reads + scripts).map { "\($0) => \(text)" }.joined(separator: ";"), level: 8)
+  }
+
+  @Test("the text of a double of any exponent fits its buffer, and reads as the same number")
+  func roundTrip() {
+    var random = RandomSource(seed: 1)
+    for exponent: UInt in 0..<2_047 {
+      for bits in [0, 1, UInt64.max, UInt64.random(in: 0...UInt64.max, using: &random)] {
+        let number = Double(sign: .minus, exponentBitPattern: exponent, significandBitPattern: bits)
+        let text = ScoreText.bytes(number, by: .latest)
+        #expect(ScoreText.parse(text[...]) == number && text.count <= ScoreText.bytesMax)
+      }
+    }
+  }
+
+  @Test(
+    "scripts follow Redis 7.4 from level 8 on",
+    arguments: [
+      ("return redis.call('zincrby', 'z', 1.1, 'a')", "1.1000000000000001", "1.1"),
+      ("return redis.call('echo', 0 * -1)", "-0", "0"), ("return {double = 0/0}", "-nan", "nan"),
+      ("redis.call('rpush', 'l', 'a') return redis.call('blpop', 'l', 0)", "not allowed", "l a"),
+      ("return redis.call('bzpopmin', 'z', 0)", "not allowed", "nil"),
+      ("return redis.call('blmpop', 0, 1, 'l', 'left')", "nil", "nil"),
+      ("return redis.call('xread', 'block', 0, 'streams', 's', '$')", "BLOCK option", "nil"),
+      (
+        "return redis.call('xreadgroup', 'group', 'g', 'c', 'block', 0, 'streams', 's', '>')", "BLOCK option",
+        "NOGROUP"
+      ),
+      ("return redis.call('wait', 1, 0)", "not allowed", "0"), ("redis.set_repl(9)", "nil", "Invalid"),
+      ("local n = 1 while os.clock() < 0.01 do n = n + 1 end return n", "'os'", "1000"),
+    ])
+  func laterScripts(script: String, before: String, after: String) {
+    check("EVAL \"\(script)\" 0 => \(before)")
+    check("EVAL \"\(script)\" 0 => \(after)", level: 8)
+  }
+
+  @Test("FCALL ignores case, but older functions that differ only in case stay apart")
+  func functionNames() {
+    func load(_ library: String, _ name: String) -> String {
+      ##"FUNCTION LOAD REPLACE "#!lua name=\##(library)\nredis.register_function('\##(name)', function() return '\##(library)' end)""##
+    }
+    let bench = CommandBench()
+    check("\(load("a", "Go")); \(load("b", "go")); FCALL GO 0 => not found", on: bench)
+    check(
+      """
+      FCALL GO 0 => a; FCALL Go 0 => a; \(load("b", "go")); FCALL go 0 => b; \(load("c", "gO")) => already exists
+      FUNCTION DELETE a; FCALL Go 0 => b; FUNCTION LIST LIBRARYNAME B => go; FCALL g 0 => not found
+      """, on: bench, level: 8)
+  }
+
+  @Test("XDELEX and XACKDEL regard the groups as their policy says")
+  func deletions() {
+    check("XDELEX s IDS 1 1 => unknown")
+    check(
+      """
+      XDELEX s IDS 2 1 x => -1 -1; XADD s 1 f v; XADD s 2 f v; XADD s 3 f v; XADD s 4 f v; XADD s 5 f v
+      XDELEX s ACKED IDS 3 1 1 9 => 1 -1 -1; XGROUP CREATE s g 0; XGROUP CREATE s h 0; XACKDEL s none IDS 1 2 => -1
+      XREADGROUP GROUP g c STREAMS s >; XREADGROUP GROUP h c COUNT 3 STREAMS s >; XACKDEL s g IDS 2 2 x => Invalid
+      XACKDEL s g ACKED IDS 3 2 2 5 => 2 -1 2; XLEN s => 4; XACKDEL s h IDS 1 2 ACKED => 1; XACKDEL s g IDS 1 3 => 1
+      XPENDING s h => 2 3-0 4-0 c 2; XDELEX s DELREF IDS 2 3 4 => -1 1; XPENDING s h => 0; XPENDING s g => 0; XLEN s => 1
+      XDELEX s IDS 0 1 => positive; XDELEX s IDS 2 1 => match; XDELEX s ACKED DELREF IDS 1 1 => syntax
+      """, level: 8)
+  }
+
+  @Test("BF.INSERT shapes only a new filter, and BF.CARD counts its items")
+  func insertions() {
+    check(
+      """
+      BF.CARD f => 0; BF.INSERT f NOCREATE ITEMS a => not found; BF.INSERT f CAPACITY 99999 EXPANSION 4 ITEMS a a ITEMS => 1 0 1
+      BF.INSERT f CAPACITY 5 NOCREATE ITEMS a b => 0 1; BF.CARD f => 3; BF.INFO f CAPACITY => 99999; BF.INFO f EXPANSION => 4
+      BF.INSERT g NONSCALING ERROR 0.0001 CAPACITY 1 ITEMS a b => 1 ERR non scaling; SET s v; BF.CARD s => WRONGTYPE
+      BF.INSERT h ERROR 1 ITEMS a => Bad; BF.INSERT h CAPACITY 0 ITEMS a => Bad; BF.INSERT h EXPANSION -1 ITEMS a => Bad
+      BF.INSERT h NOCREATE ITEMS => wrong number; BF.INSERT h NOCREATE ERROR => wrong number; BF.INSERT h x y => Unknown
+      BF.INSERT h CAPACITY 9999999999 ITEMS a => could not; EXISTS h => 0
+      """, level: 8)
   }
 
   @Test("SET and the deletions compare values")

@@ -40,7 +40,7 @@ enum HashCommands {
     CommandInfo(
       "hscan", -3, "readonly @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.scanMembers(.hash, call, &store) { [.bulk($0), .bulk($1)] }
+        try MemberCommands.scanMembers(.hash, call, &store)
       }),
   ]
 

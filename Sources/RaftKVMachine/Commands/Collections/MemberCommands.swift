@@ -70,8 +70,7 @@ enum MemberCommands {
   /// Returns a page of members. The cursor is the position of the next member in a fixed order, so the scan
   /// misses no member, whatever is added or removed in the meantime.
   static func scanMembers(
-    _ kind: StoredValue.Kind, _ call: CommandCall, _ store: inout Keyspace,
-    _ shown: (_ member: Bytes, _ value: Bytes) -> [Reply]
+    _ kind: StoredValue.Kind, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
     try store.meter.charge(GlobPattern.work(toRead: call.arguments))
     guard let cursor = ScanCommand.scanCursor(call[2]) else { throw CommandError("ERR invalid cursor") }
@@ -85,9 +84,20 @@ enum MemberCommands {
     for (member, value) in found {
       if let pattern = options.pattern, try !pattern.matches(member, charging: &store.meter) { continue }
       if kind == .sortedSet { try store.meter.charge(score: StoredSortedSet.score(value)) }
-      for item in options.hasValues ? shown(member, value) : [.bulk(member)] { try items.append(item) }
+      try items.append(.bulk(member))
+      if options.hasValues, kind != .set {
+        try items.append(.bulk(scanned(value, of: collection, by: call.rules)))
+      }
     }
     return .array([.bulk("\(next)"), .array(items.items)])
+  }
+
+  /// Returns the text of a value in a scan. Redis 7.4 shortens the scores only in a small set.
+  private static func scanned(_ value: Bytes, of collection: StoredCollection, by rules: Rules) -> Bytes {
+    guard collection.kind == .sortedSet else { return value }
+    let score = StoredSortedSet.score(value)
+    return collection.isLarge && !collection.isPacked
+      ? ScoreText.long(score) : ScoreText.bytes(score, by: rules)
   }
 
   // MARK: - Random members

@@ -25,7 +25,7 @@ enum SetCommands {
     CommandInfo(
       "sscan", -3, "readonly @set", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.scanMembers(.set, call, &store) { member, _ in [.bulk(member)] }
+        try MemberCommands.scanMembers(.set, call, &store)
       }),
     CommandInfo(
       "sunion", -2, "readonly @set", keys: .all,

@@ -32,9 +32,7 @@ enum SortedSetCommands {
     CommandInfo(
       "zscan", -3, "readonly @sortedset", keys: .one,
       run: { call, store throws(CommandError) in
-        try MemberCommands.scanMembers(.sortedSet, call, &store) {
-          [.bulk($0), ScoreText.reply(StoredSortedSet.score($1)).asBulk]
-        }
+        try MemberCommands.scanMembers(.sortedSet, call, &store)
       }),
   ]
 
@@ -123,7 +121,7 @@ enum SortedSetCommands {
     if isInBulk { try set.endBulk(&store) }
     if options.increases { store.command = "zincrby" }
     if added + changed > 0 { try set.save(&store) }
-    if options.increases { return last.map(ScoreText.reply) ?? .null }
+    if options.increases { return last.map { ScoreText.reply($0, by: call.rules) } ?? .null }
     return .integer(Int64(added + (options.countsChanges ? changed : 0)))
   }
 
@@ -137,7 +135,7 @@ enum SortedSetCommands {
     guard !score.isNaN else { throw noNumber }
     try set.set(ScoredMember(call[3], score), formerly: old, &store)
     try set.save(&store)
-    return ScoreText.reply(score)
+    return ScoreText.reply(score, by: call.rules)
   }
 
   // MARK: - Removing
@@ -163,8 +161,8 @@ enum SortedSetCommands {
     guard let set = try sortedSet(call, &store) else { return .array([]) }
     let members = try set.pop(count, isHighest: isHighest, &store)
     return call.count == 3
-      ? .pairs(members.map(\.pair))
-      : .array(members.flatMap { [.bulk($0.member), ScoreText.reply($0.score)] })
+      ? .pairs(members.map { $0.pair(by: call.rules) })
+      : .array(members.flatMap { [.bulk($0.member), ScoreText.reply($0.score, by: call.rules)] })
   }
 
   // MARK: - Reading
@@ -177,7 +175,7 @@ enum SortedSetCommands {
         try set.score(of: call.arguments.slice(index), &store)
       }
       try store.meter.charge(score: score ?? 0)
-      replies.append(score.map(ScoreText.reply) ?? .null)
+      replies.append(score.map { ScoreText.reply($0, by: call.rules) } ?? .null)
     }
     return replies
   }
@@ -195,7 +193,7 @@ enum SortedSetCommands {
     let reply = Reply.integer(Int64(isReversed ? set.count - 1 - rank : rank))
     guard hasScore else { return reply }
     try store.meter.charge(score: score)
-    return .array([reply, ScoreText.reply(score)])
+    return .array([reply, ScoreText.reply(score, by: call.rules)])
   }
 
   private static func randomScored(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
@@ -203,19 +201,14 @@ enum SortedSetCommands {
     let hasScores = call.count == 4 && call.option(3) == "WITHSCORES"
     guard call.count <= 3 || hasScores else { throw .syntax }
     return try MemberCommands.randomMembers(.sortedSet, call, &store) {
-      hasScores ? ScoreText.reply(StoredSortedSet.score($0)) : nil
+      hasScores ? ScoreText.reply(StoredSortedSet.score($0), by: call.rules) : nil
     }
   }
 }
 
 extension ScoredMember {
   /// The member and its score as a pair of replies.
-  var pair: Reply.Pair { .init(.bulk(member), ScoreText.reply(score)) }
-}
-
-extension Reply {
-  /// A floating-point number as a bulk string. Other replies stay unchanged.
-  var asBulk: Reply { if case .double(let text) = self { .bulk(text) } else { self } }
+  func pair(by rules: Rules) -> Reply.Pair { .init(.bulk(member), ScoreText.reply(score, by: rules)) }
 }
 
 extension CommandCall {

@@ -186,7 +186,8 @@ enum SortedUnionCommands {
     let request = try request(call, from: 1, joining, &store)
     let members = try joined(joining, request, call, &store)
     for member in members where request.hasScores { try store.meter.charge(score: member.score) }
-    return request.hasScores ? .pairs(members.map(\.pair)) : .array(members.map { .bulk($0.member) })
+    return request.hasScores
+      ? .pairs(members.map { $0.pair(by: call.rules) }) : .array(members.map { .bulk($0.member) })
   }
 
   private static func storeJoined(

@@ -24,29 +24,29 @@ enum TakingCommands {
         return try popFromSortedSets(call, from: 2, &store)
       }),
     CommandInfo(
-      "blpop", -3, "write noscript blocking @list", keys: .beforeTimeout,
+      "blpop", -3, "write blocking @list", keys: .beforeTimeout,
       run: { call, store throws(CommandError) in try popFirst(call, .left, &store) }),
     CommandInfo(
-      "brpop", -3, "write noscript blocking @list", keys: .beforeTimeout,
+      "brpop", -3, "write blocking @list", keys: .beforeTimeout,
       run: { call, store throws(CommandError) in try popFirst(call, .right, &store) }),
     CommandInfo(
-      "blmove", 6, "write denyoom noscript blocking @list", keys: .two,
+      "blmove", 6, "write denyoom blocking @list", keys: .two,
       run: { call, store throws(CommandError) in
         let (end, other) = (try call.listEnd(3), try call.listEnd(4))
         _ = try call.timeout(5)
         return try ListCommands.move(end, to: other, call, &store)
       }),
     CommandInfo(
-      "brpoplpush", 4, "write denyoom noscript blocking @list", keys: .two,
+      "brpoplpush", 4, "write denyoom blocking @list", keys: .two,
       run: { call, store throws(CommandError) in
         _ = try call.timeout(3)
         return try ListCommands.move(.right, to: .left, call, &store)
       }),
     CommandInfo(
-      "bzpopmin", -3, "write noscript fast blocking @sortedset", keys: .beforeTimeout,
+      "bzpopmin", -3, "write fast blocking @sortedset", keys: .beforeTimeout,
       run: { call, store throws(CommandError) in try popFirstScored(call, isHighest: false, &store) }),
     CommandInfo(
-      "bzpopmax", -3, "write noscript fast blocking @sortedset", keys: .beforeTimeout,
+      "bzpopmax", -3, "write fast blocking @sortedset", keys: .beforeTimeout,
       run: { call, store throws(CommandError) in try popFirstScored(call, isHighest: true, &store) }),
   ]
 
@@ -73,7 +73,7 @@ enum TakingCommands {
       guard let set = try StoredSortedSet.find(call[index], in: call.namespace, &store),
         let member = try set.pop(1, isHighest: isHighest, &store).first
       else { continue }
-      return .array([.bulk(call[index]), .bulk(member.member), ScoreText.reply(member.score)])
+      return .array([.bulk(call[index]), .bulk(member.member), ScoreText.reply(member.score, by: call.rules)])
     }
     return .nullArray
   }
@@ -131,7 +131,8 @@ enum TakingCommands {
     for key in request.keys {
       guard let set = try StoredSortedSet.find(key, in: call.namespace, &store) else { continue }
       let members = try set.pop(request.count, isHighest: request.isSecond, &store)
-      return .array([.bulk(key), .array(members.map { .array([$0.pair.key, $0.pair.value]) })])
+      let pairs = members.map { $0.pair(by: call.rules) }
+      return .array([.bulk(key), .array(pairs.map { .array([$0.key, $0.value]) })])
     }
     return .nullArray
   }

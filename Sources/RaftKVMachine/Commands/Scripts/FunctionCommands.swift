@@ -46,9 +46,7 @@ struct FunctionLibrary {
       let words = isLenient
         ? InlineWords.split(line) : line.split(whereSeparator: { $0 == 0x20 || $0 == 0x0D }).map(\.array)
     else { throw CommandError("ERR Invalid library metadata") }
-    func folded(_ word: Bytes) -> Bytes {
-      word.map { isLenient && (0x41...0x5A).contains($0) ? $0 + 0x20 : $0 }
-    }
+    func folded(_ word: Bytes) -> Bytes { isLenient ? word.inLowercase : word }
     guard let engine = words.first, folded(engine).elementsEqual("lua".utf8) else {
       throw CommandError(
         "ERR Engine '\(String(decoding: words.first ?? [], as: UTF8.self).prefix(64))' not found")
@@ -101,9 +99,13 @@ enum FunctionCommands {
   private static func callFunction(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply
   {
     try store.meter.charge(2 * WorkMeter.lookupUnits)
-    let name = call[1]
-    guard let record = store.backend.copy(of: key(name, in: .functions)), let flag = record.first
-    else { throw CommandError("ERR Function not found") }
+    var name = call[1]
+    var record = store.backend.copy(of: key(name, in: .functions))
+    // The exact name comes first, because the names in one library, or in old ones, may differ only in case.
+    if record == nil, call.rules.followsRedis74, let stored = try storedSpelling(of: name, &store) {
+      (name, record) = (stored, store.backend.copy(of: key(stored, in: .functions)))
+    }
+    guard let record, let flag = record.first else { throw CommandError("ERR Function not found") }
     let isReadOnly = flag == 1
     guard isReadOnly || call.info.isWrite else {
       throw CommandError("ERR Can not execute a script with write flag using *_ro command.")
@@ -121,6 +123,13 @@ enum FunctionCommands {
     ) { host throws(CommandError) in
       try host.run(name, of: library, with: call.arguments, keyCount: keyCount)
     }
+  }
+
+  /// Returns the first name of a function that equals `name` except for case.
+  private static func storedSpelling(of name: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
+    guard FunctionLibrary.isName(name) else { return nil }
+    let wanted = name.inLowercase
+    return try names(in: .functions, &store).first { $0.count == wanted.count && $0.inLowercase == wanted }
   }
 
   private static func key(_ name: some ByteString, in table: StoredTable) -> InlineBytes {
@@ -237,6 +246,7 @@ enum FunctionCommands {
     guard !isThere || replaces else {
       throw CommandError("ERR Library '\(String(decoding: library.name, as: UTF8.self))' already exists")
     }
+    let former = call.rules.followsRedis74 ? try functions(of: library.name, &store).map(\.name) : []
     _ = try remove(library: library.name, &store)
     let (reply, registered) = try ScriptHost.lend(&store, for: call, isReadOnly: true) {
       host throws(CommandError) in
@@ -259,9 +269,12 @@ enum FunctionCommands {
       throw CommandError("ERR all libraries together may have \(libraryBytesMax) bytes")
     }
     try store.meter.charge(text.count + (registered.count + 1) * WorkMeter.changeUnits)
+    // A library from before this rule can still be replaced, although another one has its names in another case.
+    let others = call.rules.followsRedis74 ? try names(in: .functions, &store) : []
+    let taken = Set(others.map(\.inLowercase)).subtracting(former.map(\.inLowercase))
     for function in registered {
       let key = StoredTable.functions.prefix + function.name
-      guard store.backend.part(0..<0, of: key) == nil else {
+      guard store.backend.part(0..<0, of: key) == nil, !taken.contains(function.name.inLowercase) else {
         throw CommandError("ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists")
       }
       store.backend.put([function.isReadOnly ? 1 : 0] + library.name, for: key)
@@ -271,13 +284,14 @@ enum FunctionCommands {
   }
 
   private static func list(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
+    func folded(_ word: Bytes) -> Bytes { call.rules.followsRedis74 ? word.inLowercase : word }
     var (pattern, hasCode, index) = (GlobPattern?.none, false, 2)
     while index < call.count {
       switch call.option(index) {
       case "WITHCODE": hasCode = true
       case "LIBRARYNAME" where index + 1 < call.count:
         index += 1
-        pattern = GlobPattern(call[index])
+        pattern = GlobPattern(folded(call[index]))
       default:
         throw CommandError("ERR Unknown argument \(String(decoding: call[index].prefix(64), as: UTF8.self))")
       }
@@ -286,7 +300,7 @@ enum FunctionCommands {
     try store.meter.charge(GlobPattern.work(toRead: call.arguments))
     var libraries: [Reply] = []
     for name in try names(in: StoredTable.libraries, &store)
-    where try pattern?.matches(name, charging: &store.meter) ?? true {
+    where try pattern?.matches(folded(name), charging: &store.meter) ?? true {
       let functions = try functions(of: name, &store).map { function in
         Reply.map([
           .init(.bulk("name"), .bulk(function.name)), .init(.bulk("description"), .null),
@@ -305,4 +319,8 @@ enum FunctionCommands {
     }
     return .array(libraries)
   }
+}
+
+extension [UInt8] {
+  fileprivate var inLowercase: Bytes { map { $0 &- 0x41 < 26 ? $0 + 0x20 : $0 } }
 }

@@ -36,11 +36,14 @@ enum ScriptCommands {
     {
       return try evaluate(head, isStored: true, compiled: script, call, &store)
     }
-    guard let text = StoredScripts.text(named: call.arguments.slice(1), store) else {
+    guard let (text, isResting) = StoredScripts.find(call.arguments.slice(1), store) else {
+      if call.rules.followsRedis74, call.arguments.length(of: 1) == 40 {
+        _ = try checked(keyCount: try call.integer(2), of: call)
+      }
       throw CommandError("NOSCRIPT No matching script. Please use EVAL.")
     }
     try store.meter.charge(text.count)
-    return try evaluate(text, isStored: true, call, &store)
+    return try evaluate(text, isStored: !isResting, call, &store)
   }
 
   /// Runs a script. If it's stored and `compiled`, the head of its text is enough.
@@ -123,15 +126,16 @@ enum ScriptCommands {
     guard info.accepts(argumentCount: call.count) else { throw .arity(info.name) }
     switch word {
     case "LOAD":
+      if call.rules.followsRedis74 { _ = try ScriptHeader(call[2]) }
       let compiled = try compile(call[2], call, &store)
       store.beginUndo()
-      try StoredScripts.keep(call[2], named: compiled.digest, &store)
+      try StoredScripts.load(call[2], named: compiled.digest, &store)
       return .bulk(compiled.digest)
     case "EXISTS":
       var found: [Reply] = []
       for place in 2..<call.count {
         try store.meter.charge(WorkMeter.lookupUnits)
-        let text = StoredScripts.text(named: call.arguments.slice(place), store)
+        let text = StoredScripts.find(call.arguments.slice(place), store)?.text
         try store.meter.charge(text?.count ?? 0)
         found.append(.integer(text == nil ? 0 : 1))
       }

@@ -21,6 +21,10 @@ final class ScriptHost {
   /// Whether the script may run commands that add data. On a full node, that holds only after its first write, as in
   /// Redis. Counter-example to rejecting a later command: the script has taken a job, and can't store it elsewhere.
   var mayAddData: Bool
+  /// The number of times that the script has called `os.clock`.
+  var clockReadings = 0
+
+  var rules: Rules { keyspace.rules }
 
   private var keyspace: Keyspace {
     unsafeAddress { UnsafePointer(store) }
@@ -130,7 +134,7 @@ final class ScriptHost {
         try keyspace.meter.charge(1)
         return .null
       }
-      reply = .error(Self.text(of: value) + " script: \(place()):\(run.line).")
+      reply = .error(text(of: value) + " script: \(place()):\(run.line).")
     }
     keyspace.meter.leave(run.unitsLeft)
     // Only the store itself may report that nothing was done. After such a reply, the connection sends the
@@ -149,11 +153,12 @@ final class ScriptHost {
     String(decoding: bytes.prefix(4 << 10), as: UTF8.self)
   }
 
-  private static func text(of error: LuaValue) -> String {
+  private func text(of error: LuaValue) -> String {
     if case .table(let table) = error, case .string(let text) = table["err"] {
-      return message(text)
+      return Self.message(text)
     }
-    return "ERR " + message(error.bytes ?? Bytes(error.typeName.utf8))
+    if case .table = error, rules.followsRedis74 { return "ERR unknown error" }
+    return "ERR " + Self.message(error.bytes ?? Bytes(error.typeName.utf8))
   }
 
   // MARK: - Commands
@@ -191,10 +196,10 @@ final class ScriptHost {
       if let reply = answer(words, info.name) { return reply }
     }
     guard info.body != nil, info.isScriptable, info.part(for: words).isScriptable else {
-      return .error("ERR This Redis command is not allowed from script")
+      return Self.notAllowed
     }
-    guard info.keys != .behindStreams || !words.contains(where: { $0.keyword.uppercased() == "BLOCK" }) else {
-      return .error("ERR \(info.name) command is not allowed with BLOCK option from scripts")
+    if !rules.followsRedis74, info.isBlocking, let refusal = Self.formerRefusal(of: words, info.name) {
+      return refusal
     }
     guard !info.isWrite || !isReadOnly else {
       return .error("ERR Write commands are not allowed from read-only scripts.")
@@ -216,6 +221,19 @@ final class ScriptHost {
       keyspace.meter.note(error)
       if keyspace.meter.refusal != nil { throw .exhausted }
       return .error(error.text)
+    }
+  }
+
+  private static var notAllowed: Reply { .error("ERR This Redis command is not allowed from script") }
+
+  /// Returns the error of Redis 7.0 for a command that may block. Later versions run it without waiting.
+  private static func formerRefusal(of words: Words, _ name: String) -> Reply? {
+    switch name {
+    case "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax": return notAllowed
+    case "xread", "xreadgroup":
+      guard words.contains(where: { $0.keyword.uppercased() == "BLOCK" }) else { return nil }
+      return .error("ERR \(name) command is not allowed with BLOCK option from scripts")
+    default: return nil
     }
   }
 
@@ -250,7 +268,9 @@ final class ScriptHost {
   /// Answers a connection command that gives the same reply on all replicas.
   private func answer(_ words: Words, _ name: String) -> Reply? {
     switch name {
-    case "ping": return words.count > 1 ? .bulk(words[1]) : .status("PONG")
+    case "ping":
+      if words.count > 2, rules.followsRedis74 { return .error(CommandError.arity(name).text) }
+      return words.count > 1 ? .bulk(words[1]) : .status("PONG")
     case "echo": return .bulk(words[1])
     case "info" where keyspace.rules.runsThirdEdition: return ScriptLibrary.info(words)
     case "time":
@@ -261,6 +281,12 @@ final class ScriptHost {
       }
       namespace = chosen
       return .ok
+    case "wait" where rules.followsRedis74, "waitaof" where rules.followsRedis74:
+      guard (1..<words.count).allSatisfy({ words.integer($0) != nil }) else {
+        return .error(CommandError.notInteger.text)
+      }
+      // Replicas differ in what they know about each other, so none is counted.
+      return name == "wait" ? .integer(0) : .array([.integer(0), .integer(0)])
     default: return nil
     }
   }

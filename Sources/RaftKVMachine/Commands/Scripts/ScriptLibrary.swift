@@ -14,9 +14,15 @@ enum ScriptLibrary {
     let shared = table(version: version, 0x070400)
     return LuaLibrary(.third, adding: [("redis", shared), ("server", shared)])
   }()
+  private static let withClock = {
+    let shared = table(version: version, 0x070400)
+    return LuaLibrary(
+      .third, adding: [("redis", shared), ("server", shared), ("os", LuaLibrary.table([("clock", clock)]))])
+  }()
 
   static func shared(by rules: Rules) -> LuaLibrary {
-    rules.runsThirdEdition ? third : rules.runsSecondEdition ? second : first
+    if rules.followsRedis74 { return withClock }
+    return rules.runsThirdEdition ? third : rules.runsSecondEdition ? second : first
   }
 
   /// Answers INFO in a script, with the facts that are the same on all replicas.
@@ -33,10 +39,10 @@ enum ScriptLibrary {
 
   private static func table(version: String, _ versionNumber: Int) -> LuaTable {
     let table = LuaLibrary.table([
-      ("acl_check_cmd", checkRights), ("breakpoint", nothing), ("call", call), ("debug", nothing),
+      ("acl_check_cmd", checkRights), ("breakpoint", breakpoint), ("call", call), ("debug", nothing),
       ("error_reply", errorReply),
       ("log", log), ("pcall", protectedCall), ("register_function", register),
-      ("replicate_commands", yes), ("set_repl", nothing),
+      ("replicate_commands", yes), ("set_repl", setReplication),
       ("setresp", setVersion), ("sha1hex", digest), ("status_reply", statusReply),
     ])
     let numbers: KeyValuePairs = [
@@ -50,7 +56,21 @@ enum ScriptLibrary {
     return table
   }
 
-  /// Does nothing. All replicas run the script, so there is no replication mode to choose.
+  /// Only checks its argument. All replicas run the script, so there is no replication mode to choose.
+  private static func setReplication(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    guard run.rules.followsRedis74 else { return [] }
+    guard arguments.count == 1 else { throw run.failure("redis.set_repl() requires one argument.") }
+    if case .number(let mode) = arguments[0], !(0...3).contains(LuaNumber.integer(mode)) {
+      throw run.failure("Invalid replication flags.")
+    }
+    return []
+  }
+
+  /// Reports that no debugger is attached.
+  private static func breakpoint(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    run.rules.followsRedis74 ? [.boolean(false)] : []
+  }
+
   private static func nothing(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] { [] }
   private static func yes(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     [.boolean(true)]
@@ -89,17 +109,16 @@ enum ScriptLibrary {
     guard !arguments.isEmpty else {
       return (.error("ERR Please specify at least one argument for this redis lib call"), 2)
     }
-    guard let words = try words(of: arguments, run) else {
+    guard let words = try words(of: arguments, by: host.rules, run) else {
       return (.error("ERR Lua redis lib command arguments must be strings or integers"), 2)
     }
     return (try host.perform(words, run), host.version)
   }
 
-  /// The maximum size of a number with 17 digits, as in `-1.2345678901234567e-308`.
-  private static let numberBytesMax = 24
-
   /// Returns the words of a command, or nil if an argument is neither a string nor a number.
-  private static func words(of arguments: [LuaValue], _ run: LuaRun) throws(LuaError) -> Words? {
+  private static func words(of arguments: [LuaValue], by rules: Rules, _ run: LuaRun) throws(LuaError)
+    -> Words?
+  {
     var (stringBytes, numberCount) = (0, 0)
     for argument in arguments {
       switch argument {
@@ -114,11 +133,13 @@ enum ScriptLibrary {
     let knownBytes = 4 * arguments.count + stringBytes
     // The words are freed after the call, so they only have to fit. A call can name one long string thousands of times.
     if knownBytes > run.bytesLeft { try run.allocate(knownBytes) }
-    let bytes = Bytes(upTo: knownBytes + numberBytesMax * numberCount) { filler in
+    let bytes = Bytes(upTo: knownBytes + ScoreText.bytesMax * numberCount) { filler in
       for place in arguments.indices {
         switch arguments[place] {
         case .string(let word): append(word, to: &filler)
-        case .number(let number): append(LuaNumber.text(number, digits: 17), to: &filler)
+        case .number(let number):
+          // Commands that expect an integer would reject -0.
+          append(ScoreText.bytes(number == 0 && rules.followsRedis74 ? 0 : number, by: rules), to: &filler)
         default: break
         }
       }
@@ -212,6 +233,14 @@ enum ScriptLibrary {
 
   // MARK: - Other functions
 
+  /// Returns seconds that advance by 10 µs with each reading, which is the same on all replicas. Counter-example to the
+  /// time of the log: it stands still during a script, so a loop that waits for the clock never ends.
+  private static func clock(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
+    guard let host = run.host as? ScriptHost else { return [] }
+    host.clockReadings += 1
+    return [.number(Double(host.clockReadings) / 100_000)]
+  }
+
   private static func digest(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     guard arguments.count == 1 else { throw run.failure("wrong number of arguments") }
     let text = try run.string(arguments, 0)
@@ -224,7 +253,9 @@ enum ScriptLibrary {
   private static func log(_ run: LuaRun, _ arguments: [LuaValue]) throws(LuaError) -> [LuaValue] {
     guard arguments.count >= 2 else { throw run.failure("redis.log() requires two arguments or more.") }
     let level = try run.number(arguments, 0)
-    guard (0...3).contains(level) else { throw run.failure("Invalid debug level.") }
+    guard (0...3).contains(level) else {
+      throw run.failure("Invalid \(run.rules.followsRedis74 ? "log" : "debug") level.")
+    }
     return []
   }
 }
@@ -234,6 +265,8 @@ enum ScriptLibrary {
 extension LuaRun {
   fileprivate static let errorName = LuaValue.text("err")
   fileprivate static let statusName = LuaValue.text("ok")
+
+  fileprivate var rules: Rules { (host as? ScriptHost)?.rules ?? .latest }
 
   /// Returns a table with one pair, the form of errors and statuses.
   fileprivate func reply(_ name: LuaValue, _ text: String) throws(LuaError) -> LuaValue {
@@ -329,7 +362,7 @@ extension LuaRun {
     }
     if case .number(let number) = table["double"] {
       try charge(LuaNumber.units(number))
-      return .double(String(decoding: LuaNumber.text(number, digits: 17), as: UTF8.self))
+      return number.isNaN && rules.followsRedis74 ? .double("nan") : ScoreText.reply(number, by: rules)
     }
     if case .string(let text) = table["big_number"] {
       try charge(text.count)

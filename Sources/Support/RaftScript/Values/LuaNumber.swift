@@ -17,7 +17,8 @@ package enum LuaNumber {
     return formatted("%.\(digits)g", number)
   }
 
-  private static func decimal(_ number: Int) -> Bytes {
+  /// Returns all digits of an integer.
+  package static func decimal(_ number: Int) -> Bytes {
     var (count, rest) = (number < 0 ? 2 : 1, number.magnitude)
     while rest >= 10 { (count, rest) = (count + 1, rest / 10) }
     return Bytes(unsafeUninitializedCapacity: count) { text, length in
