@@ -62,12 +62,16 @@ def properties(entry: Reply) -> Fields:
     }
 
 
+def has_key(docs: dict[str, Any]) -> bool:
+    return docs.get("type") == "key" or any(map(has_key, docs.get("arguments", [])))
+
+
 def form(docs: dict[str, Any]) -> Fields:
     """Returns the part of COMMAND DOCS that doesn't depend on its wording."""
     return {
         "group": docs.get("group"),
         "docs": [field for field in ("summary", "subcommands") if docs.get(field)],
-        "documented keys": any(argument["type"] == "key" for argument in docs.get("arguments", [])),
+        "documented keys": has_key(docs),
     }
 
 
