@@ -73,7 +73,7 @@ def test_a_prefix_is_no_pattern(shell: Shell, node: Node) -> None:
     with node.redis() as client:
         client.insist("MSET", "ab", 1, b"a*\xff", 1, *(word for n in range(1100) for word in (f"a*{n}", "1")))
     assert shell.run("raftnode lock 'a*' -- raftnode delete --prefix 'a*'") == "deleted 1101 keys\n"
-    assert shell.run("raftnode scan; raftnode delete --prefix '' --all") == "ab\t1\ndeleted 1 key\n"
+    assert shell.run("raftnode scan; raftnode delete --prefix '' --all") == 'ab\t"1"\ndeleted 1 key\n'
 
 
 @pytest.mark.parametrize("wrapper", ["lock job", "register k v"])
@@ -95,6 +95,15 @@ def test_no_process_outlives_the_lock(shell: Shell, fault: str) -> None:
     assert bool(shell.lines("warned")) == (fault not in ("group killed", "guard killed"))
     holder.send_signal(signal.SIGCONT)
     assert holder.wait(60) == (-signal.SIGKILL if fault in ("killed", "group killed") else 75)
+
+
+def test_a_finished_job_keeps_its_status(shell: Shell) -> None:
+    holder = shell.start("mkfifo go; exec raftnode lock job --ttl 2 -- sh -c 'echo > running; cat go; exit 5'")
+    shell.await_lines("running")
+    holder.send_signal(signal.SIGSTOP)
+    shell.run("echo > go; raftnode lock job -- true")
+    holder.send_signal(signal.SIGCONT)
+    assert holder.wait(60) == 5
 
 
 def test_leftovers_end_before_the_release(shell: Shell) -> None:
@@ -163,15 +172,28 @@ def test_a_watch_shows_every_kind_of_change(shell: Shell, node: Node) -> None:
     assert second == {"type": "put", "key": "b\n", "value": "x\ty"}
 
 
+def test_the_current_values_include_a_key_that_is_written_meanwhile(shell: Shell, node: Node) -> None:
+    with node.redis() as client:
+        client.insist("MSET", *(word for n in range(1000, 2100) for word in (f"k{n}", "x" * 200)))
+        # The first page fills the pipe, so the watch can't read the second yet.
+        output = shell.start("raftnode watch k --current").stdout
+        assert output and output.readline()
+        for key, value in (("k2050", "older"), ("k2050", "newer"), ("k0", "last")):
+            client.insist("SET", key, value)
+    lines = [output.readline() for _ in range(1100)]
+    assert (lines[1049], lines[-1]) == ('put\tk2050\t"newer"\n', 'put\tk0\t"last"\n')
+
+
 def test_a_limited_user_with_tls(raftnode: Path, tmp_path: Path) -> None:
     arguments = ["--key", str(tmp_path / "key"), "--plain-clients", "all"]
     cluster = Cluster(raftnode, 1, store="memory", arguments=arguments, starts=False)
     with cluster, Shell(raftnode, tmp_path, [cluster.nodes[0].port]) as shell:
         shell.run("raftnode key new key; raftnode key authority key > ca.pem")
         cluster.start()
-        with cluster.nodes[0].redis() as client:
-            client.insist("ACL", "SETUSER", "app", "on", ">secret", "~app/*", "db=shop", "+@read", "+@write")
         shell.run("echo long-secret | raftnode user add root --role admin --key key")
+        with cluster.nodes[0].redis() as client:
+            client.insist("AUTH", "root", "long-secret")
+            client.insist("ACL", "SETUSER", "app", "on", ">secret", "~app/*", "db=shop", "+@read", "+@write", "+select")
         shell.run("raftnode user remove default --key key; raftnode lock job --key key -- true")
         assert "--user" in shell.run("raftnode lock job --authority ca.pem -- true", 75)
         shell.environment.update(RAFTNODE_USER="app", RAFTNODE_PASSWORD="secret", RAFTNODE_AUTHORITY="ca.pem")

@@ -30,7 +30,10 @@ package struct SignalPipe: Sendable {
     #endif
     var caught = sigset_t()
     sigemptyset(&caught)
-    for number in [SIGCHLD] + numbers where number == SIGCHLD || signal(number, SIG_IGN) == nil {
+    for number in [SIGCHLD] + numbers {
+      // Swift's runtime may have a handler for SIGQUIT. Handlers can't be compared, but SIG_IGN is 1.
+      let isIgnored = withUnsafeBytes(of: signal(number, SIG_IGN)) { $0.load(as: Int.self) == 1 }
+      guard number == SIGCHLD || !isIgnored else { continue }
       sigaction(number, &action, nil)
       sigaddset(&caught, number)
     }

@@ -79,7 +79,9 @@ struct LeasedLock: Sendable {
       do {
         // The write may have waited for an election, and this client can't tell when its lease began.
         if renewal(of: hold).hasPassed { try await renew(&hold, until: store.deadline(nil)) }
-        if !end(of: hold).hasPassed { return hold }
+        // A caller that keeps the time itself ends its work well before the lease does.
+        let latestStart = leaseBegan == nil ? end(of: hold) : renewal(of: hold)
+        if !latestStart.hasPassed { return hold }
       } catch {
         guard error.code == .conditionFailed else {
           releaseLater(holder)

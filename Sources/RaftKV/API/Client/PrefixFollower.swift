@@ -27,6 +27,8 @@ package struct PrefixFollower {
   private let prefix: String
   private let receive: Receiver
   private var digests: [Bytes: Bytes] = [:]
+  /// The versions of reported values that are newer than the start of the watch, because they were on a later page.
+  private var ahead: [Bytes: UInt64] = [:]
 
   package init(of prefix: String, in store: KeyValueStore, receive: @escaping Receiver) {
     (self.store, self.prefix, self.receive) = (store, prefix, receive)
@@ -58,14 +60,16 @@ package struct PrefixFollower {
     guard let start = pages.firstVersion else { throw KeyValueError.unreadable }
     var changes = ChangeReader(of: store, key: prefix, isPrefix: true, from: start + 1)
     try await changes.begin()
+    ahead = [:]
     var gone = Set(digests.keys)
     while let item = next {
       guard let key = item.document.keyBytes, let version = item["version"]?.integer() else {
         throw KeyValueError.unreadable
       }
       gone.remove(key)
-      // The watch reports a later value, after those that came before it.
-      if version <= start, note(item, of: key), isReported {
+      if version > start, isReported { ahead[key] = version }
+      // The digest of a later value that isn't reported here would hide its event.
+      if version <= start || isReported, note(item, of: key), isReported {
         try await receive(Change(kind: .put, version: version, key: key, item: item.document))
       }
       next = try await pages.next()
@@ -89,10 +93,11 @@ package struct PrefixFollower {
   private mutating func change(in event: StoreAnswer) -> Change? {
     let version = event["index"]?.integer()
     guard let key = event.document.keyBytes else {
-      digests = [:]
+      (digests, ahead) = ([:], [:])
       return Change(kind: .clear, version: version)
     }
     guard !LockKeys.contain(event["key"]?.string) else { return nil }
+    if let version, let reported = ahead[key], version <= reported { return nil }
     guard event["deleted"] == nil, event["expired"] == nil else {
       digests[key] = nil
       return Change(kind: event["deleted"] == nil ? .expire : .delete, version: version, key: key)

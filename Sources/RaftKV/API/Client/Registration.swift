@@ -13,6 +13,8 @@ package struct Registration: Sendable {
   private let lifetime: Duration
   /// The version of the owner's last write; nil if its outcome is unknown.
   private var version: UInt64?
+  /// Whether the key was last seen with the write of another client.
+  private var isDisplaced = false
 
   /// Sets the key to a JSON text.
   package init(_ key: String, json value: Bytes, lifetime: Duration, in store: KeyValueStore)
@@ -38,9 +40,11 @@ package struct Registration: Sendable {
   private mutating func write(_ request: StoreRequest, until deadline: Deadline) async throws(KeyValueError) {
     do { version = try await store.perform(request, about: key, until: deadline)["version"]?.integer() } catch
     {
-      if error.mayHaveBeenApplied { version = nil }
+      if error.mayHaveBeenApplied, !isDisplaced { version = nil }
+      if let current = error.currentVersion { isDisplaced = current != 0 }
       throw error
     }
+    isDisplaced = false
   }
 
   /// Renews the key, and sets it again if it is gone. It deletes the key after `body`.

@@ -46,16 +46,21 @@ struct CommandGuard {
     var command: pid_t? = try program.start(as: .command, getpid())
     // The command stays in the caller's process group, with its terminal. What stops or kills that group spares the guard.
     setsid()
+    // The command didn't exist yet when the terminal sent these.
+    var pending = sigset_t()
+    sigpending(&pending)
+    unsentSignals += [SIGINT, SIGQUIT].filter { sigismember(&pending, $0) == 1 }
     var status: Int32?
     var hasTerminated = false
     while true {
+      takeOrders()
+      let isLate = hasTerminated || GuardLink.now >= terminateAt
       let hasChildren = ProcessTree.reap { child, result in
         guard child == command else { return }
-        (command, status) = (nil, hasTerminated ? nil : result)
+        (command, status) = (nil, isLate ? nil : result)
       }
       let hasOrphans = !tree.adoptsOrphans && !tree.members().isEmpty
       guard hasChildren || hasOrphans else { return status }
-      takeOrders()
       if let command {
         for number in exchange(&unsentSignals, with: []) { kill(command, number) }
       } else {
@@ -64,9 +69,14 @@ struct CommandGuard {
       let deadline = graceEnd.map { min($0, killAt) } ?? terminateAt
       if graceEnd != nil {
         if GuardLink.now >= deadline {
-          tree.send(SIGKILL)
+          let (hasReached, foreign) = tree.killAll()
+          // Otherwise, a daemon that was started through `sudo` would hold the lock for ever.
+          if command == nil, !hasReached, !foreign.isEmpty {
+            StandardError.write("raftnode: the command leaves processes of another user behind: \(foreign)")
+            return status
+          }
         } else if !hasTerminated {
-          tree.send(SIGTERM, SIGCONT)
+          tree.terminate()
         }
         hasTerminated = true
       }

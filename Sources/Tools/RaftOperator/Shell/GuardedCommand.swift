@@ -38,7 +38,7 @@ struct GuardedCommand: Sendable {
     var report: (message: GuardLink.Message, number: Int)?
     link.receive { report = ($0, $1) }
     if let report { return report.message == .ended ? Int32(report.number) : nil }
-    while tree.send(SIGKILL) { usleep(10_000) }
+    while tree.killAll().hasReached { usleep(10_000) }
     throw NodeError.notInTime("the command was ended, because its process \(CommandGuard.name) was killed")
   }
 }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import RaftKV
 import RaftProcess
+import Synchronization
 
 /// The options of the commands that hold a key while another command runs.
 struct HoldOptions: ParsableArguments {
@@ -47,20 +48,24 @@ struct LockCommand: OperatorCommand {
     let guarded = try GuardedCommand(command)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
     try Foreground.run { [name, wait, ttl = hold.ttl] foreground in
-      let status = try await access.use { store in
-        try await store.withLock(name, lease: .milliseconds(ttl), outlasting: wait.map { .milliseconds($0) })
-        { start in
-          guarded.allow(lease: ttl, from: Int(start / .milliseconds(1)))
-        } body: { token in
-          try await guarded.run(in: foreground, variables: [Self.tokenVariable: "\(token)"])
+      let status = Mutex<Int32?>(nil)
+      let job: @Sendable (FencingToken) async throws -> Void = { token in
+        let result = try await guarded.run(in: foreground, variables: [Self.tokenVariable: "\(token)"])
+        status.withLock { $0 = result }
+      }
+      let outcome = await Result(awaiting: {
+        try await access.use { store in
+          try await store.withLock(
+            name, lease: .milliseconds(ttl), outlasting: wait.map { .milliseconds($0) },
+            leaseBegan: { guarded.allow(lease: ttl, from: Int($0 / .milliseconds(1))) }, body: job)
         }
-      }
-      guard let status else {
-        throw NodeError.notInTime(
-          "\(name.debugDescription): the lock is lost, because it couldn't be renewed in time; the command was ended"
-        )
-      }
-      return status
+      })
+      // A loss after the command's end doesn't count, or the caller would repeat a finished job.
+      if let finished = status.withLock({ $0 }) { return finished }
+      try outcome.get()
+      throw NodeError.notInTime(
+        "\(name.debugDescription): the lock is lost, because it couldn't be renewed in time; the command was ended"
+      )
     }
   }
 }

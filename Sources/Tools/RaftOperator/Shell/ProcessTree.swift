@@ -28,12 +28,17 @@ struct ProcessTree {
     return found
   }
 
-  /// Sends signals to all processes, and returns whether there was one.
-  @discardableResult
-  mutating func send(_ signals: Int32...) -> Bool {
+  /// Asks all processes to end, including stopped ones.
+  mutating func terminate() {
     let members = members()
-    for number in signals { for member in members { kill(member, number) } }
-    return !members.isEmpty
+    for number in [SIGTERM, SIGCONT] { for member in members { kill(member, number) } }
+  }
+
+  /// Kills the processes. Returns whether it reached any, and those that belong to another user.
+  mutating func killAll() -> (hasReached: Bool, foreign: [pid_t]) {
+    let members = members()
+    let foreign = members.filter { kill($0, SIGKILL) != 0 && errno == EPERM }
+    return (foreign.count < members.count, foreign)
   }
 
   /// Collects the children that have ended, each with the status that a shell would show. Returns whether any is left.

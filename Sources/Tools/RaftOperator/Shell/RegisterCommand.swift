@@ -27,6 +27,8 @@ struct RegisterCommand: OperatorCommand {
   }
 
   func perform() throws {
+    // A note that nobody reads must not end the service.
+    signal(SIGPIPE, SIG_IGN)
     let guarded = try GuardedCommand(command)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
     try Foreground.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
