@@ -92,17 +92,29 @@ struct TableFileTests {
     }
   }
 
+  private func writeCompacted(keys: Int, valueBytes: Int) throws -> RocksDatabase {
+    let database = try RocksDatabase(
+      at: path, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20))
+    var batch = WriteBatch()
+    for number in 0..<keys { batch.put(Bytes(repeating: 1, count: valueBytes), for: Layout.key(number)) }
+    try database.apply(batch)
+    rocksdb_compact_range(database.handle, nil, 0, nil, 0)
+    return database
+  }
+
+  @Test("a part of an index serves one or two thousand keys")
+  func parts() throws {
+    let database = try writeCompacted(keys: 8_000, valueBytes: 300)
+    let text = try #require(rocksdb_property_value(database.handle, "rocksdb.aggregated-table-properties"))
+    defer { withExtendedLifetime(database) { free(text) } }
+    let parts = String(cString: text).firstMatch(of: /index partitions=(\d+)/).flatMap { Int($0.1) }
+    #expect((4...8).contains(try #require(parts)))
+  }
+
   @Test("a check also finds a flipped bit in the filter or the index, which come in parts")
   func damagedFilter() throws {
-    do {
-      let database = try RocksDatabase(
-        at: path, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20))
-      var batch = WriteBatch()
-      for number in 0..<8_000 { batch.put([], for: Layout.key(number)) }
-      try database.apply(batch)
-      // The library reads the filters of the first level anyway.
-      rocksdb_compact_range(database.handle, nil, 0, nil, 0)
-    }
+    // The library reads the filters of the first level anyway.
+    _ = try writeCompacted(keys: 8_000, valueBytes: 0)
     let file = try #require(tables(in: path).first)
     // The filter has ten bits for each key. The footer has no checksum.
     let end = try Data(contentsOf: file).count - 64

@@ -46,9 +46,11 @@ extension RocksDatabase {
       rocksdb_block_based_options_set_index_type(
         table, Int32(rocksdb_block_based_table_index_type_two_level_index_search))
       rocksdb_block_based_options_set_partition_filters(table, 1)
-      rocksdb_block_based_options_set_metadata_block_size(table, 16 << 10)
+      // The library takes the deviation above off this size too, so a part has 2 KiB of the filter. Counter-example to
+      // naming that size: parts hold a few keys each, and their overhead fills the cache.
+      rocksdb_block_based_options_set_metadata_block_size(table, 100 * 2_048)
       // Neighbors in an index share their prefix. Longer runs of them would slow down each search.
-      rocksdb_block_based_options_set_index_block_restart_interval(table, 4)
+      rocksdb_block_based_options_set_index_block_restart_interval(table, 8)
     }
     let cache = makeCache(bytes: cacheBytes)
     rocksdb_block_based_options_set_block_cache(table, cache)
