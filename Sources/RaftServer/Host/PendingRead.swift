@@ -92,3 +92,20 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
 
   override func fail(_ error: ReplicaError) { handler(.failure(error)) }
 }
+
+/// A caller that looks at the machine itself, for a figure that has no query.
+final class InspectionWaiter<Machine: StateMachine, Value>: ResultWaiter<Value?>, @unchecked Sendable {
+  private let look: @Sendable (inout Machine) -> Value
+
+  init(_ look: @escaping @Sendable (inout Machine) -> Value, _ handler: @escaping (Value?) -> Void) {
+    self.look = look
+    super.init(result: nil, handler: handler)
+  }
+
+  override func run(on applier: inout any DrivenApplier) -> Bool {
+    applier.lendMachine(as: Machine.self) { machine, _ in result = look(&machine) }
+    return true
+  }
+
+  override func fail(_ error: ReplicaError) { handler(nil) }
+}

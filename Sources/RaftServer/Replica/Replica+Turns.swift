@@ -47,6 +47,13 @@ extension Replica {
     return holds
   }
 
+  /// Looks at the applied state later, without holding up the loop. The handler gets nil if the node can't read now.
+  package func inspectMachineSoon<Value>(
+    _ look: @escaping @Sendable (inout Machine) -> Value, then handler: @escaping (Value?) -> Void
+  ) {
+    host.read(InspectionWaiter<Machine, Value>(look, handler), isLinearizable: false, within: nil)
+  }
+
   /// The machine's shortcuts with its latest summary, even while the replica is withdrawn; nil if it has none. The object
   /// stays the same for the life of the replica.
   package var shortcuts: (any MachineShortcuts<Machine>)? { access.shortcuts }
