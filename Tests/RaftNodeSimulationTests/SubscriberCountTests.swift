@@ -36,7 +36,7 @@ struct SubscriberCountTests {
     #expect(publisher.call("EXEC") == .array([.integer(5), .integer(3)]))
     clients[1].close()
     #expect(cluster.wait(atMost: 100) { counts(1) })
-    #expect(publisher.call("CONFIG SET redis-mode cluster") == .ok)
+    cluster.ask(#"{"type":"config","name":"redis-mode","value":"cluster"}"#, at: 0)
     #expect(publisher.call("PUBLISH c m") == .integer(2))
   }
 

@@ -41,7 +41,9 @@ package final class PeerCounts {
       drop(peer)
       copies.append(Copy(of: peer))
     }
-    guard let copy = copies.first(where: { $0.peer == peer }), copy.number == update.previous else {
+    guard let copy = copies.first(where: { $0.peer == peer }),
+      copy.number == update.previous || copy.number == update.number
+    else {
       // The lost update may have emptied the table, and then no other one follows.
       drop(peer)
       return CountReceipt(number: update.number, isAccepted: false)
