@@ -1,6 +1,6 @@
 import RaftCore
 
-/// What COMMAND says about the keys of one command. Cluster clients choose a node by it.
+/// The keys of one command, as COMMAND describes them. Cluster clients choose a node by them.
 struct CommandKeys {
   let info: CommandInfo
 

@@ -1,4 +1,4 @@
-/// What a command does with one of its keys. It decides the access that a user needs, and COMMAND shows it.
+/// The effect of a command on one of its keys. It decides the access that a user needs, and COMMAND shows it.
 ///
 /// The raw value is the flags by which clients know the effect.
 package enum KeyEffect: String, Sendable {

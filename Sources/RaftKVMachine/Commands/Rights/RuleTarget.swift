@@ -1,6 +1,6 @@
 import RaftServer
 
-/// What a rule for commands names after its `+` or `-`.
+/// The thing that a rule for commands names after its `+` or `-`.
 package enum RuleTarget {
   /// A category, a command with its subcommands, or one subcommand.
   case commands([CommandInfo])
