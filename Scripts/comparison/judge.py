@@ -96,14 +96,15 @@ class Judge:
                 found = [("order", f"order of {replies.contrast(words, expected[-1], node, 0)}")]
             yield from found
 
-    def exchange(self, dumps: list[Reply]) -> list[Difference]:
+    def exchange(self, client: int, key: str, dumps: list[Reply]) -> list[Difference]:
         """Lets the references restore the node's dump, and the node that of Redis."""
         words = ["RESTORE", state.RESTORED, "0"]
         *expected, node = (
             server.observer.call(*server.spelled(words), dumps[-2 if server is self.node else -1].text, "REPLACE")
             for server in self.servers
         )
-        return list(self.differences(words, expected, node)) or self.effects([words])
+        encoding = self.node.call(client, ["OBJECT", "ENCODING", key]).text.decode()
+        return list(self.differences([*words, f"<{encoding}>"], expected, node)) or self.effects([words])
 
     def step(self, client: int, command: list[str], is_lower: bool, history: deque[str]) -> list[Difference]:
         ran = list(self.queues[client]) if command == ["EXEC"] else []
@@ -114,7 +115,7 @@ class Judge:
             history.append(f"{client}: {' '.join(words)!r} {answers[0].raw!r}")
         found = self.effects([*ran, command])
         has_dumps = command[0] == "DUMP" and all(reply.raw[:1] == b"$" and reply.text != b"-1" for reply in answers)
-        return found or (self.exchange(answers) if has_dumps else [])
+        return found or (self.exchange(client, command[1], answers) if has_dumps else [])
 
     def commands(self, seed: int, count: int, context: int, only: str, has_newer: bool = False) -> None:
         source = ComparedCommands(seed, only, has_newer)

@@ -13,6 +13,7 @@ KNOWN = [
     ("below a deleted entry", r": 'XSETID .*Redis b'-ERR .* smaller than current max_deleted_entry_id"),
     ("`MAXDELETEDID 0`", r" in (lag and )?max-deleted-entry-id: .*, after .*MAXDELETEDID 0(-0)?[;']"),
     ("that Redis sends to replicas", r" in consumers: .*, after .*(IDLE|TIME) \S+ RETRYCOUNT \d+ FORCE JUSTID LASTID"),
+    ("Only raftnode can restore", r": 'RESTORE restored 0 <(listpackex|hashtable)>': Redis b'-ERR DUMP.*node b'\+OK"),
     ("A dump doesn't keep `active-time`", r" in active-time: .*, after 'RESTORE restored"),
     ("`PFMERGE` with one key", r": 'COMMAND GETKEYS PFMERGE \S+': Redis b'-ERR Invalid arguments"),
     ("a string's encoding depends only on its value", r": 'OBJECT ENCODING .*node b'\$\d....(int|embstr|raw)\\r"),

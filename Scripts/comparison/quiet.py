@@ -16,6 +16,9 @@ PAUSES = [
         GROUP,
         "XPENDING s g - + 9; XPENDING s g IDLE 1000 - + 9; XINFO CONSUMERS s g; XINFO STREAM s FULL; TIME;"
         "EVAL_RO return#redis.call('xpending','s','g','idle',1000,'-','+',9) 0;"
+        "XGROUP CREATECONSUMER s g ann; XACK s g 9; XGROUP SETID s g $; COPY s t; XINFO CONSUMERS t g;"
+        "XADD t 3 f v; XREADGROUP GROUP g ann NOACK STREAMS t >; XINFO CONSUMERS t g;"
+        "XCLAIM t g ann 0 1-1 JUSTID; XINFO STREAM t FULL;"
         "XREADGROUP GROUP g ann COUNT 1 STREAMS s 0; XPENDING s g - + 9; XINFO CONSUMERS s g;"
         "XCLAIM s g bob 1000 2-1; XAUTOCLAIM s g eve 9999999 0; XINFO STREAM s FULL; XADD s * f v",
     ),

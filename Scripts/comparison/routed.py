@@ -24,6 +24,8 @@ def as_reply(value: object) -> Reply:
     match value:
         case None:
             return Reply(b"_\r\n")
+        case bool():
+            return as_reply(int(value))
         case bytes():
             return Reply(b"$%d\r\n%s\r\n" % (len(value), value), value)
         case dict():

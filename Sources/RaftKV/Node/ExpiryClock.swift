@@ -26,6 +26,7 @@ public final class ExpiryClock: @unchecked Sendable {
   private var nextRead: UInt64 = 0
   /// The clock for reads that was set last, and the time at which to set it again.
   private var setting: (clock: ReadClock?, due: UInt64) = (nil, 0)
+  private var shortcuts: KeyValueShortcuts?
   private let evictor = Evictor()
   private let reporter: ReadReporter
 
@@ -38,6 +39,7 @@ public final class ExpiryClock: @unchecked Sendable {
     evictor.attach(to: replica)
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
+      shortcuts = replica.shortcuts as? KeyValueShortcuts
       task = PacedTask(following: replica, period: period) { [weak self] in self?.look() }
       reporter.task = task
     }
@@ -46,7 +48,7 @@ public final class ExpiryClock: @unchecked Sendable {
   /// Sets the clock for reads every five seconds. In between, it runs by the loop's clock.
   private func setReadClock(of replica: KeyValueReplica) {
     let (loop, start) = (replica.loop, replica.loop.milliseconds)
-    guard let clock = (replica.shortcuts as? KeyValueShortcuts)?.clock,
+    guard let clock = shortcuts?.clock,
       clock !== setting.clock || start >= setting.due
     else { return }
     let time = replica.proposalTime

@@ -124,6 +124,10 @@ extension StoredStream {
 
   // MARK: - Consumers
 
+  func has(consumer: Bytes, of group: StreamGroup, _ store: inout Keyspace) throws(CommandError) -> Bool {
+    try store.hasMember(record.stored(.consumers, group.prefix + consumer))
+  }
+
   /// Records the current time as that of the consumer's last request.
   ///
   /// - Parameter isServed: Whether the consumer has got new entries, or has claimed some.
@@ -151,10 +155,9 @@ extension StoredStream {
   func seeInVain(_ consumer: Bytes, of group: StreamGroup, mayCreate: Bool = true, _ store: inout Keyspace)
     throws(CommandError)
   {
-    guard store.rules.indexesConsumers,
-      mayCreate && store.rules.followsRedis74
-        ? true : try store.hasMember(record.stored(.consumers, group.prefix + consumer))
-    else { return }
+    guard store.rules.indexesConsumers else { return }
+    let creates = mayCreate && store.rules.followsRedis74
+    if !creates, try !has(consumer: consumer, of: group, &store) { return }
     try see(consumer, of: group, isServed: false, &store)
   }
 

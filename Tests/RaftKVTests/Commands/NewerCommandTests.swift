@@ -199,6 +199,7 @@ struct NewerCommandTests {
       ),
       ("XAUTOCLAIM s g d 0 9; XINFO GROUPS s", "consumers 1", "consumers 2"),
       ("XDEL s 2; XREADGROUP GROUP g d STREAMS s >; XINFO GROUPS s", "consumers 1", "consumers 2"),
+      ("XGROUP CREATECONSUMER s g c; XINFO CONSUMERS s g", "idle 1", "idle 2"),
       ("BITCOUNT absent 1", "0", "syntax"), ("BITPOS absent 1 x", "-1", "integer"),
     ])
   func levelEight(script: String, before: String, after: String) {

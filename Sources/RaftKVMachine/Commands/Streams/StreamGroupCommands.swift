@@ -60,6 +60,10 @@ enum StreamGroupCommands {
       stream.note("xgroup-destroy", &store)
       return .integer(1)
     case "CREATECONSUMER":
+      // A consumer that exists stays as idle as it is.
+      if store.rules.followsRedis74, try stream.has(consumer: call[4], of: group, &store) {
+        return .integer(0)
+      }
       return .integer(try stream.see(call[4], of: group, isServed: false, &store) ? 1 : 0)
     case "DELCONSUMER":
       let consumer = call[4]
