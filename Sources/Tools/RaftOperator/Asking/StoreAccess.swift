@@ -33,8 +33,9 @@ struct StoreAccess: Sendable {
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
     var patient = self
-    // The store bears 16 times this silence, and a long value may take all of `--patience` to arrive.
-    patient.options.failoverTimeout = max(options.failoverTimeout, options.timeout / 16)
+    // Each node gets all of `--patience`, as for a JSON request, because a long value takes its time.
+    patient.options.failoverTimeout = options.timeout
+    patient.options.timeout = options.timeout * addresses.count
     let outcome = Mutex<Result<Reply, any Error>>(.failure(CancellationError()))
     let done = DispatchSemaphore(value: 0)
     let finish: @Sendable (Result<Reply, any Error>) -> Void = { result in
