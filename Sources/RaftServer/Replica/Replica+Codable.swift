@@ -27,6 +27,8 @@ extension Replica {
 
   /// Returns what `query` finds in the state. It runs on the replica's thread, so keep it short.
   ///
+  /// Pass it as a trailing closure, or after the consistency. In `read({ … })`, Swift chooses the untyped function.
+  ///
   /// - Throws: ``ReplicaError``, always `.notExecuted`, so a read can be retried.
   public func read<State, Answer: Sendable>(
     _ consistency: ReadConsistency = .linearizable, timeout: Duration? = nil,

@@ -174,7 +174,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// applied before, and knows a leader.
   ///
   /// - Throws: ``ReplicaError`` if that will never happen because the replica has stopped or was removed from
-  ///   its cluster.
+  ///   its cluster. ``events`` has the reason.
   public func ready() async throws(ReplicaError) { try await ready(within: nil) }
 
   func ready(within milliseconds: UInt64?) async throws(ReplicaError) {
