@@ -55,6 +55,7 @@ def test_a_dash_is_a_value(shell: Shell) -> None:
     ("words", "status", "message"),
     [
         ("put k", 64, "--file"),
+        ("put k -1", 64, "begins with -"),
         ("put k 1 --ttl 0", 64, "--ttl"),
         ("put k --file absent", 64, "No such file"),
         ("delete --prefix ''", 64, "--all"),
@@ -202,5 +203,5 @@ def test_a_limited_user_with_tls(raftnode: Path, tmp_path: Path) -> None:
         shell.run("printf '\\377' | raftnode put app/b -n shop --file -")
         assert shell.run("raftnode delete --prefix app/ -n shop") == "deleted 1 key\n"
         for words in ("lock job -n shop", "register app/k 1", "watch other -n shop --current"):
-            shell.run(f"raftnode {words} -- touch ran", 75)
+            assert "--namespace" in shell.run(f"raftnode {words} -- touch ran", 75)
         assert not (tmp_path / "ran").exists()

@@ -27,6 +27,11 @@ struct StoreAccess: Sendable {
       options: options)
     let result = await Result(awaiting: { try await body(store.inNamespace(namespace)) })
     await store.close()
+    if case .failure(let error as KeyValueError) = result, error.code == .forbidden {
+      let message = "\(error), in --namespace \(namespace.debugDescription)"
+      let outcome = error.mayHaveBeenApplied ? "unknown" : "not_executed"
+      throw NodeError.refused(NodeFailure(code: error.code.rawValue, message: message, outcome: outcome))
+    }
     return try result.get()
   }
 

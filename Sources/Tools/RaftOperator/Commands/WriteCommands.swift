@@ -60,7 +60,9 @@ struct PutCommand: OperatorCommand {
   @Argument(help: "The value.") var value: String?
 
   func validate() throws {
-    guard (value == nil) != (file == nil) else { throw UsageError("give either a <value> or --file") }
+    guard (value == nil) != (file == nil) else {
+      throw UsageError("give either a <value> or --file; before a value that begins with -, write --")
+    }
     guard (1...36_500 * Quantity.day).contains(ttl ?? 1) else {
       throw UsageError("--ttl must be 1ms to 100 years")
     }
