@@ -10,6 +10,7 @@ KNOWN = [
     ("Redis may store the highest", r": '(?=GET |BITFIELD ).*SAT [^;]*SET (u\d+ \S+ -|i\d \S+ -\d{19})"),
     ("several faults", rf": '(X[A-Z]+|[LZ]MPOP|SORT(_RO)?) [^']*': (?=.*{WORDING})Redis b.-.*, node b.-"),
     ("several faults", r": 'FCALL_RO .*: Redis b.-ERR (Number|Bad number) of keys.*, node b'-ERR Can not execute"),
+    ("may name another word", r": .FUNCTION LOAD .*Redis b.-ERR Unknown option given.*node b.-ERR Unknown option"),
     ("below a deleted entry", r": 'XSETID .*Redis b'-ERR .* smaller than current max_deleted_entry_id"),
     ("`MAXDELETEDID 0`", r" in (lag and )?max-deleted-entry-id: .*, after .*MAXDELETEDID 0(-0)?[;']"),
     ("that Redis sends to replicas", r" in consumers: .*, after .*(IDLE|TIME) \S+ RETRYCOUNT \d+ FORCE JUSTID LASTID"),

@@ -59,7 +59,7 @@ class RoutedServer(Server):
                     del conversions[name]
 
     def takes(self, words: list[str]) -> bool:
-        # Redis Cluster refuses other databases, and patterns of SORT that may reach other slots. A node has no such limit.
+        # Redis Cluster refuses other databases, and patterns of SORT that may reach other slots. A node takes them.
         reaches_out = "DB" in words or words[0].startswith("SORT") and ("GET" in words or "*" in "".join(words))
         return not reaches_out and not UNROUTED.fullmatch(words[0])
 
