@@ -44,7 +44,8 @@ SLOTS = {
     "library": ["#!lua name=lib\nredis.register_function('f', function(keys) return redis.call('incr', keys[1]) end)"],
     "libname": ["lib", "other"],
     "function": ["f", "g"],
-    "fraction": ["1.1", "-2.675", "1e-7", "0.00001", "1e15", "1e17", "123456789.123", ".5", "+3", "5e-324", "0x10"],
+    # None is subnormal, because Redis can't SORT a sorted set with such a score.
+    "fraction": ["1.1", "-2.675", "1e-7", "0.00001", "1e15", "1e17", "123456789.123", ".5", "+3", "1e-300", "0x10"],
     "huge": ["9223372036854775807", "-9223372036854775808"],
     "lookup": ["str:*", "hash:*->a", "#"],
 }
@@ -164,8 +165,8 @@ class ComparedCommands(Commands):
 
     FILES = ["patterns.txt", "rare.txt"]
     NEWER = r"HSETEX|HGETEX|HGETDEL|IFEQ"
-    # The same lines, together with those that fill and read their keys.
-    AROUND_NEWER = NEWER + r"| hash|SET str|ENCODING \(|UNLINK|COPY|HELLO"
+    # The same lines, together with those that fill and read their keys. Valkey takes no hexadecimal score.
+    AROUND_NEWER = NEWER + r"|^(?!.*fraction).* hash|SET str|ENCODING \(|UNLINK|COPY"
     FRAGILE = r"B[LRZ].*|WAIT|SELECT|[HSZ]?SCAN|SPOP|HELLO|CONFIG|COMMAND|PF.*"
 
     def valid(self) -> list[str]:
