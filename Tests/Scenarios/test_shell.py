@@ -48,7 +48,8 @@ def test_a_file_comes_back_unchanged(shell: Shell, content: bytes) -> None:
 
 
 def test_a_dash_is_a_value(shell: Shell) -> None:
-    assert shell.run("echo other | raftnode put k -; raftnode get k") == 'done\n"-"\n'
+    assert shell.run("echo other | raftnode put k - 2> hint; raftnode get k") == 'done\n"-"\n'
+    assert "--file -" in shell.lines("hint")[0]
 
 
 @pytest.mark.parametrize(
@@ -114,6 +115,21 @@ def test_leftovers_end_before_the_release(shell: Shell) -> None:
 def test_a_removed_lock_ends_the_command(shell: Shell) -> None:
     command = """sh -c 'raftnode delete "job#raftnode.lock"; sleep 600'"""
     assert "was removed" in shell.run(f"raftnode lock job --ttl 3 -- {command}", 75)
+
+
+def test_a_lost_lock_does_not_await_its_release(shell: Shell, node: Node) -> None:
+    command = """sh -c 'trap "echo > ended; exit" TERM; echo > running; sleep 600 & wait'"""
+    holder = shell.start(f"exec raftnode lock job --ttl 5 -- {command} 2> notes")
+    shell.await_lines("running")
+    assert node.process
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        shell.await_lines("ended")
+        # A release would wait for all of --ttl.
+        assert holder.wait(4) == 75
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    assert "lost" in shell.lines("notes")[-1]
 
 
 def test_the_lock_lasts_while_a_command_cleans_up(shell: Shell) -> None:
@@ -204,4 +220,6 @@ def test_a_limited_user_with_tls(raftnode: Path, tmp_path: Path) -> None:
         assert shell.run("raftnode delete --prefix app/ -n shop") == "deleted 1 key\n"
         for words in ("lock job -n shop", "register app/k 1", "watch other -n shop --current"):
             assert "--namespace" in shell.run(f"raftnode {words} -- touch ran", 75)
+        for words in ("get app/k", "put app/k 1", "delete app/k", "scan app/"):
+            assert '--namespace "default"' in shell.run(f"raftnode {words}", 75)
         assert not (tmp_path / "ran").exists()

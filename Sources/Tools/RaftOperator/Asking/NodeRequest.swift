@@ -31,6 +31,9 @@ package struct NodeRequest: Sendable {
     return request.writer.bytes + "\n".utf8
   }
 
+  /// The namespace of a request for data.
+  var namespace: String? { NodeReply(writer.bytes)?["namespace"]?.string }
+
   static let status = NodeRequest("status")
 }
 

@@ -24,8 +24,9 @@ package enum Leftovers {
       withPaths { _ in }
     }
     for number in [SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGPIPE] {
-      // A signal that is ignored, as under `nohup`, stays so.
-      guard signal(number, SIG_IGN) == nil else { continue }
+      // A signal that is ignored, as under `nohup`, stays so. SIG_IGN is 1; Swift's runtime may handle SIGQUIT.
+      let former = withUnsafeBytes(of: signal(number, SIG_IGN)) { $0.load(as: Int.self) }
+      guard former != 1 else { continue }
       signal(number) { number in
         var byte: UInt8 = 0
         Leftovers.received.store(number, ordering: .sequentiallyConsistent)

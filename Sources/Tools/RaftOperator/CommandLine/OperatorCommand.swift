@@ -34,7 +34,14 @@ package struct NodeOptions: ParsableArguments {
   var addresses: [String] { NodeAddresses.list(ip) }
 
   package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
-    try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+    do {
+      return try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+    } catch {
+      guard case .refused(var failure) = error, failure.code == "forbidden", let namespace = request.namespace
+      else { throw error }
+      failure.message += ", in --namespace \(namespace.debugDescription)"
+      throw NodeError.refused(failure)
+    }
   }
 
   /// Prints an answer, as JSON or in words.

@@ -72,6 +72,9 @@ struct PutCommand: OperatorCommand {
   }
 
   func perform() throws {
+    if value == "-" {
+      StandardError.write(#"raftnode: the value is "-" itself; to store standard input, use --file -"#)
+    }
     guard let file else { return try conditions.send(request(Self.json(of: value ?? "")), to: node) }
     let bytes = try Self.contents(of: file)
     guard let json = String(validating: bytes, as: UTF8.self)?.json.text,

@@ -18,6 +18,9 @@ final class Foreground: Sendable {
   }
 
   private let state = Mutex(State())
+  private let signals: SignalPipe
+
+  private init(_ signals: SignalPipe) { self.signals = signals }
 
   /// Whether a signal has arrived. No child starts after that.
   var isSignalled: Bool { state.withLock { $0.lastSignal != nil } }
@@ -31,13 +34,12 @@ final class Foreground: Sendable {
     guard let signals = SignalPipe(catching: [SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2]) else {
       throw UserProgram.systemFailure
     }
-    let foreground = Foreground()
+    let foreground = Foreground(signals)
     let task = Task.detached(priority: .medium) {
       let result = await Result(awaiting: { try await work(foreground) })
-      foreground.state.withLock { $0.result = result }
-      signals.wake()
+      foreground.finish(with: result)
     }
-    let result = foreground.serve(signals, endsWithReader: endsWithReader) { task.cancel() }
+    let result = foreground.serve(endsWithReader: endsWithReader) { task.cancel() }
     if let number = foreground.state.withLock({ $0.lastSignal }) {
       switch result {
       // A shell leaves its loop, and systemd sees a clean stop, only if the signal itself ends this process.
@@ -48,10 +50,14 @@ final class Foreground: Sendable {
     if let status = try result?.get(), status != 0 { throw ExitCode(status) }
   }
 
+  /// Exits with this result, even if the work still runs.
+  func finish(with result: Result<Int32, any Error>) {
+    state.withLock { $0.result = $0.result ?? result }
+    signals.wake()
+  }
+
   /// Returns the result of the work; nil if a signal has interrupted it.
-  private func serve(_ signals: SignalPipe, endsWithReader: Bool, cancel: () -> Void) -> Result<
-    Int32, any Error
-  >? {
+  private func serve(endsWithReader: Bool, cancel: () -> Void) -> Result<Int32, any Error>? {
     var sources = [
       pollfd(fd: signals.descriptor, events: Int16(POLLIN), revents: 0),
       pollfd(fd: endsWithReader ? STDOUT_FILENO : -1, events: 0, revents: 0),

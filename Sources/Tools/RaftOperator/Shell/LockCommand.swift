@@ -1,4 +1,5 @@
 import ArgumentParser
+import Dispatch
 import RaftKV
 import RaftProcess
 import Synchronization
@@ -48,10 +49,17 @@ struct LockCommand: OperatorCommand {
     let guarded = try GuardedCommand(command)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
     try Foreground.run { [name, wait, ttl = hold.ttl] foreground in
+      let loss = NodeError.notInTime(
+        "\(name.debugDescription): the lock is lost, because it couldn't be renewed in time; the command was ended"
+      )
       let status = Mutex<Int32?>(nil)
       let job: @Sendable (FencingToken) async throws -> Void = { token in
         let result = try await guarded.run(in: foreground, variables: [Self.tokenVariable: "\(token)"])
         status.withLock { $0 = result }
+        // After a cancellation, the store reports the loss itself, with its reason.
+        guard result == nil, !Task.isCancelled else { return }
+        // The release gets only a moment: the cluster is probably unreachable, and the lock expires anyway.
+        DispatchQueue.global().asyncAfter(deadline: .now() + 0.25) { foreground.finish(with: .failure(loss)) }
       }
       let outcome = await Result(awaiting: {
         try await access.use { store in
@@ -63,9 +71,7 @@ struct LockCommand: OperatorCommand {
       // A loss after the command's end doesn't count, or the caller would repeat a finished job.
       if let finished = status.withLock({ $0 }) { return finished }
       try outcome.get()
-      throw NodeError.notInTime(
-        "\(name.debugDescription): the lock is lost, because it couldn't be renewed in time; the command was ended"
-      )
+      throw loss
     }
   }
 }
