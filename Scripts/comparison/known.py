@@ -12,6 +12,8 @@ KNOWN = [
     ("several faults", r": 'FCALL_RO .*: Redis b.-ERR (Number|Bad number) of keys.*, node b'-ERR Can not execute"),
     ("may name another word", r": .FUNCTION LOAD .*Redis b.-ERR Unknown option given.*node b.-ERR Unknown option"),
     ("a surplus argument", r"Redis b.-ERR unknown subcommand or wrong number.*node b.-ERR wrong number of arguments"),
+    ("words after its consumer", r": 'XPENDING \S+ \S+ (?!IDLE)(\S+ ){3}(ann|bob) [^']*': .*node b'-ERR syntax error"),
+    ("the lowest 64-bit `RANK`", r": 'LPOS .* RANK -9223372036854775808[^']*': Redis b'-ERR value is out of range"),
     ("below a deleted entry", r": 'XSETID .*Redis b'-ERR .* smaller than current max_deleted_entry_id"),
     ("`MAXDELETEDID 0`", r" in (lag and )?max-deleted-entry-id: .*, after .*MAXDELETEDID 0(-0)?[;']"),
     ("that Redis sends to replicas", r" in consumers: .*, after .*(IDLE|TIME) \S+ RETRYCOUNT \d+ FORCE JUSTID LASTID"),
