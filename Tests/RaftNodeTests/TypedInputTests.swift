@@ -153,8 +153,10 @@ struct TypedInputTests {
 
   @Test("every option and argument names its parser, unless it is plain text")
   func declarations() throws {
-    let plain =
-      "key value prefix match namespace name user by shell masterName writeCommand readCommand seed reads"
+    let plain = """
+      key value ifValue prefix match namespace name user by shell masterName writeCommand readCommand seed reads
+      WatchCommand.command LockCommand.command RegisterCommand.command
+      """
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """
       role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place

@@ -89,6 +89,14 @@ package enum TypedText {
     "mem": "memory",
   ]
 
+  /// Reads the version of a key.
+  package static func version(_ text: String) throws(UsageError) -> UInt64 {
+    guard let version = UInt64(unquoted(text)) else {
+      throw UsageError("a version is a whole number, as `raftnode get --show-version` prints it")
+    }
+    return version
+  }
+
   /// Returns the usual spelling of a word that selects one of several choices.
   package static func word(_ text: String) -> String {
     let word = TextFile.trimmed(text).lowercased()

@@ -11,7 +11,8 @@ struct WriteConditions: ParsableArguments {
   @Option(help: ArgumentHelp("Only if the key has this value, as get prints it.", valueName: "value"))
   var ifValue: String?
   @Option(
-    help: ArgumentHelp("Only if the key has this version; see get --show-version.", valueName: "version"))
+    help: ArgumentHelp("Only if the key has this version; see get --show-version.", valueName: "version"),
+    transform: TypedText.version)
   var ifVersion: UInt64?
 
   var isEmpty: Bool { ifValue == nil && ifVersion == nil }
@@ -54,7 +55,7 @@ struct PutCommand: OperatorCommand {
   @OptionGroup var conditions: WriteConditions
   @Option(
     help: "Instead of a value: a file to store as a string, byte for byte; - for standard input.",
-    completion: .file())
+    completion: .file(), transform: TypedText.path)
   var file: String?
   @Argument(help: "The key.") var key: String
   @Argument(help: "The value.") var value: String?
@@ -98,9 +99,9 @@ struct PutCommand: OperatorCommand {
 
   private static func contents(of file: String) throws -> Bytes {
     let bytes =
-      try file == "-"
+      file == "-"
       ? SystemFile.contents(from: STDIN_FILENO, upTo: fileBytesMax + 1)
-      : SystemFile.contents(of: TypedText.path(file), upTo: fileBytesMax + 1)
+      : SystemFile.contents(of: file, upTo: fileBytesMax + 1)
     guard let bytes else { throw UsageError("--file \(file) cannot be read: \(systemReason())") }
     guard bytes.count <= fileBytesMax else {
       throw UsageError("--file \(file) has more than \(Quantity.text(bytes: fileBytesMax))")

@@ -21,7 +21,8 @@ struct WatchCommand: OperatorCommand {
   var current = false
   @Option(
     help: ArgumentHelp(
-      "Begin with the changes of this version, and exit with 75 if any are lost.", valueName: "version"))
+      "Begin with the changes of this version, and exit with 75 if any are lost.", valueName: "version"),
+    transform: TypedText.version)
   var from: UInt64?
   @Argument(help: "The prefix; '' for all keys.") var prefix: String
   @Argument(parsing: .postTerminator, help: "The command and its arguments, after --.") var command:
