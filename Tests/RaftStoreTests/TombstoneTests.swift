@@ -81,6 +81,14 @@ final class TombstoneTests {
     #expect(takeSteps() < 20 * Self.count)
   }
 
+  @Test("a few tombstones at the head of a queue aren't passed forever", arguments: [false, true])
+  func shortRun(isFlushed: Bool) throws {
+    for number in 0..<20 { state.delete(key(number)) }
+    if isFlushed { try state.flush() }
+    for _ in 0..<1_000 { try #require(keys(1, of: state) == [key(20)]) }
+    #expect(takeSteps() < 3_000)
+  }
+
   @Test("only the first scan passes the tombstones", arguments: Layer.allCases, [0, 1])
   func passedOnce(layer: Layer, kept: Int) throws {
     for number in kept..<Self.count - 1 { state.delete(key(number)) }

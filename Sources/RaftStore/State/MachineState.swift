@@ -27,6 +27,7 @@ public final class MachineState: @unchecked Sendable {
   package var fetcher: (([WantedRecord], DeviceCache) -> Void)?
   /// The number of the device's reads until one is measured.
   private var readsUntilSample = 1
+  private var tombstoneDebt = 0
   /// Recent changes that are not being written to the device yet.
   private var recent = StateChanges()
   /// The changes being written to the device.
@@ -444,13 +445,14 @@ public final class MachineState: @unchecked Sendable {
   private func scanStored(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {
-    let runs = TombstoneRuns(from: lower, on: device)
+    let runs = TombstoneRuns(from: lower, on: device, debt: tombstoneDebt)
     read { device throws(StoreError) in
       try LayeredScan(layers: layers(), base: device, length: length, tombstones: runs)
         .run(from: lower, to: upper, visit)
     }
     // A scan that has failed may have missed keys.
     guard failure == nil else { return }
+    tombstoneDebt = runs.debt
     for range in runs.ranges { recent.mergeTombstones(from: range.lower, to: range.upper) }
   }
 

@@ -10,31 +10,42 @@ final class TombstoneRuns {
   private static let lengthMin = 32
   /// The cost of starting to scan an older layer, in tombstones. It lets nearby ranges merge.
   private static let seekCost = 4
+  /// The ``debt`` at which a short run is merged too.
+  private static let debtMax = 1_024
 
+  /// The tombstones that this scan and earlier ones have passed at their starts, and left in place. Counter-example to
+  /// forgetting them: a short queue has twenty, and each pop opens all files to pass them, which triples its cost.
+  private(set) var debt: Int
   private(set) var ranges: [(lower: Bytes, upper: Bytes)] = []
   private let device: any StateDevice
   private let lower: Bytes
   /// The key at which the previous run ended.
   private var previous: Bytes?
-  /// The length of the current run, without the tombstones on the device.
+  /// The tombstones of the current run, without those on the device.
   private var length = 0
+  private var seeks = 0
   /// The device's count at the start of the current run.
   private var skippedBefore: Int
 
-  init(from lower: Bytes, on device: any StateDevice) {
+  init(from lower: Bytes, on device: any StateDevice, debt: Int) {
+    self.debt = debt
     (self.lower, self.device, skippedBefore) = (lower, device, device.skippedTombstones)
   }
 
   func countTombstone() { length += 1 }
 
-  func countSeek() { length += Self.seekCost }
+  func countSeek() { seeks += 1 }
 
   /// Ends the current run at a key that may exist. The next run starts after that key.
   func end(at key: Bytes) {
     let skipped = device.skippedTombstones
-    if length &+ (skipped &- skippedBefore) >= Self.lengthMin {
+    let passed = length &+ (skipped &- skippedBefore)
+    if passed &+ seeks &* Self.seekCost >= Self.lengthMin {
       ranges.append((previous.map { $0 + [0] } ?? lower, key))
+    } else if previous == nil, passed > 0 {
+      debt += passed
+      if debt >= Self.debtMax { (ranges, debt) = ([(lower, key)], 0) }
     }
-    (previous, length, skippedBefore) = (key, 0, skipped)
+    (previous, length, seeks, skippedBefore) = (key, 0, 0, skipped)
   }
 }
