@@ -67,7 +67,8 @@ package final class Channels: @unchecked Sendable {
   func attach(to replica: KeyValueReplica, settings: RedisSettings) {
     guard others == nil else { return }
     others = OtherSubscribers(of: replica, settings: settings)
-    others?.follow { [weak self] in self?.noteChange() }
+    // The handler ends with `others`. A weak reference would slow down the counting of references in each request.
+    others?.follow { [unowned self] in noteChange() }
   }
 
   /// The subscribers of other nodes, if there are any that replies include.

@@ -16,7 +16,8 @@ final class OtherSubscribers {
   /// Starts to follow the other nodes, and calls the handler after each change.
   func follow(_ handler: @escaping () -> Void) {
     peers.observe { [weak self] key in
-      if let self, key.first == Subscriptions.Kind.pattern.tag {
+      guard let self else { return }
+      if key.first == Subscriptions.Kind.pattern.tag {
         patterns[key] = peers.contains(key) ? patterns[key] ?? GlobPattern(Bytes(key.dropFirst())) : nil
       }
       handler()

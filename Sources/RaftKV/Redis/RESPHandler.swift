@@ -15,6 +15,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private let channels: Channels
   private let statistics: ClientStatistics
   private let limiter: DataLimiter
+  private let settings: RedisSettings
   private let outage: Outage
   private let access: AccessControl
   private let outputBytesMax: Int
@@ -42,7 +43,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
     among clients: RedisClients, as login: Login? = nil
   ) {
-    self.clients = clients
+    (self.clients, settings) = (clients, clients.settings)
     client = RESPConnection(
       id: clients.nextID(on: connection.loop), options: clients.options, statistics: context.statistics,
       channels: clients.channels, settings: clients.settings)
@@ -187,18 +188,19 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   /// Sends the next piece of the answers, and returns whether there was one.
-  @discardableResult
+  @discardableResult @inline(__always)
   private func sendOutput() -> Bool {
     guard !state.writer.bytes.isEmpty || state.writer.hasRest else { return false }
     let count = state.writer.bytes.count
     statistics.byCommand.sentBytes &+= UInt64(count)
-    if state.awaitedEdition == 0 {
-      connection.write(state.writer.bytes)
-    } else {
-      clients.confirmations.hold(state.writer.bytes.withMemory { Bytes($0) }, of: self)
-    }
+    if state.awaitedEdition == 0 { connection.write(state.writer.bytes) } else { holdOutput() }
     state.writer.removePiece(&clients.spareOutput)
     return count > 0
+  }
+
+  @inline(never)
+  private func holdOutput() {
+    clients.confirmations.hold(state.writer.bytes.withMemory { Bytes($0) }, of: self)
   }
 
   /// Starts, continues, or ends the wait for an element, depending on the client's state.
@@ -440,7 +442,6 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Adds a slow request to the log, unless the client was waiting on purpose.
   private func noteSlow(microseconds: UInt64) {
-    let settings = clients.settings
     guard settings.slowMicroseconds >= 0, microseconds >= UInt64(settings.slowMicroseconds),
       !client.isWaiting,
       let latest = client.calls?.first(where: { !$0.isReserved && !$0.isBundle })?.arguments
