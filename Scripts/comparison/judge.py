@@ -104,7 +104,9 @@ class Judge:
             for server in self.servers
         )
         encoding = self.node.call(client, ["OBJECT", "ENCODING", key]).text.decode()
-        return list(self.differences([*words, f"<{encoding}>"], expected, node)) or self.effects([words])
+        found = list(self.differences([*words, f"<{encoding}>"], expected, node)) or self.effects([words])
+        # The dump of a hash table has its order, even if the restored value is small.
+        return [each for each in found if encoding != "hashtable" or "order of " not in each[1]]
 
     def step(self, client: int, command: list[str], is_lower: bool, history: deque[str]) -> list[Difference]:
         ran = list(self.queues[client]) if command == ["EXEC"] else []

@@ -34,7 +34,7 @@ KNOWN = [
     (
         "an empty word",
         r": '(X[A-Z]+|Z[A-Z]+)( [^']*)?( |  1)( [^']*)?': .*node"
-        r" b'-ERR (min or max|Invalid stream ID|Unrecognized XCLAIM)",
+        r" b.-ERR (min or max|Invalid stream ID|Unrecognized XCLAIM)",
     ),
     ("changes nothing", r"only Redis \[b'[^']* setbit'\], only the node \[\], after .*BITFIELD(.* (SET|INCRBY)){2}"),
     ("changes nothing", r"events: only Redis \[(b'[^']* ltrim'(, )?)+\], only the node \[\]"),
@@ -51,6 +51,8 @@ KNOWN = [
     ("a zero byte", r": return (redis\.\w+_reply|tonumber)\('a\\0"),
     ("an unknown subcommand", r"Redis b.-ERR unknown subcommand '.*node b'\+QUEUED"),
     ("an unknown subcommand", r"Redis b.-ERR wrong number of arguments for '(client|pubsub|slowlog|latency).*QUEUED"),
+    ("beyond 64 bits", r": .EVAL .*Redis b.*:-9223372036854775808.*node b.*:9223372036854775807"),
+    ("a malformed number of keys", r": '\w+ (\S+ )?( 1|1\.5) .*Redis b.-ERR .*node b'-ERR No way to dispatch"),
     ("positions below 1", r"table\.insert\(t, (0|-\d+), "),
     ("beyond 32 bits", r": return string\.char\(.*2\^40"),
 ]

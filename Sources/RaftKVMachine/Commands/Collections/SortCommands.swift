@@ -141,7 +141,11 @@ enum SortCommands {
     func isWhiteSpace(_ byte: UInt8) -> Bool { byte == 0x20 || (0x09...0x0D).contains(byte) }
     var items: [(member: Bytes, weight: Bytes?, number: Double)] = []
     for member in members {
-      let weight = request.by == nil ? member : try request.by?.value(for: member, call, &store)
+      var weight = request.by == nil ? member : try request.by?.value(for: member, call, &store)
+      // Redis reads a number as C does, up to a zero byte.
+      if !request.isAlphabetic, call.rules.followsRedis74, let end = weight?.firstIndex(of: 0) {
+        weight = weight.map { Bytes($0[..<end]) }
+      }
       var number = 0.0
       if !request.isAlphabetic, let weight, !weight.isEmpty {
         let padding = call.rules.sortsPaddedNumbers ? weight.prefix(64).prefix(while: isWhiteSpace).count : 0
