@@ -187,7 +187,7 @@ struct NewerCommandTests {
   }
 
   @Test(
-    "from level 8 on, deliveries, consumers and ranges of bits are those of Redis 7.4",
+    "from level 8 on, deliveries, consumers, ranges of bits and weights are those of Redis 7.4",
     arguments: [
       ("XREADGROUP GROUP g c STREAMS s 0; XPENDING s g - + 1", "c 2 1", "c 1 2"),
       ("XCLAIM s g d 0 2 FORCE; XPENDING s g 2 2 1", "d 1 1", "d 1 2"),
@@ -201,6 +201,7 @@ struct NewerCommandTests {
       ("XDEL s 2; XREADGROUP GROUP g d STREAMS s >; XINFO GROUPS s", "consumers 1", "consumers 2"),
       ("XGROUP CREATECONSUMER s g c; XINFO CONSUMERS s g", "idle 1", "idle 2"),
       ("BITCOUNT absent 1", "0", "syntax"), ("BITPOS absent 1 x", "-1", "integer"),
+      ("RPUSH l item; SETBIT item:weight 15 1; SORT l BY *:weight", "converted", "item"),
     ])
   func levelEight(script: String, before: String, after: String) {
     let start = "XADD s 1 f v; XADD s 2 f v; XGROUP CREATE s g 0; XREADGROUP GROUP g c COUNT 1 STREAMS s >;"
