@@ -51,8 +51,6 @@ struct DiskRoomTests {
     var free = free
     let usage = FolderUsage(at: folder) { _ in VolumeSpace(freeBytes: free.removeFirst(), bytes: 10_000) }
     #expect(usage.bytes == 1_007 && usage.space?.freeBytes == 500)
-    // Files take whole blocks.
-    #expect(usage.takenBytes > usage.bytes)
   }
 
   @Test("the majority of the voters decides, and a member that hasn't told limits nothing")

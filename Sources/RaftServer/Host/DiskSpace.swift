@@ -33,15 +33,15 @@ final class DiskSpace: @unchecked Sendable {
     isWatching.store(true, ordering: .relaxed)
     DispatchQueue(label: "raftnode.space").async { [weak self, loop] in
       let usage = FolderUsage(at: path)
-      let space = usage.space
+      let (used, space) = (usage.bytes, usage.space)
       loop.async { [weak self] in
         guard let self, !isStopped else { return }
         if let space, space.isLow, volume?.isLow != true {
           report(.diskAlmostFull(freeBytes: space.freeBytes))
         }
         volume = space
-        room.measure(space, folderBytes: usage.takenBytes, options, at: loop.milliseconds)
-        handler(usage.bytes)
+        room.measure(space, folderBytes: used, options, at: loop.milliseconds)
+        handler(used)
         // At round times, the timers of an idle node share their wake-ups.
         timer = loop.schedule(at: (loop.milliseconds / 1_000 + 2) * 1_000) { [weak self] in
           self?.watch(path, then: handler)

@@ -273,7 +273,7 @@ extension VolumeFolder {
     guard let sizes = SystemFile.sizes(in: path, depth: 0) else {
       throw .failed("the folder \(path) cannot be read: \(systemReason())")
     }
-    return (sizes.count, sizes.bytes)
+    return sizes
   }
 
   /// Returns the number of synced writes, if it was recorded.

@@ -94,18 +94,14 @@ package enum SystemFile {
   ///
   /// A file with several names counts once. Counter-example: a snapshot consists of links to the files of the
   /// database, so the disk seems to grow by the size of the data while a member joins.
-  ///
-  /// `reserved` is the space that the files take beyond their ends.
-  package static func sizes(in path: String, depth: Int) -> (count: Int, bytes: UInt64, reserved: UInt64)? {
-    var (seen, bytes, reserved) = (Set<ino_t>(), UInt64(0), UInt64(0))
+  package static func sizes(in path: String, depth: Int) -> (count: Int, bytes: UInt64)? {
+    var (seen, bytes) = (Set<ino_t>(), UInt64(0))
     func add(_ items: [String], in folder: String, depth: Int) {
       for item in items.map({ "\(folder)/\($0)" }) {
         var file = stat()
         guard lstat(item, &file) == 0 else { continue }
         switch file.st_mode & S_IFMT {
-        case S_IFREG where seen.insert(file.st_ino).inserted:
-          bytes &+= UInt64(max(file.st_size, 0))
-          reserved &+= UInt64(clamping: Int64(file.st_blocks) &* 512 &- Int64(file.st_size))
+        case S_IFREG where seen.insert(file.st_ino).inserted: bytes &+= UInt64(max(file.st_size, 0))
         case S_IFDIR where depth > 0: add(names(in: item) ?? [], in: item, depth: depth - 1)
         default: break
         }
@@ -113,6 +109,6 @@ package enum SystemFile {
     }
     guard let items = names(in: path) else { return nil }
     add(items, in: path, depth: depth)
-    return (seen.count, bytes, reserved)
+    return (seen.count, bytes)
   }
 }
