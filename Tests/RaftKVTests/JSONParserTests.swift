@@ -60,6 +60,23 @@ struct JSONParserTests {
     #expect(try canonical(expected) == expected)
   }
 
+  @Test(
+    "the next text changes no document that is still in use, and has nothing of one that isn't",
+    arguments: [1, 2, 3])
+  func successiveTexts(keepingEvery period: Int) throws {
+    let long = #"{"a":"\#(String(repeating: "x", count: 2_000))"}"#
+    let texts = [#"{"a":1,"b":2}"#, #" { "c" : [] }"#, "[3]", long, "{}", #"{"d":"e"}"#, #"{"f":0}"#]
+    var (parser, kept, expected) = (JSONParser(), [JSONDocument](), [JSONDocument]())
+    for (number, text) in texts.enumerated() {
+      for byte in text.utf8 { _ = try parser.parse([byte]) }
+      let document = parser.takeDocument()
+      guard number.isMultiple(of: period) else { continue }
+      kept.append(document)
+      expected.append(try parse(Bytes(text.utf8)))
+    }
+    #expect(kept == expected)
+  }
+
   static let malformed: [(String, Int)] = [
     ("", 0), (" ", 1), ("{", 1), ("[1", 2), ("\"a", 2), ("-", 1), ("1.", 2), ("1e", 2), ("1e+", 3),
     ("tru", 3),

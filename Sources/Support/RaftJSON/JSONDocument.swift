@@ -11,7 +11,7 @@ public struct JSONDocument: Hashable, Sendable {
   /// The members of the outermost object, in order, repeated names included; empty for any other value.
   public let members: [Member]
   /// One bit for each name among the members. Most look-ups are for optional fields that are absent, and end here.
-  private let nameBits: UInt64
+  @usableFromInline let nameBits: UInt64
 
   /// A member of an object, as ranges in the text.
   public struct Member: Hashable, Sendable {
@@ -41,8 +41,8 @@ public struct JSONDocument: Hashable, Sendable {
   }
 
   /// Returns the bit for a name. With these factors, the usual fields of requests have different bits.
-  @inline(__always)
-  private static func bit(length: Int, byte: (Int) -> UInt8) -> UInt64 {
+  @inlinable @inline(__always)
+  static func bit(length: Int, byte: (Int) -> UInt8) -> UInt64 {
     guard length > 0 else { return 1 }
     let (first, last) = (Int(byte(0)), Int(byte(length &- 1)))
     return 1 &<< UInt64(truncatingIfNeeded: first &+ 2 &* last &+ 3 &* length)
@@ -62,11 +62,17 @@ public struct JSONDocument: Hashable, Sendable {
   /// The type of the whole value.
   public var kind: Kind { JSONSlice(text, at: text.indices).kind }
 
-  /// Returns the value of the last member with a name, which must need no escapes.
+  /// Returns the value of the last member with a name, which must need no escapes. Inlining makes the name's bit a constant.
+  @inlinable
   package subscript(name: StaticString) -> JSONSlice? {
-    let bit = name.withUTF8Buffer { name in Self.bit(length: name.count) { name[$0] } }
-    guard nameBits & bit != 0 else { return nil }
-    return members.last { text.has(name, at: $0.name) }.map { JSONSlice(text, at: $0.value) }
+    @inline(__always) get {
+      let bit = name.withUTF8Buffer { name in Self.bit(length: name.count) { name[$0] } }
+      return nameBits & bit == 0 ? nil : search(for: name)
+    }
+  }
+
+  @usableFromInline func search(for name: StaticString) -> JSONSlice? {
+    members.last { text.has(name, at: $0.name) }.map { JSONSlice(text, at: $0.value) }
   }
 
   /// The members without repeated names. Each name has its first position and its last value.

@@ -2,6 +2,7 @@ import RaftCore
 import RaftText
 
 extension JSONParser {
+  @inline(__always)
   mutating func takeString(_ byte: UInt8) throws(JSONError) {
     switch byte {
     case UInt8(ascii: "\\"):

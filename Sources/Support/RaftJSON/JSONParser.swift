@@ -64,6 +64,9 @@ public struct JSONParser: Sendable {
   /// The expected closing brackets, outermost first.
   private var closings: Bytes = []
   private var members: [JSONDocument.Member] = []
+  /// The parts of the previous document, if it was small. Unless it is still in use, their memory serves the next one.
+  private var formerText: Bytes = []
+  private var formerMembers: [JSONDocument.Member] = []
   var isInName = false
   private var tokenStart = 0
   private var memberName = 0..<0
@@ -94,16 +97,17 @@ public struct JSONParser: Sendable {
   public mutating func parse(_ bytes: Bytes, from start: Int = 0) throws(JSONError) -> Int {
     let room = limits.bytesMax - bytesTaken
     let end = bytes.count - start > room ? start + room : bytes.count
+    if !formerText.isEmpty { reuseMemory() }
     if text.isEmpty { text.reserveCapacity(min(end - start, Self.textBytesExpected)) }
     var index = start
     while index < end, state != .complete {
-      stepCount += 1
+      stepCount &+= 1
       if state == .string {
         let runEnd = bytes.endOfPlainRun(in: index..<end, isASCII: true)
         if runEnd > index {
           flushPendingSurrogate()
           keptCount &+= runEnd &- index
-          bytesTaken += runEnd - index
+          bytesTaken &+= runEnd &- index
           index = runEnd
           if index == end { break }
         }
@@ -111,8 +115,8 @@ public struct JSONParser: Sendable {
       let keptBefore = keptCount
       guard try take(bytes[index]) else { continue }
       if keptCount == keptBefore { copyKept(from: bytes, before: index) }
-      index += 1
-      bytesTaken += 1
+      index &+= 1
+      bytesTaken &+= 1
     }
     copyKept(from: bytes, before: index)
     guard state == .complete || end == bytes.count else {
@@ -121,9 +125,15 @@ public struct JSONParser: Sendable {
     return index
   }
 
+  private mutating func reuseMemory() {
+    (text, members) = (exchange(&formerText, with: []), exchange(&formerMembers, with: []))
+    text.removeAll(keepingCapacity: true)
+    members.removeAll(keepingCapacity: true)
+  }
+
   private mutating func copyKept(from bytes: Bytes, before end: Int) {
     guard keptCount > 0 else { return }
-    text.append(contentsOf: bytes[(end - keptCount)..<end])
+    text.append((end - keptCount)..<end, of: bytes)
     keptCount = 0
   }
 
@@ -151,6 +161,10 @@ public struct JSONParser: Sendable {
   public mutating func takeDocument() -> JSONDocument {
     precondition(state == .complete, "only a complete text can be taken")
     let document = JSONDocument(text: text, members: members)
+    if text.capacity <= 2 * Self.textBytesExpected, members.capacity < 2 * Self.membersExpected {
+      swap(&text, &formerText)
+      swap(&members, &formerMembers)
+    }
     // Everything else is already reset at the end of a text. `closings` is empty and keeps its storage.
     (text, members) = ([], [])
     (bytesTaken, stepCount) = (0, 0)
@@ -204,6 +218,7 @@ public struct JSONParser: Sendable {
     }
   }
 
+  @inline(__always)
   private mutating func beginValue(_ byte: UInt8) throws(JSONError) {
     if closings.count == 1 { memberValueStart = length }
     switch byte {
@@ -230,6 +245,7 @@ public struct JSONParser: Sendable {
   }
 
   /// Ends a string, which is a value or the name of a member.
+  @inline(__always)
   mutating func endString() throws(JSONError) {
     guard isInName else { return endValue() }
     isInName = false
@@ -257,6 +273,7 @@ public struct JSONParser: Sendable {
     state = .literal
   }
 
+  @inline(__always)
   private mutating func takeLiteral(_ byte: UInt8) throws(JSONError) {
     let expected = literal.withUTF8Buffer { $0[literalTaken] }
     guard byte == expected else { throw unexpected(byte) }

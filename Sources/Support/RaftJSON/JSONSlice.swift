@@ -3,7 +3,7 @@ import RaftText
 
 /// A value inside the text of a ``JSONDocument``. It has the look-ups of ``JSONValue``, but builds no tree.
 /// Each look-up returns nil if the value has another type.
-package struct JSONSlice: Sendable {
+@usableFromInline package struct JSONSlice: Sendable {
   private let source: Bytes
   private let range: Range<Int>
 
@@ -11,6 +11,9 @@ package struct JSONSlice: Sendable {
 
   /// The value as JSON text.
   package var text: ArraySlice<UInt8> { source[range] }
+
+  /// That text in an array of its own.
+  package var copiedText: Bytes { source.copy(of: range) }
 
   /// The size of that text in bytes.
   package var length: Int { range.count }
@@ -37,7 +40,9 @@ package struct JSONSlice: Sendable {
   package var bool: Bool? { kind == .bool ? source[range.lowerBound] == UInt8(ascii: "t") : nil }
 
   /// The digits of a number, as written.
-  package var digits: String? { kind == .number ? String(decoding: text, as: UTF8.self) : nil }
+  @usableFromInline package var digits: String? {
+    kind == .number ? String(decoding: text, as: UTF8.self) : nil
+  }
 
   /// Returns the value as an integer, or nil if it isn't one or doesn't fit.
   @inlinable package func integer<Number: FixedWidthInteger>(_ type: Number.Type = UInt64.self) -> Number? {
@@ -96,7 +101,7 @@ package struct JSONSlice: Sendable {
     let end = range.upperBound - 1
     var index = range.lowerBound + 1
     if index <= end, source.endOfPlainRun(in: index..<end, isASCII: false) == end {
-      return Bytes(source[index..<end])
+      return source.copy(of: index..<end)
     }
     var decoded: Bytes = []
     decoded.reserveCapacity(max(end - index, 0))
@@ -129,7 +134,7 @@ package struct JSONSlice: Sendable {
 
 extension Bytes {
   /// Whether a range that starts with a quote holds exactly this name and its closing quote.
-  @inline(__always)
+  @inlinable @inline(__always)
   package func has(_ name: StaticString, at range: Range<Int>) -> Bool {
     guard range.count == name.utf8CodeUnitCount &+ 2, self[range.upperBound - 1] == UInt8(ascii: "\"") else {
       return false

@@ -65,9 +65,9 @@ extension JSONWriter {
   /// Copies a field from a document.
   package mutating func field(_ member: JSONDocument.Member, of document: JSONDocument) {
     beginField()
-    write(raw: document.text[member.name])
+    bytes.append(member.name, of: document.text)
     bytes.append(UInt8(ascii: ":"))
-    write(raw: document.text[member.value])
+    bytes.append(member.value, of: document.text)
   }
 
   /// Writes a field whose value a closure writes.
