@@ -54,7 +54,7 @@ public final class ExpiryClock: @unchecked Sendable {
     let time = replica.proposalTime
     guard time > 0 else { return }
     let lead = time &- loop.milliseconds
-    clock.follow { [weak loop] in loop.map { $0.milliseconds &+ lead } ?? 0 }
+    clock.follow { [now = loop.detachedClock] in now().map { $0 &+ lead } ?? 0 }
     setting = (clock, start + 5_000)
   }
 

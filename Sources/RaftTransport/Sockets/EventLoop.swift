@@ -121,6 +121,12 @@ public final class EventLoop: @unchecked Sendable {
   /// The same time in whole milliseconds.
   public var milliseconds: UInt64 { nanoseconds / 1_000_000 }
 
+  /// A source of ``milliseconds`` that doesn't keep the loop alive. A weak reference to a real loop would slow all others.
+  package var detachedClock: @Sendable () -> UInt64? {
+    guard world == nil else { return { [weak self] in self?.milliseconds } }
+    return { SystemClock.nanoseconds(SystemClock.continuous) / 1_000_000 }
+  }
+
   /// The time since 1970, in milliseconds.
   package var wallMilliseconds: UInt64 {
     world?.wallMilliseconds ?? SystemClock.nanoseconds(CLOCK_REALTIME) / 1_000_000

@@ -42,7 +42,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   private(set) var phase: Phase
   private let descriptor: Int32
   private let isDialed: Bool
-  private var output = OutputBuffer()
+  private var output = OutputBuffer() { didSet { countPending() } }
   private var token: SocketPoller.Token?
   private var interest: SocketInterest = []
   private var isReadingPaused = false
@@ -59,7 +59,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   /// Whether another thread is working on the session. Until it is done, nothing is read.
   private var isShakingHands = false
   /// Output that is waiting for the handshake to finish.
-  private var unsealed: Bytes = []
+  private var unsealed: Bytes = [] { didSet { countPending() } }
   private var lingerBudget = StreamConnection.lingerBytesMax
 
   /// The maximum amount of unread input to discard before closing a connection after the last response, in
@@ -92,7 +92,10 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   }
 
   /// The number of written bytes that the system has not accepted yet.
-  public var pendingBytes: Int { output.count + unsealed.count }
+  public private(set) var pendingBytes = 0
+
+  // Each request asks for this number several times, and it rarely changes.
+  private func countPending() { pendingBytes = output.count + unsealed.count }
 
   /// Whether the connection still accepts output.
   public var isOpen: Bool { phase == .open }
