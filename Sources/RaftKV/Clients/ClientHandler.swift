@@ -10,6 +10,12 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   let replica: KeyValueReplica
   let connection: StreamConnection
   let context: ClientContext
+  // Each request uses these parts. Reaching one through the context would count a reference each time.
+  let statistics: ClientStatistics
+  let limiter: DataLimiter
+  let outage: Outage
+  let access: AccessControl
+  private let writes: WriteQuota
   /// The maximum time for a request to arrive, and for a write to wait for its turn, in milliseconds.
   let timeout: UInt64
   private let language: ClientProtocol
@@ -21,7 +27,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// The part of that quota which the client's calls in a shared step take, in bytes.
   private var sharedBytes: Int?
   private let memory: ClientMemory
-  private var account: ClientMemory.Account?
+  private let account: ClientMemory.Account
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
   private(set) var isReadingPaused = false
@@ -45,14 +51,16 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   ) {
     (self.language, self.connection, self.replica, self.context) = (language, connection, replica, context)
     (self.timeout, turn) = (timeout, context.turn(of: replica))
-    (memory, quota) = (context.memory, context.writes.join(connection.origin))
+    (statistics, limiter, outage) = (context.statistics, context.limiter, context.outage)
+    (access, writes, memory) = (context.access, context.writes, context.memory)
+    (quota, account) = (writes.join(connection.origin), memory.open(from: connection.origin))
     readAhead = replica.readAhead
     (connectedAt, activity) = (connection.loop.milliseconds, replica.recentActivity)
-    context.statistics.connect(language, to: replica)
-    context.access.attach(to: replica)
-    context.limiter.attach(to: replica)
-    context.outage.attach(to: replica, dismissing: context.feed)
-    account = memory.open(for: self, from: connection.origin)
+    statistics.connect(language, to: replica)
+    access.attach(to: replica)
+    limiter.attach(to: replica)
+    outage.attach(to: replica, dismissing: context.feed)
+    account.holder = self
   }
 
   // MARK: - Overridden by each protocol
@@ -71,8 +79,14 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func pump() {}
   /// Handles the result of ``write(_:as:mayShare:)`` or ``read(_:as:mayShare:)``. A read may have fewer replies than calls.
   ///
-  /// - Parameter start: The position of the client's first reply, if the step also had the calls of other clients.
-  func answered(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil) {}
+  /// - Parameters:
+  ///   - start: The position of the client's first reply, if the step also had the calls of other clients.
+  ///   - end: The time at which the step ended, in nanoseconds; by default, now.
+  func answered(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
+  ) {}
+  /// Handles the result of a write that was proposed for a numbered request.
+  func written(_ result: Result<KeyValueOutcome, ReplicaError>, for number: UInt64) {}
   /// Handles the deadline passed to ``settle(wantsReading:deadline:)``.
   func deadlinePassed() {}
   /// Releases everything held for the client, because it's no longer served.
@@ -86,14 +100,14 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func drained(_ connection: StreamConnection) { pump() }
 
   func giveWay(on connection: StreamConnection) {
-    context.statistics.rejectedConnections &+= 1
+    statistics.rejectedConnections &+= 1
     end(.tooManyClients)
   }
 
   func refusePlainText(on connection: StreamConnection) { end(.plainText) }
 
   func letGo() {
-    context.statistics.evictedClients &+= 1
+    statistics.evictedClients &+= 1
     replica.raise(
       rejectionOf: "memory for clients",
       advice: "Let clients send and ask for less at a time, or spread them over more nodes.")
@@ -102,11 +116,11 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   func closed(_ connection: StreamConnection, reason: String) {
     stop()
-    context.statistics.disconnect(language)
-    context.writes.leave(quota)
+    statistics.disconnect(language)
+    writes.leave(quota)
     context.census.retire(self)
     forget()
-    if let account { memory.close(account) }
+    memory.close(account)
   }
 
   private func end(_ refusal: ClientRefusal) { end(telling: text(of: refusal), refusal.reason) }
@@ -141,7 +155,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   private func forsakeRead() { if let ticket = latestRead.take() { replica.forsake(read: ticket) } }
 
   /// Updates the memory that the client uses. This may close the connection.
-  func countMemory() { if let account { memory.note(heldBytes, for: account) } }
+  func countMemory() { memory.note(heldBytes, for: account) }
 
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {
@@ -168,7 +182,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   }
 
   /// Notes that a request for data has failed.
-  private func noteFailure() { if context.outage.isOn { isDismissed = true } }
+  private func noteFailure() { if outage.isOn { isDismissed = true } }
 
   /// Returns whether a request for data must fail at once.
   func dismissesRequest() -> Bool {
@@ -231,70 +245,95 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   /// may be in one step with those of other clients.
   final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
-      context.limiter.admitsAll,
-      context.writes.admit(bytes, from: quota)
-    else { return propose(login.marking(.run(calls))) { [self] in answered($0) } }
+      limiter.admitsAll,
+      writes.admit(bytes, from: quota)
+    else { return propose(login.marking(.run(calls)), for: .step) }
     sharedBytes = bytes
     turn.write(calls, bytes: bytes, as: login, for: self)
   }
 
   /// Handles the result of a step of ``TurnRequests``.
-  final func stepEnded(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?) {
+  final func stepEnded(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, at end: UInt64? = nil
+  ) {
     if let bytes = sharedBytes.take() {
       if start == nil { claimOutcome() }
       returnQuota(bytes)
     }
     if case .failure = result { noteFailure() }
-    answered(result, sharedFrom: start)
+    answered(result, sharedFrom: start, at: end)
+  }
+
+  /// The place where the result of a write goes. The frequent cases need no closure, and so no allocation.
+  enum Recipient {
+    /// ``ClientHandler/answered(_:sharedFrom:at:)``.
+    case step
+    /// ``ClientHandler/written(_:for:)``, with this number.
+    case request(UInt64)
+    case handler((Result<KeyValueOutcome, ReplicaError>) -> Void)
+  }
+
+  private func pass(_ result: Result<KeyValueOutcome, ReplicaError>, to recipient: Recipient) {
+    switch recipient {
+    case .step: answered(result)
+    case .request(let number): written(result, for: number)
+    case .handler(let handler): handler(result)
+    }
+  }
+
+  final func propose(
+    _ command: KeyValueCommand, then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+  ) {
+    propose(command, for: .handler(handler))
   }
 
   /// Proposes a command when it's this client's turn. The handler stays alive until the answer arrives, which
   /// always happens.
-  func propose(
+  final func propose(
     _ command: KeyValueCommand, once stamp: SessionStamp = .none,
-    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+    for recipient: Recipient
   ) {
-    guard !dismissesRequest() else { return handler(.failure(.notExecuted(.noLeader))) }
-    guard context.limiter.holdsBack(command) else {
-      return proposeInTurn(command, once: stamp, then: handler)
+    guard !dismissesRequest() else { return pass(.failure(.notExecuted(.noLeader)), to: recipient) }
+    guard limiter.holdsBack(command) else {
+      return proposeInTurn(command, once: stamp, for: recipient)
     }
-    context.limiter.whenRoom { [self] in
+    limiter.whenRoom { [self] in
       // An earlier copy of a session's write may have run.
-      if stamp != .none, context.limiter.isFull, command.mayGrowData {
-        return handler(.failure(.unknown(.dataFull)))
+      if stamp != .none, limiter.isFull, command.mayGrowData {
+        return pass(.failure(.unknown(.dataFull)), to: recipient)
       }
-      proposeInTurn(command, once: stamp, then: handler)
+      proposeInTurn(command, once: stamp, for: recipient)
     }
   }
 
   private func proposeInTurn(
     _ command: KeyValueCommand, once stamp: SessionStamp,
-    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+    for recipient: Recipient
   ) {
     // The replica has a budget of its own for larger writes, and small ones must pass them.
-    let bytes = min(command.payloadBytes, context.writes.bytesMax / 4)
-    if context.writes.admit(bytes, from: quota) {
-      return submit(command, once: stamp, bytes: bytes, then: handler)
+    let bytes = min(command.payloadBytes, writes.bytesMax / 4)
+    if writes.admit(bytes, from: quota) {
+      return submit(command, once: stamp, bytes: bytes, for: recipient)
     }
-    context.writes.begin(bytes, from: quota, until: connection.loop.milliseconds &+ timeout) {
+    writes.begin(bytes, from: quota, until: connection.loop.milliseconds &+ timeout) {
       [self] refusal in
-      if let refusal { return handler(.failure(.notExecuted(refusal))) }
-      submit(command, once: stamp, bytes: bytes, then: handler)
+      if let refusal { return pass(.failure(.notExecuted(refusal)), to: recipient) }
+      submit(command, once: stamp, bytes: bytes, for: recipient)
     }
   }
 
   /// Proposes a command that has its part of the quota.
   private func submit(
     _ command: KeyValueCommand, once stamp: SessionStamp, bytes: Int,
-    then handler: @escaping (Result<KeyValueOutcome, ReplicaError>) -> Void
+    for recipient: Recipient
   ) {
     guard !isOver else { return returnQuota(bytes) }
     // Earlier commands may have filled the data since this one was read. For a session's write, an earlier
     // copy may have run.
-    let isFull = context.limiter.isFull && stamp == .none && command.mayGrowData
+    let isFull = limiter.isFull && stamp == .none && command.mayGrowData
     guard let command = isFull ? command.whileFull : command else {
       returnQuota(bytes)
-      return handler(.failure(.notExecuted(.dataFull)))
+      return pass(.failure(.notExecuted(.dataFull)), to: recipient)
     }
     replica.propose(command, once: stamp, within: nil) { [self] result in
       claimOutcome()
@@ -302,11 +341,11 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
       if case .failure = result { noteFailure() }
       // Below feature level 6, a full node runs no scripts.
       let isTooEarly = isFull && result == .failure(.notExecuted(.notSupportedYet))
-      handler(isTooEarly ? .failure(.notExecuted(.dataFull)) : result)
+      pass(isTooEarly ? .failure(.notExecuted(.dataFull)) : result, to: recipient)
     }
   }
 
   private func returnQuota(_ bytes: Int) {
-    context.writes.end(bytes, from: quota, at: connection.loop.milliseconds)
+    writes.end(bytes, from: quota, at: connection.loop.milliseconds)
   }
 }

@@ -20,9 +20,9 @@ final class ClientMemory: @unchecked Sendable {
     fileprivate let origin: Origin
     fileprivate var position: Int
     /// Nil once the account is closed. A weak reference would make every other one to the holder slower.
-    fileprivate var holder: (any MemoryHolder)?
+    var holder: (any MemoryHolder)?
 
-    fileprivate init(_ holder: any MemoryHolder, of origin: Origin) {
+    fileprivate init(_ holder: (any MemoryHolder)?, of origin: Origin) {
       self.holder = holder
       self.origin = origin
       position = origin.accounts.count
@@ -53,15 +53,15 @@ final class ClientMemory: @unchecked Sendable {
     (self.bytesMax, self.extraBytesMax) = (bytesMax, extraBytesMax)
   }
 
-  private var isOverLimit: Bool {
+  @inline(__always) private var isOverLimit: Bool {
     bytes > bytesMax && bytes - min(largest?.bytes ?? 0, extraBytesMax) > bytesMax
   }
 
   /// The holders of all open accounts.
   var holders: [any MemoryHolder] { origins.values.flatMap { $0.accounts.compactMap(\.holder) } }
 
-  /// Opens an account for a connection.
-  func open(for holder: any MemoryHolder, from id: UInt64) -> Account {
+  /// Opens an account for a connection. A holder that is still being created sets ``Account/holder`` afterwards.
+  func open(for holder: (any MemoryHolder)? = nil, from id: UInt64) -> Account {
     let origin = origins[id] ?? Origin(id)
     origins[id] = origin
     let account = Account(holder, of: origin)

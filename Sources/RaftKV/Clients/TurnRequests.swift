@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSystem
+import RaftTransport
 
 /// Joins the short commands that clients send in one turn of the loop into one write and one read.
 ///
@@ -129,7 +130,10 @@ final class TurnRequests: @unchecked Sendable {
 
   private func end(_ step: Step, with result: Result<KeyValueOutcome, ReplicaError>) {
     let isShared = step.members.count > 1
-    for (client, start) in step.members { client.stepEnded(result, sharedFrom: isShared ? start : nil) }
+    let now = isShared ? step.members[0].client.connection.loop.nanoseconds : nil
+    for (client, start) in step.members {
+      client.stepEnded(result, sharedFrom: isShared ? start : nil, at: now)
+    }
     guard spare.count < Self.spareCountMax else { return }
     step.members.recycle(upTo: .max)
     step.bytes = 0

@@ -72,8 +72,6 @@ struct ReplyTemplate: Hashable, Sendable {
   let wantsValues: Bool
   /// The approximate memory use of the request until it's answered, in bytes.
   let bytes: Int
-  /// The arrival time of the request's last byte, as passed to the connection.
-  var arrivedAt: UInt64 = 0
   /// The remark on a field that is ignored; nil if there is none.
   let warning: String?
 

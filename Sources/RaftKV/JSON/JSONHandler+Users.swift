@@ -12,7 +12,7 @@ extension JSONHandler {
       return logIn(credentials, number) { $0.admit(inner, number) }
     default: break
     }
-    let (access, isAdministrative) = (context.access, operation.isAdministrative)
+    let isAdministrative = operation.isAdministrative
     let users =
       isAdministrative ? access.source?.users() : access.users(for: login)
     if isAdministrative {
@@ -70,7 +70,7 @@ extension JSONHandler {
     then body: @escaping (JSONHandler) -> Void
   ) {
     client.isHeld = true
-    context.access.logIn(credentials, from: connection) { [self] result in
+    access.logIn(credentials, from: connection) { [self] result in
       guard !isOver else { return }
       client.isHeld = false
       switch result {
@@ -87,7 +87,7 @@ extension JSONHandler {
 
   /// Records a rejected request for `ACL LOG`.
   private func note(_ reason: String, _ object: String, _ user: Bytes) {
-    context.statistics.denials.note(
+    statistics.denials.note(
       .init(
         reason: reason, context: "toplevel", object: object, user: user,
         client: "addr=\(connection.remoteAddress) cmd=json", time: replica.loop.wallMilliseconds &* 1_000))
@@ -108,16 +108,16 @@ extension JSONHandler {
     }
     switch request {
     case .list:
-      context.access.carryOut(.users, as: login, from: connection) { answer in
+      access.carryOut(.users, as: login, from: connection) { answer in
         if case .users(let result) = answer { end(result.map(\.all)) }
       }
     case .change(let name, let rules):
-      context.access.change(name, by: rules, as: login) { [self] result in
+      access.change(name, by: rules, as: login) { [self] result in
         if case .success(let generation) = result, name == login.user { login.generation = generation }
         end(result.map { _ in nil })
       }
     case .remove(let name):
-      context.access.remove([name], as: login) { result in
+      access.remove([name], as: login) { result in
         end(
           result.flatMap { count in
             count > 0 ? .success(nil) : .failure(.refused("there is no such user"))

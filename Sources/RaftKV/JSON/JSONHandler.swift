@@ -34,7 +34,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     // A command can be larger than its request.
     client.pipeline.wholeBytesMax = min(client.pipeline.wholeBytesMax, replica.commandBytesMax / 4)
     super.init(.json, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
-    login = context.access.login(of: connection)
+    login = access.login(of: connection)
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
@@ -179,20 +179,20 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   ///
   /// - Parameter author: The user whose rights the state machine checks.
   func carryOut(_ operation: ClientOperation, _ number: UInt64, as author: Login) {
-    context.statistics.countCommand()
+    statistics.countCommand()
     commandCount &+= 1
     if replica.isWithdrawn, operation.usesData(inDoubt: replica.isStateInDoubt) {
       return client.refuse(number, .withdrawn)
     }
-    if context.limiter.staysFull, let refusal = operation.refusalWhenFull {
+    if limiter.staysFull, let refusal = operation.refusalWhenFull {
       return answer(number, .written(.failure(refusal)))
     }
     switch operation {
-    case .write(let command): propose(author.marking(command)) { [self] in answer(number, .written($0)) }
+    case .write(let command): propose(author.marking(command), for: .request(number))
     case .writeOnce(let command, let stamp):
       var stamp = stamp
       stamp.owner = login.owner
-      propose(author.marking(command), once: stamp) { [self] in answer(number, .written($0)) }
+      propose(author.marking(command), once: stamp, for: .request(number))
     case .session where dismissesRequest(): answer(number, .session(.failure(.notExecuted(.noLeader))))
     case .session(nil):
       let now = connection.loop.milliseconds
@@ -231,11 +231,15 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     }
   }
 
+  override func written(_ result: Result<KeyValueOutcome, ReplicaError>, for number: UInt64) {
+    answer(number, .written(result))
+  }
+
   func answer(_ number: UInt64, _ answer: ClientAnswer) {
     guard !isOver else { return }
     let (kind, outcome) = answer.counted
     let arrivedAt = client.answer(number, with: answer)
-    context.statistics.requests.note(
+    statistics.requests.note(
       .json, kind, outcome, nanoseconds: connection.loop.nanoseconds &- arrivedAt)
     pumpSoon()
   }

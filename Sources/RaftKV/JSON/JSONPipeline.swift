@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// The requests of a JSON connection from their arrival until their answers are sent.
 ///
@@ -29,6 +30,8 @@ struct JSONPipeline: Sendable {
     /// The memory of the request, and that of its answer.
     var bytes = 0
     var answerBytes = 0
+    /// The arrival time of the request's last byte, as passed to the connection.
+    var arrivedAt: UInt64 = 0
   }
 
   /// The size from which an answer is sent by itself, instead of being copied behind others.
@@ -85,12 +88,13 @@ struct JSONPipeline: Sendable {
 
   private mutating func slot(for result: Result<JSONRequest, RequestRefusal>, _ arrivedAt: UInt64) -> Slot {
     switch result {
-    case .success(var request):
-      request.template.arrivedAt = arrivedAt
+    case .success(let request):
       let (lane, bytes) = (request.operation.lane, request.template.bytes)
       waitingBytes += bytes
       if lane == .write { writesWaiting += 1 }
-      return Slot(state: .waiting(request.operation), template: request.template, lane: lane, bytes: bytes)
+      return Slot(
+        state: .waiting(request.operation), template: request.template, lane: lane, bytes: bytes,
+        arrivedAt: arrivedAt)
     case .failure(let refusal): return Slot(state: .refused(refusal))
     }
   }
@@ -214,13 +218,30 @@ struct JSONPipeline: Sendable {
     slots[position].state =
       template.kind == .watch || template.kind == .unwatch
       ? .changesWatch(answer) : .answered(line: Self.line(answer, for: template, bytes: bytes))
-    return template.arrivedAt
+    return slots[position].arrivedAt
   }
 
   private static func line(_ answer: ClientAnswer, for template: ReplyTemplate, bytes: Int) -> Bytes {
+    if case .written(.success(let outcome)) = answer, case .none = template.warning {
+      switch (template.kind, outcome) {
+      case (.put, .done): return putLine
+      case (.delete, .done): return deleteLine
+      default: break
+      }
+    }
     // Growing step by step would copy a long value twice. Only the pages that it fills take memory.
-    var writer = JSONWriter(capacity: (bytes < longLineBytes ? bytes : 2 * bytes) + 160)
-    writer.write(answer, for: template)
+    return line(capacity: (bytes < longLineBytes ? bytes : 2 * bytes) + 160) {
+      $0.write(answer, for: template)
+    }
+  }
+
+  /// The answers that all plain writes share.
+  private static let putLine = line(capacity: 0) { $0.writeDone(.put) }
+  private static let deleteLine = line(capacity: 0) { $0.writeDone(.delete) }
+
+  private static func line(capacity: Int, _ write: (inout JSONWriter) -> Void) -> Bytes {
+    var writer = JSONWriter(capacity: capacity)
+    write(&writer)
     writer.bytes.append(UInt8(ascii: "\n"))
     return writer.bytes
   }
@@ -250,7 +271,7 @@ struct JSONPipeline: Sendable {
       taken += 1
     }
     guard taken > 0 else { return output }
-    slots.removeFirst(taken)
+    if taken == slots.count { slots.recycle(upTo: .max) } else { slots.removeFirst(taken) }
     firstNumber += UInt64(taken)
     startedCount = max(0, startedCount - taken)
     return output

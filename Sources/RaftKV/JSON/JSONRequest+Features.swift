@@ -67,7 +67,7 @@ extension FieldReader {
           .valueTooLarge,
           "'if_value' has \(field.text.count) bytes of JSON; the limit is \(options.valueBytesMax)")
       }
-      condition.value = Bytes(field.text)
+      condition.value = field.copiedText
     }
     if let field = document["if_version"] {
       guard let version = field.integer(UInt64.self) else {
@@ -110,7 +110,7 @@ extension FieldReader {
     guard field.kind == .object else { throw refusal(.badBatch, "not an object") }
     var parser = JSONParser(limits: options.jsonLimits)
     do throws(JSONError) {
-      _ = try parser.parse(Bytes(field.text))
+      _ = try parser.parse(field.copiedText)
     } catch {
       throw RequestRefusal(error)
     }

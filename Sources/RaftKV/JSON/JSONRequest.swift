@@ -88,7 +88,7 @@ struct JSONRequest: Hashable, Sendable {
   }
 
   let operation: ClientOperation
-  var template: ReplyTemplate
+  let template: ReplyTemplate
 
   static let defaultNamespace = Databases.first
 
@@ -141,7 +141,7 @@ struct FieldReader: RequestFields {
     guard let field = document["type"], field.kind == .string, field.length <= Self.echoedTypeBytesMax else {
       return RequestRefusal.unknownType
     }
-    return Bytes(field.text)
+    return field.copiedText
   }
 
   func operation(of kind: JSONRequest.Kind) throws(RequestRefusal) -> ClientOperation {
@@ -268,7 +268,7 @@ struct FieldReader: RequestFields {
         .valueTooLarge,
         "the value has \(field.length) bytes of JSON; the limit is \(options.valueBytesMax)")
     }
-    return Bytes(field.text)
+    return field.copiedText
   }
 }
 

@@ -97,7 +97,7 @@ final class Pipeline {
   }
 
   @inline(__always)
-  func append(_ request: Words, _ info: CommandInfo, in namespace: Bytes, _ work: Work) {
+  func append(_ request: consuming Words, _ info: CommandInfo, in namespace: Bytes, _ work: Work) {
     if usualCount > 0 { reserve() }
     calls.append(.ofConnection(request, info, in: namespace))
     (bytes, mayWait) = (bytes + calls[calls.count - 1].bytes, mayWait || work.mayWait)

@@ -14,10 +14,11 @@ final class RESPClientState {
   var writer = RESPWriter()
   var session = RESPSession() {
     didSet {
-      writer.version = session.version
+      (writer.version, sessionBytes) = (session.version, session.bytes)
       if gate.login != session.login { gate.login = session.login }
     }
   }
+  private var sessionBytes = RESPSession().bytes
   let transaction: Transaction
   var subscriptions: Subscriptions
   /// The edition of the node's counts for which ``HeldConfirmations`` holds the output; 0 if it doesn't.
@@ -57,8 +58,8 @@ final class RESPClientState {
   private var pieceBytes: Int { max(options.outputBytesMax, 1 << 20) }
 
   /// The memory use in bytes.
-  var heldBytes: Int {
-    writer.heldBytes + pipeline.heldBytes + transaction.bytes + session.bytes + subscriptions.bytes
+  @inline(__always) var heldBytes: Int {
+    writer.heldBytes &+ pipeline.heldBytes &+ transaction.bytes &+ sessionBytes &+ subscriptions.bytes
   }
 
   /// Ignores further requests. The connection closes once all output is sent.
@@ -116,11 +117,11 @@ final class RESPClientState {
   }
 
   /// Adds a valid command on data to the pipeline.
-  func accept(_ request: Words, _ info: CommandInfo) {
+  func accept(_ request: consuming Words, _ info: CommandInfo) {
     if lastCommand !== info { lastCommand = info }
     if channels.monitors.isWatching { channels.monitors.note(request, info, in: session.namespace) }
     let work = Pipeline.Work(
-      callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking && info.mayWait(request),
+      callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking ? info.mayWait(request) : false,
       mayShare: info.mayShareStep,
       isCached: session.tracking.isOn && useCachingMark())
     pipeline.append(request, info, in: session.namespace, work)

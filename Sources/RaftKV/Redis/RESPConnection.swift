@@ -17,6 +17,7 @@ package final class RESPConnection {
   private let replies: PipelineReplies
   private let statistics: ClientStatistics
   private let reader: RequestReader
+  private let outputBytesMax: Int
   private var underway: UnderwayStep?
   /// The memory use of a request that is in progress outside the pipeline, in bytes.
   private var stepBytes = 0
@@ -36,7 +37,7 @@ package final class RESPConnection {
     let server = ServerCommands(options: options, statistics: statistics, settings: settings)
     state = RESPClientState(id: id, server: server, channels: channels)
     (pipeline, replies) = (state.pipeline, PipelineReplies(state))
-    (self.statistics, reader) = (statistics, RequestReader(options))
+    (self.statistics, reader, outputBytesMax) = (statistics, RequestReader(options), options.outputBytesMax)
   }
 
   package var options: RESPOptions { state.server.options }
@@ -128,7 +129,7 @@ package final class RESPConnection {
   func takeBack(_ job: RESPWriter.EncodingJob) { state.writer.takeBack(job) }
 
   /// The connection's memory use in bytes.
-  package var heldBytes: Int { reader.heldBytes + stepBytes + state.heldBytes }
+  package var heldBytes: Int { reader.heldBytes &+ stepBytes &+ state.heldBytes }
 
   /// Whether all requests are answered and nothing is in progress.
   var isIdle: Bool {
@@ -176,7 +177,7 @@ package final class RESPConnection {
     if case .slots? = underway { pipeline.cachedCalls(of: step) } else { nil }
   }
 
-  private var hasRoomForOutput: Bool { state.writer.bytes.count < options.outputBytesMax }
+  private var hasRoomForOutput: Bool { state.writer.bytes.count < outputBytesMax }
 
   /// Returns the next step, or nil if there is none at the moment.
   @inline(__always)
@@ -226,7 +227,7 @@ package final class RESPConnection {
   }
 
   @inline(never)
-  private func accept(_ request: Words, _ facts: () -> ServerInfo) -> Acceptance {
+  private func accept(_ request: consuming Words, _ facts: () -> ServerInfo) -> Acceptance {
     guard pipeline.hasRoom(forCalls: 1, bytes: request.bytes.count) else { return putBack(request) }
     guard let info = CommandTable.command(of: request) else {
       state.refuseUnknown(request)

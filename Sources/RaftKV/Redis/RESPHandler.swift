@@ -13,11 +13,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   // Each request uses these parts. Reaching one through another object would count a reference each time.
   private let state: RESPClientState
   private let channels: Channels
-  private let statistics: ClientStatistics
-  private let limiter: DataLimiter
+  private let trackers: TrackingClients
   private let settings: RedisSettings
-  private let outage: Outage
-  private let access: AccessControl
   private let outputBytesMax: Int
   /// The arrival times of the next request to answer and of the first one after it, in nanoseconds.
   private var arrival: UInt64 = 0
@@ -43,14 +40,11 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
     among clients: RedisClients, as login: Login? = nil
   ) {
-    (self.clients, settings) = (clients, clients.settings)
+    (self.clients, settings, trackers) = (clients, clients.settings, clients.tracking)
     client = RESPConnection(
       id: clients.nextID(on: connection.loop), options: clients.options, statistics: context.statistics,
       channels: clients.channels, settings: clients.settings)
     (state, channels, outputBytesMax) = (client.state, clients.channels, clients.options.outputBytesMax)
-    (statistics, limiter, outage, access) = (
-      context.statistics, context.limiter, context.outage, context.access
-    )
     super.init(.resp, connection, of: replica, in: context, timeout: clients.options.receiveMillisecondsMax)
     state.session.login = login ?? access.login(of: connection)
     clients.add(self, client.id)
@@ -245,7 +239,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private func updateTracking() {
     guard tracking.isOn || state.session.tracking.isOn else { return }
     tracking = state.session.tracking
-    clients.tracking.update(self)
+    trackers.update(self)
   }
 
   private func endTrackedStep(at revision: UInt64?) {
@@ -254,7 +248,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     guard tracking.isOn else { return }
     // A transaction may have switched the tracking on, and then read.
     let isUntracked = former.mode != tracking.mode || former.prefixes != tracking.prefixes
-    clients.tracking.endStep(of: client.id, ignoring: revision, isUntracked: isUntracked)
+    trackers.endStep(of: client.id, ignoring: revision, isUntracked: isUntracked)
   }
 
   // MARK: - Between connection and replica
@@ -304,7 +298,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if state.writer.hasUnmeasured, let job = client.lendOutput() { encode(job) }
     isPumping = false
     channels.renewBudget()
-    if tracking.isOn { clients.tracking.send() }
+    if tracking.isOn { trackers.send() }
     settle()
   }
 
@@ -344,7 +338,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// Runs a step. The handler stays alive until the answer arrives, which always happens.
   private func carryOut(_ step: RESPConnection.Step) {
     if tracking.isOn, let calls = client.cachedCalls {
-      clients.tracking.beginStep(of: client.id, caching: calls)
+      trackers.beginStep(of: client.id, caching: calls)
     }
     let login = state.session.login
     switch step {
@@ -401,18 +395,20 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
         return answered(result)
       }
       stepLevel = FeatureLevel.lowest
-      propose(login.marking(.run(calls, watched: watched))) { [self] in answered($0) }
+      propose(login.marking(.run(calls, watched: watched)), for: .step)
     }
   }
 
-  override func answered(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil) {
+  override func answered(
+    _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
+  ) {
     var revision: UInt64?
-    if clients.tracking.isFollowing, case .success = result {
+    if trackers.isFollowing, case .success = result {
       if tracking.isNoLoop { revision = replica.revisionOfOutcome }
-      clients.tracking.catchUp(with: replica)
+      trackers.catchUp(with: replica)
     }
     guard !isOver else { return }
-    let now = connection.loop.nanoseconds
+    let now = end ?? connection.loop.nanoseconds
     let nanoseconds = now &- arrival
     if let laterArrival = laterArrival.take() { arrival = laterArrival }
     noteSlow(microseconds: nanoseconds / 1_000)
@@ -437,7 +433,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     endTrackedStep(at: revision)
     pump()
     // The client may have stopped reading or tracking, while another one awaits its invalidations.
-    clients.tracking.send()
+    trackers.send()
   }
 
   /// Adds a slow request to the log, unless the client was waiting on purpose.

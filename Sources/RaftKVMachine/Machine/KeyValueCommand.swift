@@ -124,10 +124,10 @@ public enum KeyValueCommand: ByteCodable, Hashable {
     switch operation {
     case 1:
       self = .put(
-        namespace: try reader.readBytes(usually: Databases.first), key: try reader.readBytes(),
-        value: try reader.readBytes())
+        namespace: try reader.readBytes(usually: Databases.first), key: try reader.readField(),
+        value: try reader.readField())
     case 2:
-      self = .delete(namespace: try reader.readBytes(usually: Databases.first), key: try reader.readBytes())
+      self = .delete(namespace: try reader.readBytes(usually: Databases.first), key: try reader.readField())
     case 3:
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
@@ -286,6 +286,11 @@ public enum KeyValueAnswer: Hashable, Sendable {
 }
 
 extension ByteReader {
+  /// Reads a length and that many bytes. Unlike `readBytes()`, it doesn't ask the runtime whether they can stay where they are.
+  fileprivate mutating func readField() throws(MalformedBytes) -> Bytes {
+    try readSlice(try readCount(elementBytes: 1)).array
+  }
+
   /// Reads a format byte, which must be `format`, and returns the operation byte after it.
   fileprivate mutating func readOperation(format expected: UInt8) throws(MalformedBytes) -> UInt8 {
     let format = try readUInt8()
