@@ -59,6 +59,13 @@ struct LifetimeTests {
     await replica.stop()
   }
 
+  @Test("on a small disk, fewer entries may wait to be applied", arguments: [(256, 8), (4_096, 64)])
+  func unapplied(diskMebibytes: Int, mebibytes: Int) {
+    var options = ReplicaOptions()
+    BufferLimits(memory: 1 << 30, disk: UInt64(diskMebibytes) << 20).fit(&options)
+    #expect(options.raft.unappliedBytesMax == mebibytes << 20)
+  }
+
   @Test("a released replica gives up its threads, port and folder", arguments: [false, true])
   func released(isStopped: Bool) async throws {
     let (folder, key) = (try TemporaryFolder(), try ClusterKey())

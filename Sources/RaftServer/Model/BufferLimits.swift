@@ -31,6 +31,8 @@ package struct BufferLimits {
     Self.lower(&options.retainedBytesMax, from: usual.retainedBytesMax, to: UInt64(entries))
     Self.lower(&options.snapshotBytes, from: usual.snapshotBytes, to: entries)
     Self.lower(&options.stateBytes, from: usual.stateBytes, to: writeBuffer)
+    // A follower that waits for compactions keeps twice this much in its log.
+    Self.lower(&options.raft.unappliedBytesMax, from: usual.raft.unappliedBytesMax, to: disk / 32)
     options.areBuffersFitted = true
   }
 

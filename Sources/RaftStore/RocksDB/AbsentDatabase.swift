@@ -24,6 +24,7 @@ package final class RocksDatabase {
   package func syncLog() throws(StoreError) {}
   func noteRemovals(in batch: WriteBatch) {}
   func reclaimSpace(keeping liveBytes: Int? = nil) {}
+  func mergeTinyFiles() {}
   package func leave() {}
 }
 

@@ -4,7 +4,8 @@ import RaftCore
 import RaftSystem
 import Synchronization
 
-/// Returns the disk space of removed data, by compactions on a thread of its own.
+/// Keeps a database's files in proportion to its data. It runs compactions on a thread of its own, and makes flushes wait
+/// for them.
 ///
 /// RocksDB merges files only after further writes, and ignores how much data a removal covers. Counter-example to leaving
 /// it to the library: a client deletes 700 MB, and an idle node keeps all of it.
@@ -14,18 +15,60 @@ final class Compactor: @unchecked Sendable {
   private struct Work {
     var removals: [(lower: Bytes, upper: Bytes)] = []
     var liveBytes: Int?
+    var mergesTinyFiles = false
+
+    var isEmpty: Bool { removals.isEmpty && liveBytes == nil && !mergesTinyFiles }
   }
 
   /// The amount of removed data from which a compaction is worthwhile.
   private static let bytesMin = 4 << 20
+  /// The size up to which rewriting all files costs hardly more than a flush.
+  private static let tinyBytes = 1 << 20
+  /// The longest time for which a flush waits for room, in milliseconds. Compacting all files can take hours.
+  private static let patience = 10_000
 
   private let handle: OpaquePointer
   private let path: String
+  private let settings: RocksDatabase.Options
   private let waiting = Mutex((work: Work(), isRunning: false))
   /// Whether the database is open. The thread holds this lock while it uses the database.
   private let isOpen = Mutex(true)
 
-  init(of handle: OpaquePointer, at path: String) { (self.handle, self.path) = (handle, path) }
+  init(of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options) {
+    (self.handle, self.path, self.settings) = (handle, path, settings)
+  }
+
+  /// The number of files in the first level.
+  var newFiles: Int {
+    guard let text = rocksdb_property_value(handle, "rocksdb.num-files-at-level0") else { return .max }
+    defer { free(text) }
+    return Int(String(cString: text)) ?? .max
+  }
+
+  /// Waits while compactions have work left, unless the disk has room for them and for a dozen more buffers.
+  ///
+  /// Counter-example to leaving it to the library, which slows writes only at twenty new files: processors are scarce, and
+  /// those files and their copies fill a disk of 200 MiB.
+  func awaitRoom() {
+    // The library has no event for the end of a compaction.
+    for _ in 0..<Self.patience / 10 {
+      guard isBehind, !hasRoom(toRewrite: fileBytes + 12 * settings.writeBufferBytes) else { return }
+      usleep(10_000)
+    }
+  }
+
+  /// Whether a compaction is running or due. After a failure, the library starts none.
+  private var isBehind: Bool {
+    number("compaction-pending") + number("num-running-compactions") > 0 && number("background-errors") == 0
+  }
+
+  /// Starts to merge the files of a tiny database that is set up for large flushes. Counter-example to waiting for eight
+  /// files: a short queue looks for each new job in all of them, which adds a third to its cost.
+  func mergeTinyFiles() {
+    guard settings.hasLargeFlushes, fileBytes <= Self.tinyBytes, newFiles > 1 else { return }
+    waiting.withLock { $0.work.mergesTinyFiles = true }
+    start()
+  }
 
   /// Notes a removed range for the next ``start(keeping:)``.
   func noteRemoval(from lower: Bytes, to upper: Bytes) {
@@ -39,7 +82,7 @@ final class Compactor: @unchecked Sendable {
   func start(keeping liveBytes: Int? = nil) {
     let needsThread = waiting.withLock { waiting in
       waiting.work.liveBytes = liveBytes ?? waiting.work.liveBytes
-      guard waiting.work.liveBytes != nil || !waiting.work.removals.isEmpty else { return false }
+      guard !waiting.work.isEmpty else { return false }
       return !exchange(&waiting.isRunning, with: true)
     }
     // Without a thread, the work waits for the next call.
@@ -72,12 +115,15 @@ final class Compactor: @unchecked Sendable {
 
   private func takeWork() -> Work? {
     waiting.withLock { waiting in
-      waiting.isRunning = waiting.work.liveBytes != nil || !waiting.work.removals.isEmpty
+      waiting.isRunning = !waiting.work.isEmpty
       return waiting.isRunning ? exchange(&waiting.work, with: Work()) : nil
     }
   }
 
   private func perform(_ work: Work) {
+    if work.mergesTinyFiles, fileBytes <= Self.tinyBytes, hasRoom(toRewrite: fileBytes) {
+      return compact(nil)
+    }
     if let live = work.liveBytes, fileBytes - live >= max(live / 2, Self.bytesMin), hasRoom(toRewrite: live) {
       return compact(nil)
     }
@@ -93,7 +139,9 @@ final class Compactor: @unchecked Sendable {
 
   /// Whether the disk can take the files of one step, which is at most 2 GiB. A compaction that fills it stops the node.
   private func hasRoom(toRewrite bytes: Int) -> Bool {
-    (SystemDisk.space(at: path)?.free ?? .max) > UInt64(min(max(bytes, 0), 2 << 30) + Self.bytesMin)
+    // Some network file systems report no size.
+    guard let space = settings.space(path), space.total > 0 else { return true }
+    return space.free > UInt64(min(max(bytes, 0), 2 << 30) + Self.bytesMin)
   }
 
   private var fileBytes: Int { number("live-sst-files-size") }

@@ -12,8 +12,8 @@ extension RocksDatabase {
 
   /// The size from which a file of its own is worth the additional syncs.
   private static let tableBytesMin = 256 << 10
-  /// The number of files in the first level from which changes go through the library's buffer. Only those writes
-  /// wait for compactions. Counter-example to adding files anyway: on a slow disk, every read looks at ever more.
+  /// The number of files in the first level from which changes go through the library's buffer. The library
+  /// slows only those writes. Counter-example to adding files anyway: on a slow disk, every read looks at ever more.
   private static let newFilesMax = 16
   /// The length from which a value gets a file whose format suits it.
   private static let longValueBytes = 4 << 20
@@ -25,9 +25,10 @@ extension RocksDatabase {
   /// - Parameter isFlush: Whether they end a stretch of the log. They then replace the record of its progress, so their
   ///   file overlaps the others, and a compaction soon rewrites it.
   func apply(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
+    if isFlush { compactor.awaitRoom() }
     // As a batch, the first changes need no file for numbering, but take several times their size in memory.
     guard changes.bytes >= (isNumbered ? Self.tableBytesMin : 2 * writeBufferBytes),
-      newFiles < Self.newFilesMax
+      compactor.newFiles < Self.newFilesMax
     else {
       return try apply(changes.batch)
     }
@@ -61,13 +62,6 @@ extension RocksDatabase {
     var batch = WriteBatch()
     batch.delete([])
     try apply(batch)
-  }
-
-  /// The number of files in the first level.
-  private var newFiles: Int {
-    guard let text = rocksdb_property_value(handle, "rocksdb.num-files-at-level0") else { return .max }
-    defer { free(text) }
-    return Int(String(cString: text)) ?? .max
   }
 
   /// Writes and syncs a table file. Its removed ranges cover only older files, not its own pairs.

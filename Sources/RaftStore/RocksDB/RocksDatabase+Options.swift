@@ -1,3 +1,5 @@
+import RaftSystem
+
 extension RocksDatabase {
   /// The settings that differ between databases.
   package struct Options {
@@ -12,6 +14,8 @@ extension RocksDatabase {
     var loadsFilters = false
     /// See ``VolumeOptions/hasLargeFlushes``.
     var hasLargeFlushes = false
+    /// The function that measures the disk of a folder, in bytes.
+    var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
     /// The text that follows each report of damage.
     var remedy =
       ". To replace the damaged data, move this node's folder aside, start the node with an empty one, and run "

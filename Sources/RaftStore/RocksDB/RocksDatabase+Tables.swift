@@ -75,9 +75,7 @@ extension RocksDatabase {
   /// node that opens it later.
   static func loadFilters(with options: OpaquePointer, _ path: String) throws(StoreError) {
     let text = "max_open_files=20;block_based_table_factory={metadata_cache_options={partition_pinning=kAll}}"
-    var fault: UnsafeMutablePointer<CChar>?
-    rocksdb_get_options_from_string(options, text, options, &fault)
-    if fault != nil { throw error(fault, "opening", path) }
+    try set(text, in: options, path)
   }
 }
 #endif

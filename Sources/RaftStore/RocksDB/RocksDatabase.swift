@@ -27,7 +27,7 @@ package final class RocksDatabase: @unchecked Sendable {
   let copies: CopyFolders?
   /// Whether to remove the folder when the database is no longer used.
   private let isLeaving = Mutex(false)
-  private let compactor: Compactor
+  let compactor: Compactor
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
@@ -72,12 +72,15 @@ package final class RocksDatabase: @unchecked Sendable {
     reading = rocksdb_readoptions_create()
     batch = rocksdb_writebatch_create()
     do throws(StoreError) {
+      // Counter-example to the default: a compaction reserves 35 MB for each new file. On a small disk, that looks like the
+      // files of another program, and a cache rejects writes.
+      if !settings.hasLog { try Self.set("allow_fallocate=false", in: options, path) }
       if settings.loadsFilters { try Self.loadFilters(with: options, path) }
       handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
     } catch {
       throw Self.adding(settings.remedy, to: error)
     }
-    compactor = Compactor(of: handle, at: path)
+    compactor = Compactor(of: handle, at: path, settings)
     ExitGate.install()
   }
 
@@ -91,13 +94,22 @@ package final class RocksDatabase: @unchecked Sendable {
     // default of 256 MiB for four: a node with one write a second spends most of its disk's writes on that.
     let (newFiles, buffers): (Int32, Int) = settings.hasLargeFlushes ? (8, 16) : (4, 4)
     rocksdb_options_set_level0_file_num_compaction_trigger(options, newFiles)
-    rocksdb_options_set_max_bytes_for_level_base(options, UInt64(max(buffers * writeBufferBytes, 32 << 20)))
+    let diskBytes = (settings.space(path) ?? settings.space(Self.parent(of: path)))?.total ?? .max
+    // Until this level is full, the last one keeps all values that it replaces.
+    let levelBytes = max(UInt64(buffers * writeBufferBytes), min(diskBytes / 16, 32 << 20))
+    rocksdb_options_set_max_bytes_for_level_base(options, levelBytes)
     let fileBytes = UInt64(min(max(4 * writeBufferBytes, 8 << 20), 64 << 20))
     rocksdb_options_set_target_file_size_base(options, fileBytes)
     // A compaction removes its old files only at its end. Counter-example to the default of 25 files: on a disk of 200 MiB,
     // it copies all data at once, while a check keeps the former data too.
-    let diskBytes = (SystemDisk.space(at: path) ?? SystemDisk.space(at: Self.parent(of: path)))?.total ?? .max
     rocksdb_options_set_max_compaction_bytes(options, min(max(diskBytes / 8, 2 * fileBytes), 25 * fileBytes))
+  }
+
+  /// Sets options for which the library has no function.
+  static func set(_ text: String, in options: OpaquePointer, _ path: String) throws(StoreError) {
+    var fault: UnsafeMutablePointer<CChar>?
+    rocksdb_get_options_from_string(options, text, options, &fault)
+    if fault != nil { throw error(fault, "opening", path) }
   }
 
   private static func parent(of path: String) -> String {
@@ -316,6 +328,8 @@ extension RocksDatabase {
 
   /// Starts to free space in the background; see ``Compactor/start(keeping:)``.
   func reclaimSpace(keeping liveBytes: Int? = nil) { compactor.start(keeping: liveBytes) }
+
+  func mergeTinyFiles() { compactor.mergeTinyFiles() }
 }
 
 extension RocksDatabase: StateDevice {

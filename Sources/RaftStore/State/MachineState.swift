@@ -287,6 +287,7 @@ public final class MachineState: @unchecked Sendable {
     }
     if let liveBytes = sealed.liveBytes { database?.reclaimSpace(keeping: liveBytes) }
     guard let written = sealed.written else { return }
+    database?.mergeTinyFiles()
     if sealed.liveBytes != nil { cache?.records.sweep() }
     let next = sealed.changes.cache(
       above: written, bytesMax: cache?.writtenBytesMax ?? 3 << 19, overflow: cache?.records)

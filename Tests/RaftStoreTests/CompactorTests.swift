@@ -1,0 +1,85 @@
+import Foundation
+import RaftCRocksDB
+import RaftCore
+import RaftTestSupport
+import Synchronization
+import Testing
+
+@testable import RaftStore
+
+@Suite("Flushes and compactions", .realTime)
+struct CompactorTests {
+  /// A disk of 200 MiB.
+  private final class Disk: Sendable {
+    /// The function that returns its free bytes.
+    let free = Mutex<@Sendable () -> UInt64>({ 200 << 20 })
+  }
+
+  private let folder: TestFolder
+  private let disk: Disk
+  private let database: RocksDatabase
+  private let state: MachineState
+
+  init() throws {
+    let disk = Disk()
+    var settings = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 256 << 10)
+    settings.hasLargeFlushes = true
+    settings.space = { _ in (free: disk.free.withLock { $0() }, total: 200 << 20) }
+    self.disk = disk
+    folder = try TestFolder()
+    database = try RocksDatabase(at: folder.path + "/database", settings)
+    state = MachineState(database, generation: 1)
+  }
+
+  private func flush(_ value: UInt8) throws {
+    state.put([value], for: [1])
+    try state.flush(state.seal())
+    state.didFlush()
+  }
+
+  private static func setCompactions(of database: RocksDatabase, paused: Bool) {
+    var fault: UnsafeMutablePointer<CChar>?
+    "disable_auto_compactions".withCString { name in
+      "\(paused)".withCString { rocksdb_set_options(database.handle, 1, [name], [$0], &fault) }
+    }
+    #expect(fault == nil)
+  }
+
+  @Test("a flush waits for compactions that are due only if the disk is short", arguments: [false, true])
+  func lagging(isShort: Bool) throws {
+    Self.setCompactions(of: database, paused: true)
+    for value in UInt8(1)...8 {
+      state.put([value], for: [1])
+      try state.flush()
+    }
+    let looks = Atomic(0)
+    let free: @Sendable () -> UInt64 = { [weak database] in
+      if looks.add(1, ordering: .relaxed).newValue == 3, let database {
+        Self.setCompactions(of: database, paused: false)
+      }
+      return isShort ? 1 << 20 : 100 << 20
+    }
+    disk.free.withLock { $0 = free }
+    state.put([9], for: [1])
+    try state.flush(state.leftover())
+    #expect(database.compactor.newFiles == (isShort ? 1 : 9))
+  }
+
+  @Test("files reserve no space, and a small disk has a small level above the last")
+  func options() throws {
+    let names = try FileManager.default.contentsOfDirectory(atPath: database.path)
+    let name = try #require(names.filter { $0.hasPrefix("OPTIONS-") }.max())
+    let text = try String(contentsOfFile: "\(database.path)/\(name)", encoding: .utf8)
+    #expect(text.contains("allow_fallocate=false"))
+    #expect(text.contains("max_bytes_for_level_base=\((200 << 20) / 16)"))
+  }
+
+  @Test("a tiny database merges its second new file")
+  func tiny() throws {
+    try flush(1)
+    #expect(database.compactor.newFiles == 1)
+    try flush(2)
+    try eventually("the files are merged", within: 20, holds: { database.compactor.newFiles == 0 })
+    #expect(MachineState(database, generation: 1).get([1]) == [2])
+  }
+}
