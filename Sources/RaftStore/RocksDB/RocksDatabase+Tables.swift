@@ -31,7 +31,10 @@ extension RocksDatabase {
     // End a block before a long value, so that reading the keys before it doesn't load it.
     rocksdb_block_based_options_set_block_size_deviation(table, 99)
     switch kind {
-    case .recent: break
+    case .recent:
+      // Neighbors in the index share their prefix. Counter-example to whole keys: with 300 bytes each, every file that waits
+      // for a compaction takes a megabyte of memory.
+      rocksdb_block_based_options_set_index_block_restart_interval(table, 4)
     case .longValue:
       // Compressing would take another copy of the value.
       rocksdb_options_set_compression(options, Int32(rocksdb_no_compression))
