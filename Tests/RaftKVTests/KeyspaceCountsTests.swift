@@ -115,6 +115,26 @@ struct KeyspaceCountsTests {
     #expect(bench.keyspace.counts.bytes == before)
   }
 
+  @Test("a database reclaims the same members as the memory does, without a tombstone for each")
+  func reclaimedAsRange() throws {
+    let state = MachineState(MemoryDevice(), generation: 1)
+    var (stored, plain) = (MachineLog(), MachineLog())
+    stored.machine.keep(in: state)
+    // Some members begin with others, so a range that ends too late takes those too.
+    let members = (0..<3_000).map { " m\($0)" }.joined()
+    for line in ["SADD before a", "SADD set" + members, "SADD after a", "DEL set"] {
+      stored.run([line])
+      plain.run([line])
+    }
+    try state.flush()
+    for limit in 300...305 {
+      stored.machine.keyspace.reclaimMembers(limit: limit)
+      plain.machine.keyspace.reclaimMembers(limit: limit)
+      #expect(counted(stored.machine).bytes == counted(plain.machine).bytes)
+      #expect(state.recentRecords == 0 && state.recentBytes > 0)
+    }
+  }
+
   @Test("a size that version 0.4 has left counted is gone after a restart")
   func mendedSize() throws {
     let state = MachineState(MemoryDevice(), generation: 1)

@@ -84,7 +84,12 @@ struct CollectionGarbage: Sendable {
         left -= 1 + (key.count + value.total) / 4_096
         return left > 0
       }
-      for key in keys { backend.delete(key) }
+      // Only an unfinished collection is scanned again.
+      if left > 0 {
+        for key in keys { backend.delete(key) }
+      } else {
+        backend.delete(first: keys, from: lower)
+      }
       counts.change(bytes: -bytes)
       removed = (removed.members + keys.count, removed.bytes + bytes)
       guard left > 0 else { break }

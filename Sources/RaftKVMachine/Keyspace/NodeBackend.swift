@@ -281,6 +281,13 @@ public struct NodeBackend: Sendable {
     for key in keys { delete(key) }
   }
 
+  /// Removes the keys that a scan from `lower` has just visited. In a database, many of them go as one range, which
+  /// spares the next scan their tombstones.
+  mutating func delete(first keys: [Bytes], from lower: Bytes) {
+    if keys.count >= 256, !undoLog.isOpen, store.deleteAsRange(keys, from: lower) { return }
+    for key in keys { delete(key) }
+  }
+
   /// Sets or removes the value of `key`, without noting the former one.
   private mutating func write(_ value: Bytes?, for key: Bytes, isAbsent: Bool = false) {
     guard let layer = cleared.layer(of: key) else { return store.write(value, for: key, isAbsent: isAbsent) }

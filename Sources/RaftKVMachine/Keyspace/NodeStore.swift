@@ -169,6 +169,14 @@ struct NodeStore: Sendable {
     if let state { state.delete(from: lower, to: upper) } else { memory.delete(from: lower, to: upper) }
   }
 
+  /// Removes the first keys from `lower` on, and keeps the heads of all others. Returns false if the pairs are in memory.
+  func deleteAsRange(_ keys: [Bytes], from lower: Bytes) -> Bool {
+    guard let state, let last = keys.last else { return false }
+    for key in keys { heads?.note(written: nil, for: key) }
+    state.delete(from: lower, to: last + [0])
+    return true
+  }
+
   /// Saves statistics in the node's own store, together with the pairs.
   ///
   /// The size that the indexes had before they counted stays exempt until no key is left. Counter-example to counting
