@@ -161,6 +161,24 @@ final class StateChangesTests {
     #expect(areSame(state.get([2]), value) && areSame(view.get([2]), value))
   }
 
+  @Test("a first flush of many short pairs is a table file, and a compaction keeps them while a view exists")
+  func manyFirstPairs() throws {
+    let roomy = try RocksDatabase(
+      at: folder + "-roomy", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 16 << 20))
+    roomy.leave()
+    let first = MachineState(roomy, generation: 1)
+    let keys: [Bytes] = (0..<16_384 as Range<Int>).map { [UInt8($0 % 128), UInt8($0 / 128)] }
+    for key in keys { first.add(key, for: key) }
+    try first.flush()
+    // A batch would take a number for each pair.
+    #expect(rocksdb_get_latest_sequence_number(roomy.handle) == 1)
+    let view = try #require(first.view())
+    first.put([1], for: [64])
+    try first.flush()
+    rocksdb_compact_range(roomy.handle, nil, 0, nil, 0)
+    #expect(keys.allSatisfy { first.get($0) == $0 } && view.get([64]) == nil)
+  }
+
   @Test("a draft that a crash has left as another name of a table file does no harm")
   func leftDraft() throws {
     let value = Bytes(repeating: 1, count: 300_000)

@@ -12,6 +12,8 @@ extension RocksDatabase {
 
   /// The size from which a file of its own is worth the additional syncs.
   private static let tableBytesMin = 256 << 10
+  /// The number of pairs from which even the first changes of a database get such a file.
+  private static let firstTablePairsMin = 16_384
   /// The number of files in the first level from which changes go through the library's buffer. The library
   /// slows only those writes. Counter-example to adding files anyway: on a slow disk, every read looks at ever more.
   private static let newFilesMax = 16
@@ -26,10 +28,7 @@ extension RocksDatabase {
   ///   file overlaps the others, and a compaction soon rewrites it.
   func apply(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
     if isFlush { compactor.awaitRoom() }
-    // As a batch, the first changes need no file for numbering, but take several times their size in memory.
-    guard changes.bytes >= (isNumbered ? Self.tableBytesMin : 2 * writeBufferBytes),
-      compactor.newFiles < Self.newFilesMax
-    else {
+    guard isWorthTable(changes), compactor.newFiles < Self.newFilesMax else {
       return try apply(changes.batch)
     }
     if !isNumbered { try beginNumbering() }
@@ -49,6 +48,13 @@ extension RocksDatabase {
     draft.withCString { rocksdb_ingest_external_file(handle, [$0], 1, manner, &fault) }
     try check(fault, "writing to")
     for range in changes.removed.all { noteRemoval(from: range.lower, to: range.upper) }
+  }
+
+  private func isWorthTable(_ changes: StateChanges) -> Bool {
+    if isNumbered { return changes.bytes >= Self.tableBytesMin }
+    // As a batch, the first changes need no file for numbering. But they take several times their size in memory, and
+    // two arrays for each pair.
+    return changes.bytes >= 2 * writeBufferBytes || changes.count >= Self.firstTablePairsMin
   }
 
   /// Whether the library has given a write a sequence number. It gives none to a file that overlaps nothing.
