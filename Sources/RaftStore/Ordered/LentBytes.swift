@@ -118,11 +118,14 @@ extension Array where Element == UInt8 {
 }
 
 extension Array {
-  /// Starts to fetch the memory from an element on into the processor's cache.
+  /// The address of the elements, only for prefetching. Counter-example to lending them for that: Swift retains the
+  /// array, and so waits for the memory.
   @inline(__always)
-  func prefetch(at position: Int, bytes: Int = 64) {
-    withUnsafeBufferPointer {
-      if let start = $0.baseAddress { SystemMemory.prefetch(start + position, bytes: bytes) }
-    }
+  var address: UnsafeRawPointer? { withUnsafeBufferPointer { UnsafeRawPointer($0.baseAddress) } }
+
+  /// Starts to fetch an element into the processor's cache.
+  @inline(__always)
+  func prefetch(at position: Int) {
+    if let address { SystemMemory.prefetch(address + position * MemoryLayout<Element>.stride, bytes: 64) }
   }
 }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftSystem
 
 /// Keys and values, packed into blocks. Copies share the blocks that neither of them changes.
 struct ByteArena: Sendable {
@@ -39,7 +40,13 @@ struct ByteArena: Sendable {
   }
 
   /// Starts to fetch a key, and the value that usually follows it.
-  func prefetch(at spot: Spot) { blocks[Int(spot.block)].prefetch(at: Int(spot.offset), bytes: 192) }
+  @inline(__always)
+  func prefetch(at spot: Spot) {
+    guard let start = blocks[Int(spot.block)].address else { return }
+    // The block's reference count lies before its bytes, and each access needs it.
+    SystemMemory.prefetch(start - 24, bytes: 64)
+    SystemMemory.prefetch(start + Int(spot.offset), bytes: 192)
+  }
 
   mutating func add(_ item: LentBytes) -> Spot {
     guard item.isShort else {

@@ -259,9 +259,19 @@ struct StateChanges: Sendable {
     sorted.reserveCapacity(count)
     for place in pairs.indices where pairs[place].isUsed { sorted.append((0, place)) }
     sort(&sorted, sorted.indices, from: 0)
-    for (_, place) in sorted {
+    for next in sorted.indices {
+      prefetch(after: next, in: sorted)
+      let place = sorted[next].place
       arena.withMemory(at: pairs[place].key) { key in withValue(at: place) { visit(key, $0) } }
     }
+  }
+
+  /// Starts to fetch the pairs and bytes that a loop will soon reach. In the order of their keys, they are scattered.
+  @inline(__always)
+  private func prefetch(after position: Int, in items: [(word: UInt64, place: Int)]) {
+    guard position + 16 < items.count else { return }
+    pairs.prefetch(at: items[position + 16].place)
+    arena.prefetch(at: pairs[items[position + 8].place].key)
   }
 
   /// Sorts pairs whose keys agree before `offset`, by eight bytes at a time. Comparing whole keys instead would
@@ -275,6 +285,7 @@ struct StateChanges: Sendable {
       }
     }
     for next in range {
+      prefetch(after: next, in: items)
       items[next].word = arena.withMemory(at: pairs[items[next].place].key) { $0.sortingWord(at: offset) }
     }
     items.withUnsafeMutableBufferPointer {
