@@ -5,6 +5,7 @@ import RaftCore
 /// compiles unchanged and fails with a single error.
 package final class RocksDatabase {
   let path = ""
+  let place = DatabasePlace("", holding: nil)
   let writeBufferBytes = 0
   let copies: CopyFolders? = nil
 

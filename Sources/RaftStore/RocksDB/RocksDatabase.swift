@@ -22,18 +22,16 @@ package final class RocksDatabase: @unchecked Sendable {
   private let reading: OpaquePointer
   private var batch: OpaquePointer
   private let lock = Mutex(())
-  private let folder: (any Sendable)?
+  let place: DatabasePlace
   /// The location for copies of its files, or nil if none are made.
   let copies: CopyFolders?
-  /// Whether to remove the folder when the database is no longer used.
-  private let isLeaving = Mutex(false)
   let compactor: Compactor
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
     at path: String, _ settings: Options, holding folder: (any Sendable)?, _ copies: CopyFolders?
   ) throws(StoreError) {
-    self.folder = folder
+    place = DatabasePlace(path, holding: folder)
     self.copies = copies
     (recordBytes, writeBufferBytes) = (settings.recordBytes, settings.writeBufferBytes)
     cacheBytes = settings.cacheBytes - settings.recordBytes
@@ -160,8 +158,6 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_writeoptions_destroy(writingSynced)
     rocksdb_close(handle)
     rocksdb_options_destroy(options)
-    // If the folder remains, the next start removes it.
-    if isLeaving.withLock({ $0 }) { try? VolumeFolder.removeFolder(path) }
   }
 
   static func error(_ fault: UnsafeMutablePointer<CChar>?, _ doing: String, _ path: String)
@@ -356,7 +352,7 @@ extension RocksDatabase: StateDevice {
   }
 
   /// Removes the folder once the database is no longer used.
-  package func leave() { isLeaving.withLock { $0 = true } }
+  package func leave() { place.leave() }
 
   /// The database at one instant.
   ///

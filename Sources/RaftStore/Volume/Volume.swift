@@ -111,11 +111,11 @@ private final class StateFolders: FileStateHome {
   private let folder: VolumeFolder
   private let options: VolumeOptions
   private let copies: CopyFolders
-  private let open = Mutex<[(generation: UInt64, database: Weak)]>([])
+  private let open = Mutex<[Weak]>([])
 
-  /// A reference that does not keep a database open.
+  /// A reference that does not keep a folder in use. One to the database itself would slow all its reference counting.
   private struct Weak {
-    weak var database: RocksDatabase?
+    weak var place: DatabasePlace?
   }
 
   init(in folder: VolumeFolder, _ options: VolumeOptions) throws(StoreError) {
@@ -132,7 +132,7 @@ private final class StateFolders: FileStateHome {
     settings.hasLargeFlushes = options.hasLargeFlushes
     let database = try LogFiles.openDatabase(at: path(of: generation), settings, holding: folder, copies)
     try VolumeFolder.syncFolder(folder.path)
-    open.withLock { $0.append((generation, Weak(database: database))) }
+    open.withLock { $0.append(Weak(place: database.place)) }
     return database
   }
 
@@ -145,15 +145,15 @@ private final class StateFolders: FileStateHome {
 
   func removeAll(but generation: UInt64) throws(StoreError) {
     let used = open.withLock { open in
-      open.removeAll { $0.database.database == nil }
-      return open.compactMap { entry in entry.database.database.map { (entry.generation, $0) } }
+      open.removeAll { $0.place == nil }
+      return open.compactMap(\.place)
     }
     for name in try VolumeFolder.names(in: folder.path) {
       guard name.hasPrefix("data-"), let found = UInt64(name.dropFirst(5)), found != generation else {
         continue
       }
-      if let (_, database) = used.first(where: { $0.0 == found }) {
-        database.leave()
+      if let place = used.first(where: { $0.path == path(of: found) }) {
+        place.leave()
       } else {
         try VolumeFolder.removeFolder(path(of: found))
       }
