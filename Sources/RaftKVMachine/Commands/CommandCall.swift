@@ -3,11 +3,11 @@ import RaftCore
 /// A command with its arguments and namespace.
 struct CommandCall {
   /// The command's name and arguments.
-  let arguments: Words
+  var arguments: Words
   /// The namespace of the keys.
-  let namespace: Bytes
+  var namespace: Bytes
   /// The definition of the command.
-  let info: CommandInfo
+  var info: CommandInfo
   /// The rights and caches.
   var context = CommandContext.standalone
   /// The rules of the log entry that contains the command.

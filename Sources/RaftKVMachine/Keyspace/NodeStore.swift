@@ -80,14 +80,10 @@ struct NodeStore: Sendable {
 
   @inline(never)
   private func lendStored(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, Int) -> Void) {
-    guard let state, let heads, !heads.mayKnow(upTo: length) else {
-      if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
-      return
+    if let state, let heads, !heads.mayKnow(upTo: length) {
+      return heads.read(key, upTo: length, from: state, body)
     }
-    _ = state.withValue(of: key.memory) { value in
-      if length <= LongValueHeads.kept.upperBound { heads.note(read: BorrowedBytes(value), of: key) }
-      body(BorrowedBytes(value).part(upTo: length), value.count)
-    }
+    if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
   }
 
   /// Makes the next lookups of some keys faster.

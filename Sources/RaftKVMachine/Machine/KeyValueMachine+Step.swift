@@ -4,7 +4,8 @@ extension KeyValueMachine {
   /// The calls of one command or query while they run, and their replies so far.
   struct Step: ~Copyable {
     let calls: [KeyValueCall]
-    let context: CommandContext
+    /// The call that ran last. The next one replaces only the parts that differ, because each is a counted reference.
+    private var latest: CommandCall
     /// The position of the next call.
     private(set) var position: Int
     var replies: [Reply] = []
@@ -14,11 +15,14 @@ extension KeyValueMachine {
     @inline(__always)
     init(_ calls: [KeyValueCall], from first: Int, in context: CommandContext) {
       self.calls = calls
-      self.context = context
+      latest = CommandCall(
+        arguments: Words([], count: 0), namespace: Databases.first, info: CommandTable.all[0],
+        context: context)
       position = first
       replies.reserveCapacity(calls.count - first)
     }
 
+    var context: CommandContext { latest.context }
     var isOver: Bool { position == calls.count }
 
     /// Answers the next call.
@@ -32,13 +36,16 @@ extension KeyValueMachine {
     @inline(__always)
     mutating func executeNext(on keyspace: inout Keyspace, isQuery: Bool) -> Bool {
       keyspace.backend.store.warm(calls, at: position)
-      guard let info = calls[position].info, !(isQuery && info.isWrite) else { return false }
-      let isFlat = isQuery ? calls[position].takesFlatReply : false
-      let call = CommandCall(
-        arguments: calls[position].arguments, namespace: calls[position].namespace, info: info,
-        context: context,
-        rules: keyspace.rules, takesFlatReply: isFlat)
-      add(CommandInterpreter.execute(call, on: &keyspace))
+      if calls[position].info !== latest.info {
+        guard let info = calls[position].info else { return false }
+        latest.info = info
+      }
+      if isQuery, latest.info.isWrite { return false }
+      latest.arguments = calls[position].arguments
+      if latest.namespace != calls[position].namespace { latest.namespace = calls[position].namespace }
+      latest.rules = keyspace.rules
+      latest.takesFlatReply = isQuery && calls[position].takesFlatReply
+      add(CommandInterpreter.execute(latest, on: &keyspace))
       return true
     }
 

@@ -204,6 +204,16 @@ package struct WorkMeter: Hashable, Sendable {
     }
   }
 
+  /// Throws an error if a string, or a member of a collection, would exceed the maximum size.
+  ///
+  /// It is `mutating` so that Swift doesn't copy the meter for the call.
+  @inline(__always)
+  mutating func checkLength(_ count: Int) throws(CommandError) {
+    if count > limits.valueBytes { throw lengthError }
+  }
+
+  private var lengthError: CommandError { settings.map { .over(.valueLimit, of: $0) } ?? .tooLong }
+
   /// Returns the error of an earlier rejection, or rejects this command for its work.
   @inline(never)
   private mutating func refuseWork() -> CommandError { refusal ?? refuse(over: .workLimit, or: .tooMuchWork) }

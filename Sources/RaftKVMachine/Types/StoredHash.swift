@@ -53,7 +53,7 @@ struct StoredHash: PackableType {
       }
       try unpack(&store)
     }
-    try StoredString.checkLength(value.count, store)
+    try store.meter.checkLength(value.count)
     let isNew = try store.setMember(record.stored(member: field), to: value, isAbsent: isAbsent) == nil
     if isNew { record.count += 1 }
     if isLong || count > PackedMembers.fieldsMax { record.isLarge = true }

@@ -47,10 +47,4 @@ enum StoredString {
   ) throws(CommandError) {
     try store.set(.string, payload, expiry: expiry, namespace: namespace, key: key)
   }
-
-  /// Throws an error if a string, or a member of a collection, would exceed the maximum size.
-  static func checkLength(_ count: Int, _ store: borrowing Keyspace) throws(CommandError) {
-    guard count > store.meter.limits.valueBytes else { return }
-    throw store.meter.settings.map { .over(.valueLimit, of: $0) } ?? .tooLong
-  }
 }

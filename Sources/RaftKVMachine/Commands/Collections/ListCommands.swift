@@ -50,7 +50,7 @@ enum ListCommands {
           return .integer(0)
         }
         for index in 2..<call.count {
-          try StoredString.checkLength(call.arguments.length(of: index), store)
+          try store.meter.checkLength(call.arguments.length(of: index))
           try list.push(call.arguments.slice(index), end, &store)
         }
         try list.save(&store)
@@ -126,7 +126,7 @@ enum ListCommands {
     guard let index = index(try call.integer(2), in: list) else {
       throw CommandError("ERR index out of range")
     }
-    try StoredString.checkLength(call.arguments.length(of: 3), store)
+    try store.meter.checkLength(call.arguments.length(of: 3))
     try list.set(call[3], at: index, &store)
     try list.save(&store)
     return .ok
@@ -168,7 +168,7 @@ enum ListCommands {
     else {
       return .integer(-1)
     }
-    try StoredString.checkLength(call.arguments.length(of: 4), store)
+    try store.meter.checkLength(call.arguments.length(of: 4))
     try list.insert(call[4], at: word == "BEFORE" ? index : index + 1, &store)
     try list.save(&store)
     return .integer(Int64(list.count))

@@ -103,7 +103,7 @@ private struct Restored {
     switch (item, record) {
     case (.skipped(let reason), _): throw CommandError("ERR the dump can't be restored: \(reason)")
     case (.string(let value), _):
-      try StoredString.checkLength(value.count, store)
+      try store.meter.checkLength(value.count)
       string = value
     case (.element(let element), let record?) where record.kind == .list:
       var list = StoredList(record)

@@ -170,7 +170,7 @@ enum BitOperationCommands {
       }
       length = max(length, (field.offset + field.width + 7) / 8)
     }
-    try StoredString.checkLength(length, store)
+    try store.meter.checkLength(length)
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
     try store.meter.charge(draft.copyUnits(upTo: length) + 256 * actions.count)
     draft.extend(to: length)

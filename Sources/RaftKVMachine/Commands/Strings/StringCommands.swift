@@ -144,7 +144,7 @@ enum StringCommands {
     _ call: CommandCall, wordAt index: Int, expiry: UInt64? = nil, _ store: inout Keyspace
   ) throws(CommandError) {
     try call.lend(index) { payload throws(CommandError) in
-      try StoredString.checkLength(payload.count, store)
+      try store.meter.checkLength(payload.count)
       try put(payload, .string, expiry: expiry, call, &store)
     }
   }
@@ -191,7 +191,7 @@ enum StringCommands {
   private static func setMany(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     guard call.count % 2 == 1 else { throw call.wrongArity }
     for index in stride(from: 2, to: call.count, by: 2) {
-      try StoredString.checkLength(call.arguments.length(of: index), store)
+      try store.meter.checkLength(call.arguments.length(of: index))
     }
     try store.set(pairsOf: call.arguments, namespace: call.namespace)
     return .ok
@@ -214,7 +214,7 @@ enum StringCommands {
 
   private static func append(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
-    try StoredString.checkLength(draft.count + call.arguments.length(of: 2), store)
+    try store.meter.checkLength(draft.count + call.arguments.length(of: 2))
     try store.meter.charge(draft.copyUnits(upTo: 0))
     draft.write(call.arguments.slice(2), at: draft.count)
     try draft.save(as: .string, call.key, in: call.namespace, &store)
@@ -234,9 +234,9 @@ enum StringCommands {
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
     let patch = call.arguments.slice(3)
     guard !patch.isEmpty else { return .integer(Int64(draft.count)) }
-    try StoredString.checkLength(Int(offset), store)
+    try store.meter.checkLength(Int(offset))
     let end = Int(offset) + patch.count
-    try StoredString.checkLength(end, store)
+    try store.meter.checkLength(end)
     try store.meter.charge(draft.copyUnits(upTo: end))
     draft.write(patch, at: Int(offset))
     try draft.save(as: .string, call.key, in: call.namespace, &store)
