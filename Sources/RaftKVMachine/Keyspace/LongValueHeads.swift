@@ -36,19 +36,8 @@ final class LongValueHeads: @unchecked Sendable {
     heads[key] = head
   }
 
-  /// Lends the first bytes of a value in the state, and its whole size. If a head could have served, it notes one.
-  @inline(never)
-  func read(
-    _ key: BorrowedBytes, upTo length: Int, from state: MachineState, _ body: (BorrowedBytes, Int) -> Void
-  ) {
-    _ = state.withValue(of: key.memory) { value in
-      if length <= Self.kept.upperBound { note(read: BorrowedBytes(value), of: key) }
-      body(BorrowedBytes(value).part(upTo: length), value.count)
-    }
-  }
-
   /// Notes the start of a value that was read, if the value is long.
-  private func note(read value: BorrowedBytes, of key: BorrowedBytes) {
+  func note(read value: BorrowedBytes, of key: BorrowedBytes) {
     guard Self.keeps(key, valueBytes: value.count) else { return }
     var head = ValuePart(Self.kept, of: value.part(upTo: Self.kept.count).array)
     head.total = value.count

@@ -80,10 +80,24 @@ struct NodeStore: Sendable {
 
   @inline(never)
   private func lendStored(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, Int) -> Void) {
-    if let state, let heads, !heads.mayKnow(upTo: length) {
-      return heads.read(key, upTo: length, from: state, body)
-    }
+    if Self.lend(key, upTo: length, from: state, heads, body) { return }
     if let found = part(0..<length, of: key.array) { found.bytes.lend { body($0, found.total) } }
+  }
+
+  /// Lends a value without a copy. Returns false if there is no state, or if the heads may have the answer.
+  ///
+  /// It is static, because a method would copy both references through the runtime's generic code.
+  @inline(never)
+  private static func lend(
+    _ key: BorrowedBytes, upTo length: Int, from state: MachineState?, _ heads: LongValueHeads?,
+    _ body: (BorrowedBytes, Int) -> Void
+  ) -> Bool {
+    guard let state, let heads, !heads.mayKnow(upTo: length) else { return false }
+    _ = state.withValue(of: key.memory) { value in
+      if length <= LongValueHeads.kept.upperBound { heads.note(read: BorrowedBytes(value), of: key) }
+      body(BorrowedBytes(value).part(upTo: length), value.count)
+    }
+    return true
   }
 
   /// Makes the next lookups of some keys faster.
