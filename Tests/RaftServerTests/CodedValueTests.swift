@@ -18,7 +18,9 @@ struct CodedValueTests {
     var reader = ByteReader(bytes)
     let coded = try CodedValue(from: &reader, depth: 100)
     try reader.expectEnd()
-    return try coded.decodeEarlier(type, defaults: try defaults.map { try CodedValue(encoding: $0) }).value
+    var attempt: DecodingAttempt?
+    return try coded.decodeEarlier(
+      type, defaults: try defaults.map { try CodedValue(encoding: $0) }, in: &attempt)
   }
 
   private indirect enum Shape: Codable, Hashable {

@@ -46,6 +46,7 @@ public struct ByteReader: Sendable {
   }
 
   /// Reads one byte.
+  @inline(__always)
   @inlinable public mutating func readUInt8() throws(MalformedBytes) -> UInt8 { try readInteger() }
 
   /// Reads two bytes.
@@ -70,10 +71,9 @@ public struct ByteReader: Sendable {
   public mutating func readRaw(_ count: Int) throws(MalformedBytes) -> Bytes { Bytes(try readSlice(count)) }
 
   /// Reads exactly `count` bytes without copying them.
+  @inlinable @inline(__always)
   package mutating func readSlice(_ count: Int) throws(MalformedBytes) -> ArraySlice<UInt8> {
-    guard count >= 0, count <= remaining else {
-      throw MalformedBytes("\(count) bytes announced, \(remaining) left", offset: offset)
-    }
+    guard count >= 0, count <= remaining else { throw fault(announcingBytes: count) }
     defer { place += count }
     return bytes[offset..<(offset + count)]
   }
@@ -133,6 +133,11 @@ public struct ByteReader: Sendable {
   @inline(never)
   @usableFromInline func fault(announcing count: Int) -> MalformedBytes {
     MalformedBytes("\(count) elements announced in \(remaining) bytes", offset: offset - 4)
+  }
+
+  @inline(never)
+  @usableFromInline func fault(announcingBytes count: Int) -> MalformedBytes {
+    MalformedBytes("\(count) bytes announced, \(remaining) left", offset: offset)
   }
 
   @inline(never)

@@ -11,7 +11,7 @@ public struct ByteWriter: Sendable {
   }
 
   /// The number of bytes written.
-  public var count: Int { bytes.count }
+  @inlinable public var count: Int { bytes.count }
 
   /// Appends one byte.
   public mutating func write(_ value: UInt8) { bytes.append(value) }

@@ -18,6 +18,7 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
     fileprivate var emptied: [String] = []
 
     /// Wraps a command.
+    @inline(__always)
     public init(_ value: State.Command) { self.value = value }
 
     public var description: String { "\(value)" }
@@ -26,10 +27,13 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
     public func encode(into writer: inout ByteWriter) { CodableBytes.write(value, into: &writer) }
 
+    // Inlined into the conformance, it gets its own type from the caller instead of looking it up.
+    @inline(__always)
     public init(from reader: inout ByteReader) throws(MalformedBytes) {
+      var attempt: DecodingAttempt?
       // The limit keeps a peer from overflowing the stack.
-      let read = try CodableBytes.read(State.Command.self, from: &reader, depth: 100)
-      (value, emptied) = (read.value, read.emptied)
+      value = try CodableBytes.read(State.Command.self, from: &reader, depth: 100, in: &attempt)
+      if let attempt { emptied = attempt.emptiedNames }
     }
   }
 
@@ -50,7 +54,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
       if State.Outcome.self == Void.self, let nothing = () as? State.Outcome {
         value = nothing
       } else {
-        value = try CodableBytes.read(StoredOutcome<State.Outcome>.self, from: &reader).value.value
+        var attempt: DecodingAttempt?
+        value = try CodableBytes.read(StoredOutcome<State.Outcome>.self, from: &reader, in: &attempt).value
       }
     }
   }
@@ -76,18 +81,19 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
 
   public mutating func restore(from reader: inout SnapshotReader) throws(MalformedBytes) {
     let coded = try CodedStream.read(from: &reader)
-    let read = try CodableBytes.decode(
-      State.self, from: coded, at: 0, defaults: try? CodedValue(encoding: state))
+    var attempt: DecodingAttempt? = DecodingAttempt()
+    let restored = try CodableBytes.decode(
+      State.self, from: coded, at: 0, defaults: try? CodedValue(encoding: state), in: &attempt)
     // Counter-example to accepting whatever decodes: all fields of this machine are optional. It reads another
     // machine's state as empty, and its next snapshot loses that state for good.
-    if case .fields(let fields) = coded, !fields.isEmpty, !read.knowsAnyField {
+    if case .fields(let fields) = coded, !fields.isEmpty, attempt?.knowsAnyField != true {
       let names = fields.prefix(10).map(\.name).joined(separator: ", ")
       throw MalformedBytes(
         "the data belongs to another state machine, because \(State.self) has none of its fields (\(names))",
         offset: 0)
     }
-    state = read.value
-    emptiedFields.add(read.emptied)
+    state = restored
+    emptiedFields.add(attempt?.emptiedNames ?? [])
   }
 }
 
@@ -100,20 +106,26 @@ private enum CodableBytes {
   }
 
   static func read<Value: Decodable>(
-    _ type: Value.Type, from reader: inout ByteReader, depth: Int = .max
-  ) throws(MalformedBytes) -> EarlierValue<Value> {
+    _ type: Value.Type, from reader: inout ByteReader, depth: Int = .max, in attempt: inout DecodingAttempt?
+  ) throws(MalformedBytes) -> Value {
     let start = reader.offset
-    return try decode(type, from: try CodedValue(from: &reader, depth: depth), at: start)
+    return try decode(type, from: try CodedValue(from: &reader, depth: depth), at: start, in: &attempt)
   }
 
   static func decode<Value: Decodable>(
-    _ type: Value.Type, from coded: CodedValue, at start: Int, defaults: CodedValue? = nil
-  ) throws(MalformedBytes) -> EarlierValue<Value> {
+    _ type: Value.Type, from coded: CodedValue, at start: Int, defaults: CodedValue? = nil,
+    in attempt: inout DecodingAttempt?
+  ) throws(MalformedBytes) -> Value {
     do {
-      return try coded.decodeEarlier(type, defaults: defaults)
+      return try coded.decodeEarlier(type, defaults: defaults, in: &attempt)
     } catch {
-      let reason = (error as? DecodingError)?.explanation ?? "\(error)"
-      throw MalformedBytes("\(type) can't be decoded: \(reason)", offset: start)
+      throw fault(error, of: type, at: start)
     }
+  }
+
+  @inline(never)
+  private static func fault(_ error: any Error, of type: Any.Type, at start: Int) -> MalformedBytes {
+    let reason = (error as? DecodingError)?.explanation ?? "\(error)"
+    return MalformedBytes("\(type) can't be decoded: \(reason)", offset: start)
   }
 }

@@ -143,9 +143,17 @@ extension CodedValue {
     }
   }
 
+  @inline(__always)
   private static func number(from reader: inout ByteReader) throws(MalformedBytes) -> UInt64 {
-    var number: UInt64 = 0
-    for shift in stride(from: 0 as UInt64, to: 64, by: 7) {
+    let first = try reader.readUInt8()
+    return first < 0x80 ? UInt64(first) : try number(after: first, from: &reader)
+  }
+
+  private static func number(after first: UInt8, from reader: inout ByteReader) throws(MalformedBytes)
+    -> UInt64
+  {
+    var number = UInt64(first & 0x7F)
+    for shift in stride(from: 7 as UInt64, to: 64, by: 7) {
       let byte = try reader.readUInt8()
       guard shift < 63 || byte < 2 else { break }
       number |= UInt64(byte & 0x7F) << shift
@@ -154,6 +162,7 @@ extension CodedValue {
     throw MalformedBytes("an integer has more than 64 bits", offset: reader.offset)
   }
 
+  @inline(__always)
   private static func count(from reader: inout ByteReader) throws(MalformedBytes) -> Int {
     let count = try number(from: &reader)
     guard count <= reader.remaining else {

@@ -5,7 +5,7 @@ extension CodedValue {
   ///
   /// - Throws: `DecodingError`, or whatever the type's `init(from:)` throws.
   package func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    try ValueReader(self, in: DecodingAttempt(gaps: [])).decode(type)
+    try ValueReader(self, in: DecodingAttempt()).decode(type)
   }
 
   /// Decodes a value that an earlier version of its type may have written. A missing field takes its value from
@@ -13,44 +13,48 @@ extension CodedValue {
   ///
   /// Only those fields are filled without which decoding fails. Counter-example to filling all: a type reads an
   /// optional with `try? decode`. The replica that applied the log holds nil, and one that restored a snapshot "".
-  func decodeEarlier<Value: Decodable>(_ type: Value.Type, defaults: CodedValue? = nil) throws
-    -> EarlierValue<Value>
-  {
-    var gaps: [Gap] = []
+  ///
+  /// - Parameter attempt: The first attempt, and afterwards the one that has succeeded. If it is nil and no field is
+  ///   missing, it stays nil, which saves each command an allocation.
+  func decodeEarlier<Value: Decodable>(
+    _ type: Value.Type, defaults: CodedValue? = nil, in attempt: inout DecodingAttempt?
+  ) throws -> Value {
     while true {
       do {
-        let attempt = DecodingAttempt(gaps: gaps)
-        let value = try ValueReader(self, defaults: defaults, in: attempt).decode(type)
-        return EarlierValue(
-          value: value, emptied: attempt.emptied.map(\.name), knowsAnyField: attempt.knowsAnyField)
-      } catch DecodingError.keyNotFound(let key, _)
-        where !gaps.contains(Gap(key)) && gaps.count < Gap.countMax
-      {
-        gaps.append(Gap(key))
+        return try ValueReader(self, defaults: defaults, in: attempt).decode(type)
+      } catch {
+        attempt = try DecodingAttempt.following(attempt, after: error)
       }
     }
   }
 }
 
-/// A value from old data, and how well that data has fitted.
-struct EarlierValue<Value> {
-  let value: Value
-  /// The fields that were missing and had no default, as `Type.field`.
-  let emptied: [String]
-  /// Whether the type has a key for any of the outermost fields.
-  let knowsAnyField: Bool
-}
-
-/// The state that all readers of one tree share.
-private final class DecodingAttempt {
+/// The state that all readers of one tree share. Afterwards, it says how well the data has fitted.
+final class DecodingAttempt {
   /// The fields that may be missing.
-  let gaps: [Gap]
-  var emptied: [(gap: Gap, name: String)] = []
-  var knowsAnyField = false
+  fileprivate var gaps: [Gap] = []
+  fileprivate var emptied: [(gap: Gap, name: String)] = []
+  /// Whether the type has a key for any of the outermost fields.
+  fileprivate(set) var knowsAnyField = false
   let substitution = CodedSubstitution.current.get()
   private var declared: [ObjectIdentifier: CodedValue?] = [:]
 
-  init(gaps: [Gap]) { self.gaps = gaps }
+  /// The fields that were missing and had no default, as `Type.field`.
+  var emptiedNames: [String] { emptied.map(\.name) }
+
+  /// Returns an attempt that also fills the field whose absence has caused an error. Throws any other error again.
+  @inline(never)
+  fileprivate static func following(_ failed: DecodingAttempt?, after error: any Error) throws
+    -> DecodingAttempt
+  {
+    let gaps = failed?.gaps ?? []
+    guard case DecodingError.keyNotFound(let key, _) = error, !gaps.contains(Gap(key)),
+      gaps.count < Gap.countMax
+    else { throw error }
+    let next = DecodingAttempt()
+    next.gaps = gaps + [Gap(key)]
+    return next
+  }
 
   /// Returns the ``CodableDefaults`` of a type; nil if it has none.
   func defaults(of type: Any.Type) throws -> CodedValue? {
@@ -91,7 +95,7 @@ private final class ValueReader: Decoder, SingleValueDecodingContainer {
   /// The value; nil for a missing field, which reads as empty.
   let value: CodedValue?
   let defaults: CodedValue?
-  let attempt: DecodingAttempt
+  let attempt: DecodingAttempt?
   /// The reader of the enclosing value, and this value's key in it; nil at the root.
   private var parent: ValueReader?
   private var key: (any CodingKey)?
@@ -102,13 +106,14 @@ private final class ValueReader: Decoder, SingleValueDecodingContainer {
   /// Nil for few fields, which are faster to search. Only accessed by key, never iterated.
   private var positions: [String: Int]?
 
-  init(_ value: CodedValue?, defaults: CodedValue? = nil, in attempt: DecodingAttempt) {
+  init(_ value: CodedValue?, defaults: CodedValue? = nil, in attempt: DecodingAttempt?) {
     (self.value, self.defaults, self.attempt) = (value, defaults, attempt)
   }
 
   var codingPath: [any CodingKey] { (parent?.codingPath ?? []) + (key.map { [$0] } ?? []) }
   var userInfo: [CodingUserInfoKey: Any] { .init() }
 
+  @inline(__always)
   func child(_ value: CodedValue?, defaults: CodedValue? = nil, at key: any CodingKey) -> ValueReader {
     let child = ValueReader(value, defaults: defaults, in: attempt)
     (child.parent, child.key, child.owner) = (self, key, owner)
@@ -133,7 +138,7 @@ private final class ValueReader: Decoder, SingleValueDecodingContainer {
     guard case .fields(let fields) = value ?? .fields([]) else { throw mismatch(type, "an object") }
     self.fields = fields
     if fields.count > 16 { positions = Dictionary(zip(fields.lazy.map(\.name), 0...)) { $1 } }
-    if parent == nil, !attempt.knowsAnyField {
+    if let attempt, parent == nil, !attempt.knowsAnyField {
       attempt.knowsAnyField = fields.contains { Key(stringValue: $0.name) != nil || $0.name == "super" }
     }
     return KeyedDecodingContainer(FieldReader(parent: self))
@@ -201,7 +206,7 @@ private final class ValueReader: Decoder, SingleValueDecodingContainer {
   func decode(_ type: UInt128.Type) throws -> UInt128 { try integer() }
 
   func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    if let substitute = attempt.substitution?.decode, let value,
+    if let substitute = attempt?.substitution?.decode, let value,
       let own = try substitute(type, value, { codingPath })
     {
       return try own.decode(type)
@@ -217,11 +222,12 @@ private final class ValueReader: Decoder, SingleValueDecodingContainer {
   }
 
   private func initialize<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    try attempt.gaps.isEmpty ? Value(from: self) : decodeWithGaps(type)
+    try attempt?.gaps.isEmpty == false ? decodeWithGaps(type) : Value(from: self)
   }
 
+  @inline(never)
   private func decodeWithGaps<Value: Decodable>(_ type: Value.Type) throws -> Value {
-    let reader = ValueReader(value, defaults: try defaults ?? attempt.defaults(of: type), in: attempt)
+    let reader = ValueReader(value, defaults: try defaults ?? attempt?.defaults(of: type), in: attempt)
     (reader.parent, reader.key, reader.owner) = (parent, key, type)
     do {
       return try Value(from: reader)
@@ -253,7 +259,9 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
   var codingPath: [any CodingKey] { parent.codingPath }
   var allKeys: [Key] {
-    // Each call of a generic method looks up types, so this takes far less time than `compactMap`.
+    // Each call of a generic method looks up types. So for the one key of an enum, a literal takes far less time than
+    // appending, and that takes far less than `compactMap`.
+    if parent.fields.count == 1, let key = Key(stringValue: parent.fields[0].name) { return [key] }
     var keys: [Key] = []
     for field in parent.fields {
       if let key = Key(stringValue: field.name) { keys.append(key) }
@@ -274,8 +282,8 @@ private struct FieldReader<Key: CodingKey>: KeyedDecodingContainerProtocol {
     -> ValueReader
   {
     let name = key.stringValue
-    let (attempt, gap) = (parent.attempt, Gap(key))
-    guard attempt.gaps.contains(gap) else {
+    let gap = Gap(key)
+    guard let attempt = parent.attempt, attempt.gaps.contains(gap) else {
       throw DecodingError.keyNotFound(key, parent.context("'\(name)' is missing"))
     }
     // Counter-example to filling every gap: `jobs` is renamed to `tasks`. The node starts without any, and its next

@@ -90,7 +90,11 @@ final class ValueDraft: Encoder {
   var value: CodedValue {
     if let whole { return whole.value }
     if let elements { return .list(elements.map(\.value)) }
-    return .fields(sortedFields.map { .init($0.name, $0.part.value) })
+    // `map` would look up the type of its array.
+    var done: [CodedValue.Field] = []
+    done.reserveCapacity(fields.count)
+    for field in sortedFields { done.append(.init(field.name, field.part.value)) }
+    return .fields(done)
   }
 
   var sortedFields: [(name: String, part: Part)] {

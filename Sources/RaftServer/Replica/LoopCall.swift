@@ -2,7 +2,7 @@ import RaftTransport
 import Synchronization
 
 /// The progress of a ``LoopCall``. It isn't nested in that generic type, because each lock would then ask the runtime for it.
-private final class CallProgress: Sendable {
+private struct CallProgress: ~Copyable, Sendable {
   private struct State {
     var waiter: UnsafeContinuation<Void, Never>?
     var hasBegun = false
