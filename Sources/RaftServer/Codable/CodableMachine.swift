@@ -97,6 +97,8 @@ public struct CodableMachine<State: CodableStateMachine>: StateMachine {
   }
 }
 
+extension CodableMachine: SlowlyDecodingMachine {}
+
 /// The bytes of `Codable` values in logs and snapshots.
 private enum CodableBytes {
   /// Writes a value. If it can't be encoded, writes bytes that can't be read, so a command never enters the log.

@@ -56,10 +56,16 @@ extension Applier: DrivenApplier {
   package var snapshotLabel: SnapshotLabel { SnapshotLabel(of: self) }
 
   package var commandCheck: @Sendable (ByteReader) -> Bool {
-    { reader in
-      var reader = reader
-      do { _ = try Machine.Command(from: &reader) } catch { return false }
-      return reader.remaining == 0
+    { [checked] encoded in
+      var reader = encoded
+      do {
+        let command = try Machine.Command(from: &reader)
+        guard reader.remaining == 0 else { return false }
+        checked?.keep(command, from: encoded)
+        return true
+      } catch {
+        return false
+      }
     }
   }
 

@@ -33,6 +33,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package var transactions: (any MachineTransactions<Machine.Command, Machine.Outcome>)?
   /// The witness of the entries that the node had when it started; nil once they are applied.
   var witness: ApplyWitness?
+  /// The commands that are decoded already, which all copies share; nil if decoding is cheap.
+  let checked = Machine.self is any SlowlyDecodingMachine.Type ? CheckedCommands() : nil
 
   /// It is kept so that commands needn't ask the runtime for it.
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
@@ -152,6 +154,9 @@ package struct Applier<Machine: StateMachine>: Sendable {
       sessions.close(operation.stamp)
       return .closed
     case .command:
+      if let kept = checked?.take(matching: operation.command) {
+        return try run(kept.command(as: Machine.Command.self), of: operation, as: next, at: index)
+      }
       var reader = operation.command
       let command = try Machine.Command(from: &reader)
       try reader.expectEnd()
