@@ -20,6 +20,7 @@ struct SerialWorkerTests {
     let own = loop.run {
       loop.demand.requests = requests
       loop.offload(to: worker, isBrief: isBrief) { place.store(SystemThread.current, ordering: .relaxed) }
+      #expect(loop.hasBriefJob == (isBrief && requests == 1))
       return SystemThread.current
     }
     let isOwn = worker.run { place.load(ordering: .relaxed) == own }

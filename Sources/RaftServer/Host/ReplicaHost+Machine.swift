@@ -12,7 +12,11 @@ extension ReplicaHost {
   /// were any. The replica may stop in the meantime.
   func applyCommitted(_ running: Running) -> Bool {
     noticeReplacement(running)
-    guard running.driver.hasJob() else { return false }
+    // The leader waits for a brief write, and nobody here for the entries before it. The write ends with a flush.
+    // Counter-example to putting them off twice: each of these flushes begins another write, and nothing is applied.
+    isApplyingPutOff =
+      tasksUnderWay > 0 && !isApplyingPutOff && loop.hasBriefJob && !running.driver.hasRequests
+    guard !isApplyingPutOff, running.driver.hasJob() else { return false }
     let (begin, isObserved) = (readClock(), machine.isObserved)
     summarizeRarely(running, at: begin)
     if isObserved { running.driver.freeApplier.beginRecord() }

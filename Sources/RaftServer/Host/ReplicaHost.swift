@@ -75,6 +75,8 @@ final class ReplicaHost: @unchecked Sendable {
   let machine: any HostedMachine
   /// Whether the state machine is working, so that the loop can't use it; see ReplicaHost+Machine.swift.
   var isMachineBusy = false
+  /// Whether the last flush has left the committed entries for the next one.
+  var isApplyingPutOff = false
   var awaitingMachine: [() -> Void] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []

@@ -91,6 +91,9 @@ public final class EventLoop: @unchecked Sendable {
     if isCurrent { thread.start(worker, isBrief: isBrief) } else { worker.wake() }
   }
 
+  /// Whether such a brief job waits for the end of this turn.
+  package var hasBriefJob: Bool { thread.helped != nil }
+
   var demand: LoopDemand {
     get { thread.demand }
     set { thread.demand = newValue }

@@ -42,7 +42,7 @@ final class LoopThread: @unchecked Sendable {
   var whenStandingIn: (() -> Void)?
   var demand = LoopDemand()
   /// The worker whose first job waits for the end of this turn.
-  private var helped: SerialWorker?
+  private(set) var helped: SerialWorker?
   /// Whether the own thread runs such a job.
   private var isHelping = false
 
