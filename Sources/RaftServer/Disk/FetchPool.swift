@@ -1,6 +1,7 @@
 import DequeModule
 import RaftCore
 import RaftStore
+import RaftSystem
 import RaftTransport
 import Synchronization
 
@@ -39,7 +40,7 @@ final class FetchPool: Sendable {
   }
 
   private let loop: EventLoop
-  private let work = Mutex(Work())
+  private let work = CrowdedMutex(Work())
 
   init(beside loop: EventLoop) { self.loop = loop }
 

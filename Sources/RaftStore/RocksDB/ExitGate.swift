@@ -1,5 +1,4 @@
 import RaftSystem
-import Synchronization
 
 /// Keeps a database from closing while the process exits, which destroys the global objects of RocksDB.
 ///
@@ -11,7 +10,7 @@ final class ExitGate: Sendable {
 
   private static let handler = atexit { ExitGate.shared.shut() }
 
-  private let state = Mutex((inside: 0, isShut: false))
+  private let state = CrowdedMutex((inside: 0, isShut: false))
 
   /// Makes `exit` shut the gate. Call this after opening a database, because the latest handler runs first, and the
   /// library registers some of its own only then.

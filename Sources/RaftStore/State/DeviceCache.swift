@@ -1,5 +1,5 @@
 import RaftCore
-import Synchronization
+import RaftSystem
 
 /// A device whose reads are costly enough to be cached, and may wait for a disk. Any thread may read from it.
 package protocol CachingDevice: StateDevice {
@@ -52,11 +52,11 @@ package final class DeviceCache: Sendable {
 
   let records: RecordCache
   private let device: any CachingDevice
-  private let evidence = Mutex(Evidence())
+  private let evidence = CrowdedMutex(Evidence())
   /// The hashes of keys that have had a long value.
-  private let longKeys = Mutex(Set<UInt32>())
+  private let longKeys = CrowdedMutex(Set<UInt32>())
   /// The number of rehearsals of each topic since one has waited, including the skipped ones.
-  private let needless = Mutex([UInt32: Int]())
+  private let needless = CrowdedMutex([UInt32: Int]())
 
   init(of device: any CachingDevice) {
     (self.device, records) = (device, RecordCache(bytesMax: device.cacheShares.records))

@@ -7,11 +7,7 @@ import Synchronization
 /// A copy is out of date only between a write to the device and the end of ``didWrite(_:)``. During that time, the state
 /// finds the key among its changes, and doesn't look here.
 final class RecordCache: Sendable {
-  private final class Part: Sendable {
-    let shard: Mutex<RecordShard>
-
-    init(bytesMax: Int) { shard = Mutex(RecordShard(bytesMax: bytesMax)) }
-  }
+  private typealias Part = CrowdedMutex<RecordShard>
 
   private static var shardBytes: Int { 2 << 20 }
   /// The number of writes with removed ranges during which each shard is swept once. Counter-example to sweeping all
@@ -26,7 +22,7 @@ final class RecordCache: Sendable {
 
   init(bytesMax: Int) {
     let count = min(max(bytesMax / Self.shardBytes, 1), 16_384)
-    parts = (0..<count).map { _ in Part(bytesMax: bytesMax / count) }
+    parts = (0..<count).map { _ in Part(RecordShard(bytesMax: bytesMax / count)) }
   }
 
   deinit {
@@ -45,14 +41,14 @@ final class RecordCache: Sendable {
   /// if that isn't known.
   func lendValue(of key: StateKey, to body: (UnsafeRawBufferPointer) -> Void) -> Bool? {
     guard isUsed.load(ordering: .relaxed) else { return nil }
-    return part(key.hash).shard.withLock { $0.lendValue(of: key, to: body) }
+    return part(key.hash).withLock { $0.lendValue(of: key, to: body) }
   }
 
   /// Brings the records of some hashes into the processor's cache; see ``StateChanges/warm(_:)``.
   func warm(_ hashes: [UInt32]) {
     guard isUsed.load(ordering: .relaxed) else { return }
     for step in 0..<3 {
-      for hash in hashes { part(hash).shard.withLock { $0.warm(hash, step: step) } }
+      for hash in hashes { part(hash).withLock { $0.warm(hash, step: step) } }
     }
   }
 
@@ -63,7 +59,7 @@ final class RecordCache: Sendable {
     if !isUsed.load(ordering: .sequentiallyConsistent) {
       isUsed.store(true, ordering: .sequentiallyConsistent)
     }
-    part(key.hash).shard.withLock { if seen == edition { $0.add(value, for: key) } }
+    part(key.hash).withLock { if seen == edition { $0.add(value, for: key) } }
   }
 
   /// Follows changes that the device has just applied.
@@ -74,15 +70,15 @@ final class RecordCache: Sendable {
     if !changes.removed.isEmpty {
       let turn = removals.add(1, ordering: .relaxed).newValue
       for (number, part) in parts.enumerated() {
-        part.shard.withLock { shard in
+        part.withLock { shard in
           shard.remove(changes.removed)
           if (turn + number) % Self.sweepInterval == 0 { shard.sweep() }
         }
       }
     }
-    changes.forEachChange { key, value in part(key.hash).shard.withLock { $0.change(key, to: value) } }
+    changes.forEachChange { key, value in part(key.hash).withLock { $0.change(key, to: value) } }
   }
 
   /// Frees the records of all removed ranges now.
-  func sweep() { for part in parts { part.shard.withLock { $0.sweep() } } }
+  func sweep() { for part in parts { part.withLock { $0.sweep() } } }
 }

@@ -28,7 +28,7 @@ final class LoopThread: @unchecked Sendable {
   private let world: (any LoopWorld)?
   let poller: SocketPoller
   var timers = TimerHeap()
-  private let mailbox = Mutex(Mailbox())
+  private let mailbox = CrowdedMutex(Mailbox())
   /// The id of the thread that runs the loop, or 0 while none does.
   private let name = Atomic<UInt>(0)
   /// The posted work of the current turn, and the position of the first that hasn't begun.
