@@ -111,6 +111,23 @@ struct TableFileTests {
     #expect((4...8).contains(try #require(parts)))
   }
 
+  @Test("blocks that are read once leave the filters in the cache, even if those take most of it")
+  func filtersStay() throws {
+    _ = try writeCompacted(keys: 60_000, valueBytes: 8)
+    let database = try openToRead(cacheBytes: 128 << 10)
+    func bytesRead(for keys: [Bytes]) throws -> UInt64 {
+      let reads = FileReads()
+      let before = reads.bytes
+      for key in keys { _ = try database.get(key) }
+      return reads.bytes - before
+    }
+    // Only a filter is read for these, unless it errs.
+    let absent = stride(from: 0, to: 60_000, by: 1_500).map { Layout.key($0) + [0] }
+    _ = try bytesRead(for: absent)
+    #expect(try bytesRead(for: stride(from: 0, to: 20_000, by: 250).map(Layout.key)) > 64 << 10)
+    #expect(try bytesRead(for: absent) < 8 << 10)
+  }
+
   @Test("a check also finds a flipped bit in the filter or the index, which come in parts")
   func damagedFilter() throws {
     // The library reads the filters of the first level anyway.

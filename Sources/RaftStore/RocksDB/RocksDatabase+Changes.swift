@@ -74,7 +74,7 @@ extension RocksDatabase {
   private func writeTable(of changes: StateChanges, to file: String, _ kind: TableKind) throws(StoreError) {
     let options: OpaquePointer = rocksdb_options_create()
     defer { rocksdb_options_destroy(options) }
-    Self.setTables(of: options, cacheBytes: 0, kind: kind)
+    Self.setTables(of: options, kind: kind)
     let environment = rocksdb_envoptions_create()
     defer { rocksdb_envoptions_destroy(environment) }
     let writer = rocksdb_sstfilewriter_create(environment, options)

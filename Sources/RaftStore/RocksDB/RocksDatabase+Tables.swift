@@ -20,7 +20,7 @@ extension RocksDatabase {
   }
 
   /// Sets the format of table files.
-  static func setTables(of options: OpaquePointer, cacheBytes: Int, kind: TableKind) {
+  static func setTables(of options: OpaquePointer, kind: TableKind) {
     let table = rocksdb_block_based_options_create()
     // Nodes send each other these files, so all versions of the library must write what 7.8 reads.
     // Counter-example to its defaults: a leader built with 9.9 sends format 6, and the follower stops.
@@ -55,21 +55,20 @@ extension RocksDatabase {
       // Neighbors in an index share their prefix. Longer runs of them would slow down each search.
       rocksdb_block_based_options_set_index_block_restart_interval(table, 8)
     }
-    let cache = makeCache(bytes: cacheBytes)
-    rocksdb_block_based_options_set_block_cache(table, cache)
     rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10))
     rocksdb_options_set_block_based_table_factory(options, table)
-    rocksdb_cache_destroy(cache)
     rocksdb_block_based_options_destroy(table)
   }
 
-  /// Creates a cache with a single shard. By default it has up to 64, and a value of 1 MB fits into none of them.
-  private static func makeCache(bytes: Int) -> OpaquePointer? {
-    let options = rocksdb_lru_cache_options_create()
-    defer { rocksdb_lru_cache_options_destroy(options) }
-    rocksdb_lru_cache_options_set_capacity(options, bytes)
-    rocksdb_lru_cache_options_set_num_shard_bits(options, 0)
-    return rocksdb_cache_create_lru_opts(options)
+  /// Gives the tables a cache of blocks.
+  ///
+  /// It has a single shard. By default there are up to 64, and a value of 1 MB fits into none of them. Blocks that were
+  /// read only once can claim just an eighth of it. Counter-example to the default of half: they push out the indexes and
+  /// filters of ten million keys, and a lookup reads 1.6 blocks instead of one.
+  static func setCache(of options: OpaquePointer, bytes: Int, _ path: String) throws(StoreError) {
+    // The library would read a decimal point by the program's locale.
+    let cache = "capacity=\(bytes);num_shard_bits=0;high_pri_pool_ratio=875e-3"
+    try set("block_based_table_factory={block_cache={\(cache)}}", in: options, path)
   }
 
   /// Makes the library read all parts of a file's filter when it opens the file, and keep few files open.

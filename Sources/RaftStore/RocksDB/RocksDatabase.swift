@@ -58,7 +58,7 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_max_total_wal_size(options, UInt64(4 * writeBufferBytes))
     // A check must not jump over the blocks that hold former values of a key.
     if settings.isReadOnly { rocksdb_options_set_max_sequential_skip_in_iterations(options, .max) }
-    Self.setTables(of: options, cacheBytes: cacheBytes, kind: .lasting)
+    Self.setTables(of: options, kind: .lasting)
     writing = rocksdb_writeoptions_create()
     writingSynced = rocksdb_writeoptions_create()
     if settings.hasLog {
@@ -73,6 +73,7 @@ package final class RocksDatabase: @unchecked Sendable {
       // Counter-example to the default: a compaction reserves 35 MB for each new file. On a small disk, that looks like the
       // files of another program, and a cache rejects writes.
       if !settings.hasLog { try Self.set("allow_fallocate=false", in: options, path) }
+      try Self.setCache(of: options, bytes: cacheBytes, path)
       if settings.loadsFilters { try Self.loadFilters(with: options, path) }
       handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
     } catch {
@@ -87,6 +88,8 @@ package final class RocksDatabase: @unchecked Sendable {
     let writeBufferBytes = settings.writeBufferBytes
     rocksdb_options_set_write_buffer_size(options, writeBufferBytes)
     rocksdb_options_set_max_write_buffer_number(options, 3)
+    // By default, a compaction in RocksDB 7.8 asks the system for each block.
+    rocksdb_options_compaction_readahead_size(options, 128 << 10)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
     // Each new file spans all keys, so every few of them rewrite the whole level below it. Counter-example to the
     // default of 256 MiB for four: a node with one write a second spends most of its disk's writes on that.
