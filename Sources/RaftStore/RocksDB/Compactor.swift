@@ -24,8 +24,9 @@ final class Compactor: @unchecked Sendable {
   private static let bytesMin = 4 << 20
   /// The size up to which rewriting all files costs hardly more than a flush.
   private static let tinyBytes = 1 << 20
-  /// The longest time for which a flush waits for room, in milliseconds. Compacting all files can take hours.
-  private static let patience = 10_000
+  /// The longest time for which a flush waits for room, in milliseconds. Counter-example to more: a large compaction takes
+  /// minutes. After five seconds, the flush counts as hanging, and after ten, requests time out.
+  private static let patience = 3_000
 
   private let handle: OpaquePointer
   private let path: String
