@@ -65,6 +65,3 @@ final class CheckedCommands: Sendable {
     return Int(hash >> (64 - slotBits))
   }
 }
-
-/// A machine whose commands take so long to decode that ``CheckedCommands`` pays.
-protocol SlowlyDecodingMachine {}

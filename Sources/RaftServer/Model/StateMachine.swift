@@ -133,3 +133,6 @@ public struct ApplyContext: Hashable, Sendable {
     self.level = level
   }
 }
+
+/// A machine whose commands take so long to decode that a node keeps them after it has checked them.
+protocol SlowlyDecodingMachine {}
