@@ -335,7 +335,8 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
       returnQuota(bytes)
       return pass(.failure(.notExecuted(.dataFull)), to: recipient)
     }
-    replica.propose(command, once: stamp, within: nil) { [self] result in
+    replica.submit(command, once: stamp, for: 1, within: nil) { [self] in
+      let result = KeyValueReplica.outcome(in: $0)
       claimOutcome()
       returnQuota(bytes)
       if case .failure = result { noteFailure() }

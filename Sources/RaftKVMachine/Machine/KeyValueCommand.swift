@@ -56,10 +56,14 @@ public enum KeyValueCommand: ByteCodable, Hashable {
     writer.write(Self.format)
     switch self {
     case .put(let namespace, let key, let value):
-      writer.write(1 as UInt8)
-      writer.write(namespace)
-      writer.write(key)
-      writer.write(UInt32(value.count))
+      writer.bytes.append(upTo: 13 + namespace.count + key.count) {
+        $0.append(1 as UInt8)
+        $0.append(littleEndian: UInt32(namespace.count))
+        $0.append(namespace)
+        $0.append(littleEndian: UInt32(key.count))
+        $0.append(key)
+        $0.append(littleEndian: UInt32(value.count))
+      }
     case .delete(let namespace, let key):
       writer.write(2 as UInt8)
       writer.write(namespace)

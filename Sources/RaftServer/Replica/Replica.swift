@@ -331,17 +331,24 @@ public final class Replica<Machine: StateMachine>: Sendable {
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
     then handler: @escaping (Result<Machine.Outcome, ReplicaError>) -> Void
   ) {
-    submit(command, once: stamp, for: clients, within: milliseconds) { result in
-      switch result {
-      case .success(.outcome(let outcome)): handler(.success(outcome.value(as: Machine.Outcome.self)))
-      case .success: handler(.failure(.unknown(.sessionExpired)))
-      case .failure(let error): handler(.failure(error))
-      }
+    submit(command, once: stamp, for: clients, within: milliseconds) { handler(Replica.outcome(in: $0)) }
+  }
+
+  /// Returns the outcome of a submitted command.
+  @inlinable @inline(__always)
+  package static func outcome(
+    in result: Result<WriteResult<AnyOutcome>, ReplicaError>
+  ) -> Result<Machine.Outcome, ReplicaError> {
+    switch result {
+    case .success(.outcome(let outcome)): .success(outcome.value(as: Machine.Outcome.self))
+    case .success: .failure(.unknown(.sessionExpired))
+    case .failure(let error): .failure(error)
     }
   }
 
+  /// Proposes a command. A caller that applies `outcome(in:)` itself saves the allocation of a closure.
   @usableFromInline
-  func submit(
+  package func submit(
     _ command: Machine.Command, once stamp: SessionStamp, for clients: Int, within milliseconds: UInt64?,
     then done: @escaping (Result<WriteResult<AnyOutcome>, ReplicaError>) -> Void
   ) {

@@ -2,7 +2,6 @@ import RaftCore
 import RaftText
 
 extension JSONParser {
-  @inline(__always)
   mutating func takeString(_ byte: UInt8) throws(JSONError) {
     switch byte {
     case UInt8(ascii: "\\"):

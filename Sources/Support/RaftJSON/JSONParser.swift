@@ -218,7 +218,6 @@ public struct JSONParser: Sendable {
     }
   }
 
-  @inline(__always)
   private mutating func beginValue(_ byte: UInt8) throws(JSONError) {
     if closings.count == 1 { memberValueStart = length }
     switch byte {
@@ -245,7 +244,6 @@ public struct JSONParser: Sendable {
   }
 
   /// Ends a string, which is a value or the name of a member.
-  @inline(__always)
   mutating func endString() throws(JSONError) {
     guard isInName else { return endValue() }
     isInName = false
@@ -273,7 +271,6 @@ public struct JSONParser: Sendable {
     state = .literal
   }
 
-  @inline(__always)
   private mutating func takeLiteral(_ byte: UInt8) throws(JSONError) {
     let expected = literal.withUTF8Buffer { $0[literalTaken] }
     guard byte == expected else { throw unexpected(byte) }
