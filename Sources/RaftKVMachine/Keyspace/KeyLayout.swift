@@ -79,12 +79,17 @@ public enum KeyLayout {
   /// Writes the start of a stored key in a table with one range per namespace.
   @inline(__always)
   static func writeStart(in table: StoredTable, _ namespace: Bytes, to key: inout ByteFiller) {
-    table.writePrefix(to: &key)
     if needsEscapes(namespace) {
-      key.append(string: escaped(namespace))
+      writeStart(in: table, escaped: escaped(namespace), to: &key)
     } else {
-      key.append(string: namespace)
+      writeStart(in: table, escaped: namespace, to: &key)
     }
+  }
+
+  @inline(__always)
+  static func writeStart(in table: StoredTable, escaped namespace: Bytes, to key: inout ByteFiller) {
+    table.writePrefix(to: &key)
+    key.append(string: namespace)
     key.append(bigEndian: 1 as UInt16)
   }
 

@@ -8,18 +8,20 @@ extension NodeStore {
   @inline(__always)
   func warm(_ calls: [KeyValueCall], at position: Int) {
     if position % MemoryBackend.warmedMax == 0, calls.count - position >= 4 {
-      warm(calls[position...].prefix(MemoryBackend.warmedMax))
+      warm(calls, position..<min(position + MemoryBackend.warmedMax, calls.count))
     }
   }
 
-  private func warm(_ calls: ArraySlice<KeyValueCall>) {
-    warm(keys: calls.indices) { position, stored in
+  private func warm(_ calls: [KeyValueCall], _ positions: Range<Int>) {
+    warm(keys: positions) { position, stored in
       guard calls[position].arguments.count > 1 else { return }
       calls[position].arguments.withWord(1) { key in
         guard KeyLayout.startBytesMax(in: calls[position].namespace) + key.count <= stored.room else {
           return
         }
-        KeyLayout.write(BorrowedBytes(key), in: calls[position].namespace, to: &stored)
+        // A rare namespace that needs escapes only misses the gain. Providing for it would retain each call's arrays.
+        KeyLayout.writeStart(in: .values, escaped: calls[position].namespace, to: &stored)
+        stored.append(raw: key)
       }
     }
   }
