@@ -88,8 +88,6 @@ package final class RocksDatabase: @unchecked Sendable {
     let writeBufferBytes = settings.writeBufferBytes
     rocksdb_options_set_write_buffer_size(options, writeBufferBytes)
     rocksdb_options_set_max_write_buffer_number(options, 3)
-    // By default, a compaction in RocksDB 7.8 asks the system for each block.
-    rocksdb_options_compaction_readahead_size(options, 128 << 10)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
     // Each new file spans all keys, so every few of them rewrite the whole level below it. Counter-example to the
     // default of 256 MiB for four: a node with one write a second spends most of its disk's writes on that.
