@@ -19,6 +19,13 @@ struct FlushPacingTests {
     #expect(!pacing.isEnough(changes: 15, records: 100_000, data: 1 << 40))
   }
 
+  @Test("changes that replace each other wait, unless a restart would have to read too many")
+  func overwritten() {
+    #expect(pacing.isEnough(changes: 30, records: 1, data: 30, logged: 40))
+    #expect(!pacing.isEnough(changes: 29, records: 1, data: 30, logged: 40))
+    #expect(pacing.isEnough(changes: 29, records: 100_000, data: 30, logged: 40))
+  }
+
   @Test("an embedded replica fills the buffer that it was given")
   func embedded() {
     #expect(!ReplicaOptions().flushes.isEnough(changes: 1 << 30, records: 1 << 20, data: 0))

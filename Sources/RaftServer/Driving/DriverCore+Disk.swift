@@ -180,7 +180,8 @@ extension DriverCore {
         || disk.bytesSinceSnapshot - disk.partBytes >= options.snapshotBytes
         || disk.recentBytes >= options.stateBytes
         || options.flushes.isEnough(
-          changes: disk.recentBytes, records: disk.recentRecords, data: machine.dataBytes)
+          changes: disk.recentBytes, records: disk.recentRecords, data: machine.dataBytes,
+          logged: disk.bytesSinceSnapshot - disk.partBytes)
         || isFlushOverdue(since: flushed) || hasSpaceToReturn || hasCostlyChanges
     else { return }
     beginFlush()

@@ -10,14 +10,16 @@ package struct FlushPacing: Hashable, Sendable {
   private static var recordsMax: Int { 100_000 }
 
   /// Returns whether changes are enough for a flush. Every few files rewrite older data, so larger files save writes only if
-  /// there is much of it.
+  /// there is much of it, or if the changes replace each other. Counter-example to ignoring that: clients keep renewing
+  /// 20 MB of sessions, and the node writes nearly all of them every second.
   ///
   /// - Parameters:
   ///   - changes: The memory of the unwritten changes, in bytes.
   ///   - records: Their number.
   ///   - data: The size of all data, in bytes.
-  func isEnough(changes: Int, records: Int, data: Int) -> Bool {
-    changes >= earlyBytes && (changes >= data / 4 || records >= Self.recordsMax)
+  ///   - logged: The size of the entries that made the changes, in bytes.
+  func isEnough(changes: Int, records: Int, data: Int, logged: Int = 0) -> Bool {
+    changes >= earlyBytes && (changes >= max(data / 4, logged / 4 * 3) || records >= Self.recordsMax)
   }
 
   /// Returns whether a restart would take too long to apply the changes again. Counter-example to counting only entries and
