@@ -5,9 +5,11 @@ import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
+from statistics import fmean
 
-from harness.cluster import Cluster, eventually
+from harness.cluster import Cluster, Node, eventually
 from harness.redis_server import RedisServer
 
 from .loads import VALUE_BYTES, Cost, Plan, Row, Server, await_idle, measured, mebibytes, sending, sets, shuffled, write
@@ -21,10 +23,10 @@ def small_cache(plan: Plan) -> list[str]:
     return ["--cache-bytes", str(max((32 << 20) * plan.keys // 3_000_000, 1 << 20)), *UNVERIFIED]
 
 
-def request_costs(plan: Plan, server: Server, keys: int) -> dict[str, Cost]:
+def request_costs(plan: Plan, server: Server, keys: int, turns: int = 1) -> dict[str, Cost]:
     costs: dict[str, Cost] = {}
     # Fewer writes could end before the compactions that they cause.
-    writes, reads = plan.keys * 2 // 3, plan.keys // 6
+    writes, reads = plan.keys * 2 // 3 // turns, plan.keys // 6 // turns
     with measured(server, writes) as costs["an overwrite"]:
         write(server, random.choices(range(keys), k=writes))
     with measured(server, reads) as costs["`GET`"]:
@@ -54,18 +56,20 @@ def redis(plan: Plan) -> Iterator[Row]:
 
 
 def growth(plan: Plan) -> Iterator[Row]:
-    few = plan.keys // 3
-    costs = []
-    for keys in few, 10 * few:
-        with Cluster(plan.raftnode, 1, arguments=small_cache(plan)) as cluster:
-            node = cluster.nodes[0]
+    """The sizes take turns, because a machine's speed varies, and so does the number of files that each read asks."""
+    few, many, turns = plan.keys // 3, plan.keys // 3 * 10, 8
+    with ExitStack() as stack:
+        nodes: dict[int, Node] = {}
+        for keys in few, many:
+            node = nodes[keys] = stack.enter_context(Cluster(plan.raftnode, 1, arguments=small_cache(plan))).nodes[0]
             write(node, range(keys))
             # This fills the upper levels with keys from everywhere, as in a database that has been in use.
             write(node, random.choices(range(keys), k=keys // 10))
             await_idle(node)
-            costs.append(request_costs(plan, node, keys))
-    for kind, cost in costs[0].items():
-        yield costs[1][kind].compared(cost, f"{kind}: {10 * few:,} keys, to {few:,}", 1.5)
+        rounds = [{keys: request_costs(plan, node, keys, turns) for keys, node in nodes.items()} for _ in range(turns)]
+    for kind in rounds[0][few]:
+        small, large = (Cost(fmean(costs[keys][kind].seconds for costs in rounds)) for keys in nodes)
+        yield large.compared(small, f"{kind}: {many:,} keys, to {few:,}", 1.5)
 
 
 def restart(plan: Plan, cluster: Cluster) -> Row:
