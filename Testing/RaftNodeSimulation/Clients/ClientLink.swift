@@ -174,6 +174,9 @@ final class ClientLink {
     case "TRYAGAIN", "UNBLOCKED": return .notExecuted
     case "UNKNOWN": return .unknown
     case "EXECABORT" where hadError: return .notExecuted
+    // As in Redis, the data can reach its limit between the queueing of a write and EXEC.
+    case "EXECABORT" where text.hasPrefix("EXECABORT Transaction discarded because of: OOM "):
+      return answer(toError: "OOM")
     case "OOM" where plan.policy != nil:
       timeline.count(.dataFull)
       return .notExecuted
