@@ -1,5 +1,6 @@
 """The parts that measure one node with a database."""
 
+import json
 import random
 import subprocess
 import time
@@ -23,10 +24,9 @@ def small_cache(plan: Plan) -> list[str]:
     return ["--cache-bytes", str(max((32 << 20) * plan.keys // 3_000_000, 1 << 20)), *UNVERIFIED]
 
 
-def request_costs(plan: Plan, server: Server, keys: int, turns: int = 1) -> dict[str, Cost]:
+def request_costs(plan: Plan, server: Server, keys: int, writes: int) -> dict[str, Cost]:
     costs: dict[str, Cost] = {}
-    # Fewer writes could end before the compactions that they cause.
-    writes, reads = plan.keys * 2 // 3 // turns, plan.keys // 6 // turns
+    reads = writes // 4
     with measured(server, writes) as costs["an overwrite"]:
         write(server, random.choices(range(keys), k=writes))
     with measured(server, reads) as costs["`GET`"]:
@@ -38,7 +38,8 @@ def redis(plan: Plan) -> Iterator[Row]:
     def costs(server: Server) -> dict[str, Cost]:
         with measured(server, plan.keys) as loading:
             write(server, shuffled(plan.keys))
-        return {"a new key": loading, **request_costs(plan, server, plan.keys)}
+        # Fewer writes could end before the compactions that they cause.
+        return {"a new key": loading, **request_costs(plan, server, plan.keys, plan.keys * 2 // 3)}
 
     with RedisServer("redis-server", "--appendonly", "yes", "--appendfsync", "always") as server:
         theirs = costs(server)
@@ -55,35 +56,59 @@ def redis(plan: Plan) -> Iterator[Row]:
     yield Row("the node's peak memory, to the machine's", peak / memory, 0.25, f"{peak:,} and {memory:,} MiB")
 
 
+def table_bytes(node: Node) -> int:
+    return sum(file.stat().st_size for file in node.volume.glob("data-*/*.sst"))
+
+
+def whole_cycles(sizes: list[int]) -> slice:
+    """Returns the turns after the first one that shrank the files, up to the last such one, or else all turns.
+
+    `sizes` has the size before the first turn and after each. A merge may come only once in millions of writes, so
+    the cost of other turns would depend on where they end.
+    """
+    ends = [turn for turn in range(1, len(sizes)) if sizes[turn] < sizes[turn - 1]]
+    return slice(ends[0], ends[-1]) if len(ends) > 1 else slice(None)
+
+
 def growth(plan: Plan) -> Iterator[Row]:
     """The sizes take turns, because a machine's speed varies, and so does the number of files that each read asks."""
-    few, many, turns = plan.keys // 3, plan.keys // 3 * 10, 8
+    few, many, turns = plan.keys // 3, plan.keys // 3 * 10, 32
     with ExitStack() as stack:
-        nodes: dict[int, Node] = {}
-        for keys in few, many:
-            node = nodes[keys] = stack.enter_context(Cluster(plan.raftnode, 1, arguments=small_cache(plan))).nodes[0]
+        clusters = {n: stack.enter_context(Cluster(plan.raftnode, 1, arguments=small_cache(plan))) for n in (few, many)}
+        nodes = {keys: cluster.nodes[0] for keys, cluster in clusters.items()}
+        for keys, node in nodes.items():
             write(node, range(keys))
             # This fills the upper levels with keys from everywhere, as in a database that has been in use.
             write(node, random.choices(range(keys), k=keys // 10))
             await_idle(node)
-        rounds = [{keys: request_costs(plan, node, keys, turns) for keys, node in nodes.items()} for _ in range(turns)]
-    for kind in rounds[0][few]:
-        small, large = (Cost(fmean(costs[keys][kind].seconds for costs in rounds)) for keys in nodes)
-        yield large.compared(small, f"{kind}: {many:,} keys, to {few:,}", 1.5)
+        sizes = {keys: [table_bytes(node)] for keys, node in nodes.items()}
+        costs: dict[int, list[dict[str, Cost]]] = {keys: [] for keys in nodes}
+        for _ in range(turns):
+            for keys, node in nodes.items():
+                costs[keys].append(request_costs(plan, node, keys, few // 4))
+                sizes[keys].append(table_bytes(node))
+        (plan.output / "growth.json").write_text(json.dumps({"sizes": sizes, "costs": costs}, default=vars))
+        for kind in costs[few][0]:
+            small, large = (Cost(fmean(turn[kind].seconds for turn in costs[n][whole_cycles(sizes[n])])) for n in nodes)
+            row = large.compared(small, f"{kind}: {many:,} keys, to {few:,}", 1.5)
+            totals = [sum(turn[kind].seconds for turn in costs[keys]) for keys in nodes]
+            row.figures += f" (ratio of all turns: {totals[1] / totals[0]:.2f})"
+            yield row
+        yield restart(clusters[many], many)
 
 
-def restart(plan: Plan, cluster: Cluster) -> Row:
+def restart(cluster: Cluster, keys: int) -> Row:
     """Kills a node while it writes the file of a flush, when it has the most to apply again."""
     node = cluster.nodes[0]
     # The first flush would still hold keys that were loaded in order, and are cheap to apply.
-    write(node, random.choices(range(plan.keys), k=plan.keys // 15))
+    write(node, random.choices(range(keys), k=keys // 15))
     await_idle(node)
-    with sending(node, sets(random.choices(range(plan.keys), k=500_000))):
+    with sending(node, sets(random.choices(range(keys), k=500_000))):
         eventually("the node flushes", lambda: any(node.volume.glob("data-*/next-table")))
         node.kill()
     start = time.monotonic()
     cluster.start()
-    return Row("seconds from `kill -9` during a flush to the first read", time.monotonic() - start, 5)
+    return Row("seconds from `kill -9` during a flush to the first read", time.monotonic() - start, 5, f"{keys:,} keys")
 
 
 def disk(plan: Plan) -> Iterator[Row]:
@@ -92,7 +117,7 @@ def disk(plan: Plan) -> Iterator[Row]:
         nodes, library = cluster.nodes, cluster.folder / "slow_disk.so"
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).with_name("slow_disk.c"), "-o", library], check=True)
         write(nodes[0], range(plan.keys))
-        yield restart(plan, cluster)
+        yield restart(cluster, plan.keys)
         # The last flush may call for a compaction, which must end while the disk is fast.
         for environment in {}, {"LD_PRELOAD": str(library)}:
             await_idle(nodes[0])
