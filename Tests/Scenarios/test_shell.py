@@ -12,8 +12,9 @@ from harness.cluster import Cluster, Node, eventually
 from harness.shell import Shell
 
 # The kernel's lock on a file lasts while any of its processes lives. One is an orphan in another session.
+# Only `wait` lets the trap run at once. A `sleep` that starts just after the signal would delay it beyond SIGKILL.
 STUBBORN = """sh -c 'exec 9> exclusive; flock 9; (trap "" TERM; setsid sleep 600 &)
-  trap "echo > warned" TERM; echo $PPID > guard; while :; do sleep 1; done'"""
+  trap "echo > warned" TERM; sleep 600 & echo $PPID > guard; while :; do wait; sleep 600 & done'"""
 
 
 @pytest.fixture(scope="module")
@@ -97,6 +98,15 @@ def test_no_process_outlives_the_lock(shell: Shell, fault: str) -> None:
     assert bool(shell.lines("warned")) == (fault not in ("group killed", "guard killed"))
     holder.send_signal(signal.SIGCONT)
     assert holder.wait(60) == (-signal.SIGKILL if fault in ("killed", "group killed") else 75)
+
+
+def test_a_command_awaits_a_slow_guard(shell: Shell) -> None:
+    (shell.folder / "slow.c").write_text("""#include <sys/syscall.h>
+      #include <unistd.h>
+      pid_t setsid(void) { sleep(1); return syscall(SYS_setsid); }""")
+    shell.run("cc -shared -fPIC slow.c -o slow.so")
+    probe = "python3 -c 'import os; print(os.getpgid(os.getppid()) == os.getpgrp())'"
+    assert shell.run(f"LD_PRELOAD=./slow.so raftnode lock job -- {probe}") == "False\n"
 
 
 def test_a_finished_job_keeps_its_status(shell: Shell) -> None:

@@ -66,6 +66,9 @@ package struct UserProgram: Sendable {
     }
     if number != 0 {
       SystemProcess.endWithParent()
+      // Counter-example to starting at once: the guard is still in this process group when that is killed, and a daemon that
+      // the command has started outlives the lock.
+      while getppid() == number, getpgid(number) == getpgrp() { usleep(1_000) }
       guard getppid() == number else { exit(ExitStatus.refused.rawValue) }
     }
     signal(SIGPIPE, SIG_DFL)
