@@ -61,7 +61,7 @@ lint: ## Check the formatting of Swift, and the style and types of Python
 	@Scripts/prerequisites.sh python3 python3-venv
 	Scripts/lint-python.sh
 	cd Benchmarks/compare && python3 -m unittest
-	Scripts/python.sh -m unittest Benchmarks.costs.test_costs
+	Scripts/python.sh -m unittest Benchmarks.costs.test_costs Benchmarks.sizes.test_sizes
 	swift format lint --strict --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 test-long: ## Run the other tests: real clusters, soaks, simulations, release builds; ROUNDS=N repeats them

@@ -39,7 +39,7 @@ def redis(plan: Plan) -> Iterator[Row]:
         with measured(server, plan.keys) as loading:
             write(server, shuffled(plan.keys))
         # Fewer writes could end before the compactions that they cause.
-        return {"a new key": loading, **request_costs(plan, server, plan.keys, plan.keys * 2 // 3)}
+        return {"a new key": loading, **request_costs(plan, server, plan.keys, plan.keys)}
 
     with RedisServer("redis-server", "--appendonly", "yes", "--appendfsync", "always") as server:
         theirs = costs(server)
@@ -57,7 +57,7 @@ def redis(plan: Plan) -> Iterator[Row]:
 
 
 def table_bytes(node: Node) -> int:
-    return sum(file.stat().st_size for file in node.volume.glob("data-*/*.sst"))
+    return sum(node.file_sizes("data-*/*.sst").values())
 
 
 def whole_cycles(sizes: list[int]) -> slice:
@@ -72,7 +72,7 @@ def whole_cycles(sizes: list[int]) -> slice:
 
 def growth(plan: Plan) -> Iterator[Row]:
     """The sizes take turns, because a machine's speed varies, and so does the number of files that each read asks."""
-    few, many, turns = plan.keys // 3, plan.keys // 3 * 10, 32
+    few, many, turns = plan.keys // 3, plan.keys // 3 * 10, 36
     with ExitStack() as stack:
         clusters = {n: stack.enter_context(Cluster(plan.raftnode, 1, arguments=small_cache(plan))) for n in (few, many)}
         nodes = {keys: cluster.nodes[0] for keys, cluster in clusters.items()}
@@ -88,11 +88,13 @@ def growth(plan: Plan) -> Iterator[Row]:
                 costs[keys].append(request_costs(plan, node, keys, few // 4))
                 sizes[keys].append(table_bytes(node))
         (plan.output / "growth.json").write_text(json.dumps({"sizes": sizes, "costs": costs}, default=vars))
+        counted = {keys: costs[keys][whole_cycles(sizes[keys])] for keys in nodes}
         for kind in costs[few][0]:
-            small, large = (Cost(fmean(turn[kind].seconds for turn in costs[n][whole_cycles(sizes[n])])) for n in nodes)
+            small, large = (Cost(fmean(turn[kind].seconds for turn in counted[keys])) for keys in nodes)
             row = large.compared(small, f"{kind}: {many:,} keys, to {few:,}", 1.5)
             totals = [sum(turn[kind].seconds for turn in costs[keys]) for keys in nodes]
-            row.figures += f" (ratio of all turns: {totals[1] / totals[0]:.2f})"
+            row.figures += f" in {len(counted[many])} and {len(counted[few])} turns"
+            row.figures += f" (ratio of all {turns}: {totals[1] / totals[0]:.2f})"
             yield row
         yield restart(clusters[many], many)
 

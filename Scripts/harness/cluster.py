@@ -80,6 +80,15 @@ class Node:
                 stderr=log,
             )
 
+    def file_sizes(self, pattern: str = "**/*") -> dict[Path, int]:
+        """The files of the volume, which the node may remove at any moment."""
+        sizes = {}
+        for path in self.volume.glob(pattern):
+            with suppress(FileNotFoundError):
+                if path.is_file():
+                    sizes[path] = path.stat().st_size
+        return sizes
+
     def await_end(self, seconds: float = 60) -> int:
         """Returns the exit status, which is negative for a signal."""
         if not self.process:

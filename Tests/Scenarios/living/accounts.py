@@ -3,7 +3,6 @@
 import os
 import random
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -56,23 +55,14 @@ def processor_seconds(node: Node) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def file_sizes(node: Node, pattern: str = "**/*") -> dict[Path, int]:
-    sizes = {}
-    for path in node.volume.glob(pattern):
-        with suppress(FileNotFoundError):
-            if path.is_file():
-                sizes[path] = path.stat().st_size
-    return sizes
-
-
 def stored_mebibytes(node: Node) -> float:
     """The size of the folder without the log."""
-    return sum(size for path, size in file_sizes(node).items() if path.parent.name != "consensus") / MEBIBYTE
+    return sum(size for path, size in node.file_sizes().items() if path.parent.name != "consensus") / MEBIBYTE
 
 
 def holdings(node: Node) -> dict[str, float]:
     """Everything that must not grow while the data stays the same."""
-    sizes = file_sizes(node)
+    sizes = node.file_sizes()
     return {
         "MiB of memory": figure(node, "status", "VmRSS") / 1_024,
         "threads": figure(node, "status", "Threads"),

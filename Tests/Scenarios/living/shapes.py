@@ -60,7 +60,7 @@ def shapes(trial: Trial) -> None:
             node.stop()
             cluster.start()
             await_quiet(node)
-            stored = sum(accounts.file_sizes(node, "*/*.sst").values())
+            stored = sum(node.file_sizes("*/*.sst").values())
             trial.at_most(f"{shape}, files to counted size", stored / node.status()["data_bytes"], 1.5)
 
 

@@ -24,9 +24,9 @@ def await_quiet(node: Node) -> None:
     """Waits until the node's table files have stayed the same for three seconds."""
 
     def is_quiet() -> bool:
-        before = accounts.file_sizes(node, "*/*.sst")
+        before = node.file_sizes("*/*.sst")
         time.sleep(3)
-        return accounts.file_sizes(node, "*/*.sst") == before
+        return node.file_sizes("*/*.sst") == before
 
     eventually("the compactions end", is_quiet, 300)
 
@@ -50,14 +50,14 @@ def mebibytes_per_minute(trial: Trial, node: Node, action: Callable[[], object])
 
 def merged_per_minute(trial: Trial, node: Node, client: RedisClient, keys: list[str]) -> float:
     """Returns the MiB of table files that a minute with one small write a second causes, as the average of days."""
-    draw, tables = random.Random(1), accounts.file_sizes(node, "*/*.sst")
+    draw, tables = random.Random(1), node.file_sizes("*/*.sst")
     known, writes = set(tables), trial.scaled(64, 32) * FLUSH_ENTRIES
     for number in range(writes):
         client.insist("SET", draw.choice(keys) + "+", draw.randbytes(50 * ENTRIES_PER_WRITE // 3))
         if number % 50 == 0:
-            tables |= accounts.file_sizes(node, "*/*.sst")
+            tables |= node.file_sizes("*/*.sst")
     await_quiet(node)
-    tables |= accounts.file_sizes(node, "*/*.sst")
+    tables |= node.file_sizes("*/*.sst")
     # A second has three entries: a write, and the two that carry the time.
     minutes = writes * ENTRIES_PER_WRITE / 3 / 60
     return sum(size for path, size in tables.items() if path not in known) / MEBIBYTE / minutes
