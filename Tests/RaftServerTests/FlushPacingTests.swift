@@ -12,11 +12,13 @@ struct FlushPacingTests {
     #expect(!pacing.isEnough(changes: flushed - 1, records: 1, data: data))
   }
 
-  @Test("a larger buffer holds only as many records as a restart reads quickly")
-  func records() {
-    #expect(pacing.isEnough(changes: 16, records: 100_000, data: 1 << 40))
-    #expect(!pacing.isEnough(changes: 16, records: 99_999, data: 1 << 40))
-    #expect(!pacing.isEnough(changes: 15, records: 100_000, data: 1 << 40))
+  @Test(
+    "a larger buffer holds only as many records as a restart reads quickly",
+    arguments: [(1, 100_000), (2, 131_072), (1_000, 170_000)])
+  func records(gibibytes: Int, count: Int) {
+    #expect(pacing.isEnough(changes: 16, records: count, data: gibibytes << 30))
+    #expect(!pacing.isEnough(changes: 16, records: count - 1, data: gibibytes << 30))
+    #expect(!pacing.isEnough(changes: 15, records: count, data: gibibytes << 30))
   }
 
   @Test("changes that replace each other wait, unless a restart would have to read too many")

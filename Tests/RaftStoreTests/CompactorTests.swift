@@ -62,7 +62,7 @@ struct CompactorTests {
     disk.free.withLock { $0 = free }
     state.put([9], for: [1])
     try state.flush(state.leftover())
-    #expect(database.compactor.newFiles == (isShort ? 1 : 9))
+    #expect(database.compactor.files.newFiles == (isShort ? 1 : 9))
   }
 
   @Test("files reserve no space, and a small disk has a small level above the last")
@@ -71,15 +71,16 @@ struct CompactorTests {
     let name = try #require(names.filter { $0.hasPrefix("OPTIONS-") }.max())
     let text = try String(contentsOfFile: "\(database.path)/\(name)", encoding: .utf8)
     #expect(text.contains("allow_fallocate=false"))
+    #expect(text.contains("disable_auto_compactions=false"))
     #expect(text.contains("max_bytes_for_level_base=\((200 << 20) / 16)"))
   }
 
   @Test("a tiny database merges its second new file")
   func tiny() throws {
     try flush(1)
-    #expect(database.compactor.newFiles == 1)
+    #expect(database.compactor.files.newFiles == 1)
     try flush(2)
-    try eventually("the files are merged", within: 20, holds: { database.compactor.newFiles == 0 })
+    try eventually("the files are merged", within: 20, holds: { database.compactor.files.newFiles == 0 })
     #expect(MachineState(database, generation: 1).get([1]) == [2])
   }
 }

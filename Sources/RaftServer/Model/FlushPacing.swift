@@ -5,9 +5,10 @@ package struct FlushPacing: Hashable, Sendable {
   /// Whether a restart may take a few seconds instead of one, and longer on a slow node, so that the node writes less.
   package var savesWrites = false
 
-  /// The number of records that a restart reads in about two seconds. Counter-example to going by the time that applying
-  /// took: the records were in a cache, which a restart doesn't have.
-  private static var recordsMax: Int { 100_000 }
+  /// Returns the number of records that a restart reads in about two seconds, or in up to four for much data, whose
+  /// compactions cost the most. Counter-example to going by the time that applying took: the records were in a cache, which
+  /// a restart doesn't have.
+  private static func recordsMax(data: Int) -> Int { min(max(data >> 14, 100_000), 170_000) }
 
   /// Returns whether changes are enough for a flush. Every few files rewrite older data, so larger files save writes only if
   /// there is much of it, or if the changes replace each other. Counter-example to ignoring that: clients keep renewing
@@ -19,7 +20,8 @@ package struct FlushPacing: Hashable, Sendable {
   ///   - data: The size of all data, in bytes.
   ///   - logged: The size of the entries that made the changes, in bytes.
   func isEnough(changes: Int, records: Int, data: Int, logged: Int = 0) -> Bool {
-    changes >= earlyBytes && (changes >= max(data / 4, logged / 4 * 3) || records >= Self.recordsMax)
+    changes >= earlyBytes
+      && (changes >= max(data / 4, logged / 4 * 3) || records >= Self.recordsMax(data: data))
   }
 
   /// Returns whether a restart would take too long to apply the changes again. Counter-example to counting only entries and

@@ -9,9 +9,7 @@ import Synchronization
 ///
 /// RocksDB merges files only after further writes, and ignores how much data a removal covers. Counter-example to leaving
 /// it to the library: a client deletes 700 MB, and an idle node keeps all of it.
-///
-/// `@unchecked Sendable` because all threads may use the library's handle.
-final class Compactor: @unchecked Sendable {
+final class Compactor: Sendable {
   private struct Work {
     var removals: [(lower: Bytes, upper: Bytes)] = []
     var liveBytes: Int?
@@ -28,46 +26,59 @@ final class Compactor: @unchecked Sendable {
   /// minutes. After five seconds, the flush counts as hanging, and after ten, requests time out.
   private static let patience = 3_000
 
-  private let handle: OpaquePointer
+  let files: RocksFiles
+  let collector: FileCollector
   private let path: String
   private let settings: RocksDatabase.Options
-  private let waiting = Mutex((work: Work(), isRunning: false))
+  private let waiting = Mutex((work: Work(), needsReview: false, isRunning: false))
   /// Whether the database is open. The thread holds this lock while it uses the database.
   private let isOpen = Mutex(true)
 
-  init(of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options) {
-    (self.handle, self.path, self.settings) = (handle, path, settings)
+  init(of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options, limits: LevelLimits) {
+    (files, self.path, self.settings) = (RocksFiles(handle: handle), path, settings)
+    collector = FileCollector(of: files, at: path, settings, usual: limits)
   }
 
-  /// The number of files in the first level.
-  var newFiles: Int {
-    guard let text = rocksdb_property_value(handle, "rocksdb.num-files-at-level0") else { return .max }
-    defer { free(text) }
-    return Int(String(cString: text)) ?? .max
-  }
+  /// Whether its thread has work.
+  var isBusy: Bool { waiting.withLock { $0.isRunning } }
 
-  /// Waits while compactions have work left, unless the disk has room for them and for a dozen more buffers.
+  /// Waits while compactions have work left, if very many files are new, or the disk lacks room for them and for a dozen
+  /// more buffers.
   ///
   /// Counter-example to leaving it to the library, which slows writes only at twenty new files: processors are scarce, and
   /// those files and their copies fill a disk of 200 MiB.
   func awaitRoom() {
     // The library has no event for the end of a compaction.
-    for _ in 0..<Self.patience / 10 {
-      guard isBehind, !hasRoom(toRewrite: fileBytes + 12 * settings.writeBufferBytes) else { return }
+    for waited in stride(from: 0, to: Self.patience, by: 10) {
+      guard isBehind,
+        waited < LevelLimits.pause(atNewFiles: files.newFiles)
+          || !hasRoom(toRewrite: files.bytes + 12 * settings.writeBufferBytes)
+      else { return }
       usleep(10_000)
     }
   }
 
   /// Whether a compaction is running or due. After a failure, the library starts none.
   private var isBehind: Bool {
-    number("compaction-pending") + number("num-running-compactions") > 0 && number("background-errors") == 0
+    files.number("compaction-pending") + files.number("num-running-compactions") > 0
+      && files.number("background-errors") == 0
   }
 
   /// Starts to merge the files of a tiny database that is set up for large flushes. Counter-example to waiting for eight
   /// files: a short queue looks for each new job in all of them, which adds a third to its cost.
   func mergeTinyFiles() {
-    guard settings.hasLargeFlushes, fileBytes <= Self.tinyBytes, newFiles > 1 else { return }
+    guard settings.hasLargeFlushes, files.bytes <= Self.tinyBytes, files.newFiles > 1 else { return }
     waiting.withLock { $0.work.mergesTinyFiles = true }
+    start()
+  }
+
+  @inline(__always)
+  func count(_ read: FileCollector.Read) { if collector.count(read) { startReview() } }
+
+  /// Lets the collector look at the files soon.
+  func startReview() {
+    guard collector.needsReview() else { return }
+    waiting.withLock { $0.needsReview = true }
     start()
   }
 
@@ -83,7 +94,7 @@ final class Compactor: @unchecked Sendable {
   func start(keeping liveBytes: Int? = nil) {
     let needsThread = waiting.withLock { waiting in
       waiting.work.liveBytes = liveBytes ?? waiting.work.liveBytes
-      guard !waiting.work.isEmpty else { return false }
+      guard !waiting.work.isEmpty || waiting.needsReview else { return false }
       return !exchange(&waiting.isRunning, with: true)
     }
     // Without a thread, the work waits for the next call.
@@ -92,49 +103,62 @@ final class Compactor: @unchecked Sendable {
 
   /// Ends a running compaction, and returns once the database may be closed.
   func stop() {
-    rocksdb_disable_manual_compaction(handle)
+    rocksdb_disable_manual_compaction(files.handle)
     isOpen.withLock { $0 = false }
   }
 
   private func run() {
     SystemThread.name("raftnode.compact")
     while let work = takeWork() {
-      awaitOlderViews()
-      isOpen.withLock { if $0 { perform(work) } }
+      if !work.isEmpty {
+        awaitOlderViews()
+        isOpen.withLock { if $0 { perform(work) } }
+      }
+      reviewIfNeeded()
     }
+  }
+
+  private func reviewIfNeeded() {
+    guard waiting.withLock({ exchange(&$0.needsReview, with: false) }) else { return }
+    isOpen.withLock { if $0 { collector.review() } }
   }
 
   /// Waits until no view can see the removed data. Counter-example to compacting at once: a backup or a check reads the
   /// former state, so the compaction keeps the data, and no other one follows.
   private func awaitOlderViews() {
-    let latest = isOpen.withLock { $0 ? rocksdb_get_latest_sequence_number(handle) : 0 }
-    while isOpen.withLock({ $0 && number("num-snapshots") > 0 && number("oldest-snapshot-sequence") < latest }
-    ) {
+    let latest = isOpen.withLock { $0 ? rocksdb_get_latest_sequence_number(files.handle) : 0 }
+    var isSeen: Bool {
+      files.number("num-snapshots") > 0 && files.number("oldest-snapshot-sequence") < latest
+    }
+    while isOpen.withLock({ $0 && isSeen }) {
+      reviewIfNeeded()
       usleep(200_000)
     }
   }
 
   private func takeWork() -> Work? {
     waiting.withLock { waiting in
-      waiting.isRunning = !waiting.work.isEmpty
+      waiting.isRunning = !waiting.work.isEmpty || waiting.needsReview
       return waiting.isRunning ? exchange(&waiting.work, with: Work()) : nil
     }
   }
 
   private func perform(_ work: Work) {
-    if work.mergesTinyFiles, fileBytes <= Self.tinyBytes, hasRoom(toRewrite: fileBytes) {
-      return compact(nil)
+    collector.checkRoom()
+    if work.mergesTinyFiles, files.bytes <= Self.tinyBytes, hasRoom(toRewrite: files.bytes) {
+      return files.compact(nil)
     }
-    if let live = work.liveBytes, fileBytes - live >= max(live / 2, Self.bytesMin), hasRoom(toRewrite: live) {
-      return compact(nil)
+    if let live = work.liveBytes, files.bytes - live >= max(live / 2, Self.bytesMin), hasRoom(toRewrite: live)
+    {
+      return files.compact(nil)
     }
     for range in work.removals {
-      let removed = bytes(from: range.lower, to: range.upper)
+      let removed = files.bytes(from: range.lower, to: range.upper)
       // Only the newest files, and those at the ends of the range, have data that stays.
-      guard removed >= max(fileBytes / 16, Self.bytesMin),
-        hasRoom(toRewrite: min(fileBytes - removed, 256 << 20))
+      guard removed >= max(files.bytes / 16, Self.bytesMin),
+        hasRoom(toRewrite: min(files.bytes - removed, 256 << 20))
       else { continue }
-      compact(range)
+      files.compact(range)
     }
   }
 
@@ -143,41 +167,6 @@ final class Compactor: @unchecked Sendable {
     // Some network file systems report no size.
     guard let space = settings.space(path), space.total > 0 else { return true }
     return space.free > UInt64(min(max(bytes, 0), 2 << 30) + Self.bytesMin)
-  }
-
-  private var fileBytes: Int { number("live-sst-files-size") }
-
-  private func number(_ property: String) -> Int {
-    var number: UInt64 = 0
-    return rocksdb_property_int(handle, "rocksdb." + property, &number) == 0 ? Int(clamping: number) : 0
-  }
-
-  private func bytes(from lower: Bytes, to upper: Bytes) -> Int {
-    var (fault, bytes) = (UnsafeMutablePointer<CChar>?.none, UInt64(0))
-    (lower + upper).withUnsafeBytes { bounds in
-      let (start, end) = (bounds.characters, bounds.characters?.advanced(by: lower.count))
-      rocksdb_approximate_sizes(handle, 1, [start], [lower.count], [end], [upper.count], &bytes, &fault)
-    }
-    // This is only an estimate, so a failure must not stop the node.
-    free(fault)
-    return Int(clamping: bytes)
-  }
-
-  /// Compacts a range, or everything for nil. If that fails, the library refuses the next write with the reason.
-  private func compact(_ range: (lower: Bytes, upper: Bytes)?) {
-    let options = rocksdb_compactoptions_create()
-    defer { rocksdb_compactoptions_destroy(options) }
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
-    // This is `kForceOptimized`, which includes the last level. Counter-example to leaving that out: the library has merged
-    // the removals into it while a check could still see the data, and no file above it is left to merge.
-    rocksdb_compactoptions_set_bottommost_level_compaction(options, 3)
-    guard let (lower, upper) = range else {
-      return rocksdb_compact_range_opt(handle, options, nil, 0, nil, 0)
-    }
-    (lower + upper).withUnsafeBytes { bounds in
-      let (start, end) = (bounds.characters, bounds.characters?.advanced(by: lower.count))
-      rocksdb_compact_range_opt(handle, options, start, lower.count, end, upper.count)
-    }
   }
 }
 #endif

@@ -12,7 +12,7 @@ extension RocksDatabase {
     /// Counter-example to `cache_index_and_filter_blocks`: a file of version 0.4 has one index of megabytes, and every read
     /// that misses the cache loads it.
     case lasting
-    /// One of the few files that wait for a compaction. Every read asks each of them, which takes half the time with a
+    /// One of the files that wait for a compaction. Every read asks each of them, which takes half the time with a
     /// whole filter in memory.
     case recent
     /// A file that holds a value of many megabytes.
@@ -55,7 +55,9 @@ extension RocksDatabase {
       // Neighbors in an index share their prefix. Longer runs of them would slow down each search.
       rocksdb_block_based_options_set_index_block_restart_interval(table, 8)
     }
-    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10))
+    // With ten bits for each key, one of twenty new files would make every fifth read load a block in vain.
+    let bits: Double = kind == .recent ? 16 : 10
+    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(bits))
     rocksdb_options_set_block_based_table_factory(options, table)
     rocksdb_block_based_options_destroy(table)
   }

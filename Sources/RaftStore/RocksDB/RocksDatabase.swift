@@ -40,7 +40,7 @@ package final class RocksDatabase: @unchecked Sendable {
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
     rocksdb_options_set_paranoid_checks(options, 1)
-    Self.setSizes(of: options, settings, at: path)
+    let limits = Self.setSizes(of: options, settings, at: path)
     rocksdb_options_set_wal_recovery_mode(options, Int32(rocksdb_tolerate_corrupted_tail_records_recovery))
     rocksdb_options_set_max_background_jobs(options, 2)
     // Each flush adds to the manifest, which by default starts anew only at 1 GiB.
@@ -79,29 +79,34 @@ package final class RocksDatabase: @unchecked Sendable {
     } catch {
       throw Self.adding(settings.remedy, to: error)
     }
-    compactor = Compactor(of: handle, at: path, settings)
+    compactor = Compactor(of: handle, at: path, settings, limits: limits)
     ExitGate.install()
   }
 
   /// Sets the sizes of buffers, levels and files.
-  private static func setSizes(of options: OpaquePointer, _ settings: Options, at path: String) {
+  private static func setSizes(of options: OpaquePointer, _ settings: Options, at path: String) -> LevelLimits
+  {
     let writeBufferBytes = settings.writeBufferBytes
     rocksdb_options_set_write_buffer_size(options, writeBufferBytes)
     rocksdb_options_set_max_write_buffer_number(options, 3)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
-    // Each new file spans all keys, so every few of them rewrite the whole level below it. Counter-example to the
-    // default of 256 MiB for four: a node with one write a second spends most of its disk's writes on that.
-    let (newFiles, buffers): (Int32, Int) = settings.hasLargeFlushes ? (8, 16) : (4, 4)
-    rocksdb_options_set_level0_file_num_compaction_trigger(options, newFiles)
     let diskBytes = (settings.space(path) ?? settings.space(Self.parent(of: path)))?.total ?? .max
-    // Until this level is full, the last one keeps all values that it replaces.
-    let levelBytes = max(UInt64(buffers * writeBufferBytes), min(diskBytes / 16, 32 << 20))
-    rocksdb_options_set_max_bytes_for_level_base(options, levelBytes)
+    let limits = LevelLimits.usual(for: settings, diskBytes: diskBytes)
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, Int32(limits.newFiles))
+    rocksdb_options_set_level0_slowdown_writes_trigger(options, Int32(limits.slowFiles))
+    rocksdb_options_set_level0_stop_writes_trigger(options, Int32(limits.stopFiles))
+    rocksdb_options_set_max_bytes_for_level_base(options, UInt64(limits.levelBytes))
     let fileBytes = UInt64(min(max(4 * writeBufferBytes, 8 << 20), 64 << 20))
     rocksdb_options_set_target_file_size_base(options, fileBytes)
     // A compaction removes its old files only at its end. Counter-example to the default of 25 files: on a disk of 200 MiB,
     // it copies all data at once, while a check keeps the former data too.
     rocksdb_options_set_max_compaction_bytes(options, min(max(diskBytes / 8, 2 * fileBytes), 25 * fileBytes))
+    guard settings.hasLargeFlushes else { return limits }
+    // RocksDB 7.8 would call the system for each block. The buffer also takes a copy of a long value, so small nodes have none.
+    rocksdb_options_compaction_readahead_size(options, 256 << 10)
+    // The `FileCollector` looks at the files first.
+    rocksdb_options_set_disable_auto_compactions(options, 1)
+    return limits
   }
 
   /// Sets options for which the library has no function.
@@ -205,6 +210,7 @@ package final class RocksDatabase: @unchecked Sendable {
     of key: UnsafeRawBufferPointer, manner: OpaquePointer? = nil, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(StoreError) -> Bool {
     var fault: UnsafeMutablePointer<CChar>?
+    compactor.count(.lookup)
     let slice = rocksdb_get_pinned(handle, manner ?? reading, key.characters, key.count, &fault)
     try check(fault, "reading")
     guard let slice else { return false }
@@ -281,6 +287,7 @@ package final class RocksDatabase: @unchecked Sendable {
   package func flush() throws(StoreError) {
     try flushBuffer()
     reclaimSpace()
+    compactor.startReview()
   }
 
   /// Writes what the library holds in memory to a file.

@@ -1,0 +1,81 @@
+#if RocksDB
+import RaftCRocksDB
+import RaftCore
+import RaftSystem
+
+/// The library's functions that measure and compact the files of a database, which must be open.
+///
+/// `@unchecked Sendable` because all threads may use the library's handle.
+struct RocksFiles: @unchecked Sendable {
+  let handle: OpaquePointer
+
+  /// The number of files in the first level.
+  var newFiles: Int {
+    guard let text = rocksdb_property_value(handle, "rocksdb.num-files-at-level0") else { return .max }
+    defer { free(text) }
+    return Int(String(cString: text)) ?? .max
+  }
+
+  var bytes: Int { number("live-sst-files-size") }
+
+  var levels: LevelSizes {
+    let files = rocksdb_livefiles(handle)
+    defer { rocksdb_livefiles_destroy(files) }
+    var sizes = LevelSizes()
+    let last: Int32 = 6
+    for file in 0..<rocksdb_livefiles_count(files) {
+      let bytes = rocksdb_livefiles_size(files, file)
+      switch rocksdb_livefiles_level(files, file) {
+      case 0: (sizes.newFiles, sizes.newBytes) = (sizes.newFiles + 1, sizes.newBytes + bytes)
+      case last: sizes.lastBytes += bytes
+      default: sizes.middleBytes += bytes
+      }
+    }
+    return sizes
+  }
+
+  func number(_ property: String) -> Int {
+    var number: UInt64 = 0
+    return rocksdb_property_int(handle, "rocksdb." + property, &number) == 0 ? Int(clamping: number) : 0
+  }
+
+  func bytes(from lower: Bytes, to upper: Bytes) -> Int {
+    var (fault, bytes) = (UnsafeMutablePointer<CChar>?.none, UInt64(0))
+    (lower + upper).withUnsafeBytes { bounds in
+      let (start, end) = (bounds.characters, bounds.characters?.advanced(by: lower.count))
+      rocksdb_approximate_sizes(handle, 1, [start], [lower.count], [end], [upper.count], &bytes, &fault)
+    }
+    // This is only an estimate, so a failure must not stop the node.
+    free(fault)
+    return Int(clamping: bytes)
+  }
+
+  /// Changes options, all at once.
+  func set(_ options: KeyValuePairs<String, Int>) {
+    let names = options.map { UnsafePointer(strdup($0.key)) }
+    let values = options.map { UnsafePointer(strdup(String($0.value))) }
+    defer { for text in names + values { free(UnsafeMutablePointer(mutating: text)) } }
+    var fault: UnsafeMutablePointer<CChar>?
+    ExitGate.shared.pass { rocksdb_set_options(handle, Int32(options.count), names, values, &fault) }
+    // They apply even if the library can't write them to its file, which no start reads.
+    free(fault)
+  }
+
+  /// Compacts a range, or everything for nil. If that fails, the library refuses the next write with the reason.
+  func compact(_ range: (lower: Bytes, upper: Bytes)?) {
+    let options = rocksdb_compactoptions_create()
+    defer { rocksdb_compactoptions_destroy(options) }
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
+    // This is `kForceOptimized`, which includes the last level. Counter-example to leaving that out: the library has merged
+    // the removals into it while a check could still see the data, and no file above it is left to merge.
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, 3)
+    guard let (lower, upper) = range else {
+      return rocksdb_compact_range_opt(handle, options, nil, 0, nil, 0)
+    }
+    (lower + upper).withUnsafeBytes { bounds in
+      let (start, end) = (bounds.characters, bounds.characters?.advanced(by: lower.count))
+      rocksdb_compact_range_opt(handle, options, start, lower.count, end, upper.count)
+    }
+  }
+}
+#endif
