@@ -43,6 +43,9 @@ def redis(plan: Plan) -> Iterator[Row]:
 
     with RedisServer("redis-server", "--appendonly", "yes", "--appendfsync", "always") as server:
         theirs = costs(server)
+        # This ends a child that rewrites the log. It would outlive the server, and keep writing to its folder.
+        with server.client() as client:
+            client.insist("CONFIG", "SET", "appendonly", "no")
     with Cluster(plan.raftnode, 1, arguments=UNVERIFIED) as cluster:
         node = cluster.nodes[0]
         assert node.process
