@@ -18,7 +18,8 @@ extension NodeStatus {
       .behind, at: address,
       "\(address) is \(Prose.count(entries, "entry", "entries")) behind, and is not catching up.",
       advice:
-        "Its machine or its disk is too slow, or hangs: check the end of its log, and what else runs there.")
+        "If it needs a snapshot, the leader may still be checking the files. Otherwise, its machine or its disk is too slow, "
+        + "or hangs: check the end of its log, and what else runs there.")
   }
 
   private var problemOfWrite: Problem? {
