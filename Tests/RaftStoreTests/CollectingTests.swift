@@ -1,5 +1,7 @@
+import Foundation
 import RaftCore
 import RaftTestSupport
+import Synchronization
 import Testing
 
 @testable import RaftStore
@@ -76,6 +78,14 @@ struct CollectingTests {
     var limits: LevelLimits { database.compactor.collector.limits }
     var isIntact: Bool { rounds.indices.allSatisfy { state.get(key($0)) == rounds[$0].map(value) } }
 
+    var tableBytes: Int {
+      let names = (try? FileManager.default.contentsOfDirectory(atPath: database.path)) ?? []
+      let sizes = names.filter { $0.hasSuffix(".sst") }.compactMap {
+        try? OpenedFile($0, in: database.path).size()
+      }
+      return Int(sizes.reduce(0, +))
+    }
+
     func reopen(freeBytes: UInt64 = 1 << 30, hasLargeFlushes: Bool = true) throws {
       // The database closes when another one takes its place.
       for name in ["/other", "/database"] {
@@ -148,6 +158,42 @@ struct CollectingTests {
     #expect(store.isIntact)
   }
 
+  @Test("the merge waits for a view of former data")
+  func viewed() throws {
+    let store = try Store()
+    try withExtendedLifetime(store.database.view()) {
+      try store.flushSpreadChanges(times: LevelSizes.filesMax)
+      #expect(store.levels.newFiles == LevelSizes.filesMax)
+    }
+    try store.flushSpreadChanges(times: 1)
+    #expect(store.levels.newFiles == 0)
+    #expect(store.isIntact)
+  }
+
+  @Test("files that were replaced during a lookup are gone after the next flush")
+  func replaced() throws {
+    let store = try Store()
+    let database = store.database
+    for _ in 0..<8 {
+      let isMerged = Atomic(false)
+      let (readers, started) = (DispatchGroup(), DispatchSemaphore(value: 0))
+      for _ in 0..<2 {
+        DispatchQueue(label: "reader").async(group: readers) {
+          started.signal()
+          while !isMerged.load(ordering: .relaxed) { _ = try? database.get([3, 9]) }
+        }
+        started.wait()
+      }
+      database.compactor.files.compact(nil)
+      isMerged.store(true, ordering: .relaxed)
+      readers.wait()
+      try store.flushSpreadChanges(times: 1)
+      try eventually(
+        "the replaced files are gone", within: 60,
+        holds: { store.tableBytes == database.compactor.files.bytes })
+    }
+  }
+
   @Test("a disk without room for the merge collects nothing")
   func shortDisk() throws {
     let store = try Store(freeBytes: 60 << 20)
@@ -201,6 +247,7 @@ struct CollectingTests {
     try store.flushSpreadChanges(times: 12)
     try store.reopen()
     store.database.reclaimSpace(keeping: 16 << 20)
+    store.database.compactor.startReview()
     try store.awaitReview()
     try store.flushSpreadChanges(times: 1)
     #expect(store.levels.newFiles == 13 && store.limits == .collecting)

@@ -83,4 +83,22 @@ struct CompactorTests {
     try eventually("the files are merged", within: 20, holds: { database.compactor.files.newFiles == 0 })
     #expect(MachineState(database, generation: 1).get([1]) == [2])
   }
+
+  @Test("a few megabytes are merged early only if a third of them are new", arguments: [1, 10])
+  func shortLived(lastingValues: UInt8) throws {
+    var seed: UInt64 = 1
+    let noise: Bytes = (0..<600_000).map { _ in
+      seed = seed &* 6_364_136_223_846_793_005 &+ 1
+      return UInt8(seed >> 56)
+    }
+    for key in 1...lastingValues { state.put(noise, for: [key + 1]) }
+    try flush(0)
+    database.compactor.files.compact(nil)
+    for value in UInt8(1)...3 {
+      state.put(noise, for: [2])
+      try flush(value)
+      try eventually("the compactor rests", within: 20, holds: { !database.compactor.isBusy })
+    }
+    #expect(database.compactor.files.newFiles == (lastingValues == 1 ? 0 : 3))
+  }
 }

@@ -20,8 +20,6 @@ final class Compactor: Sendable {
 
   /// The amount of removed data from which a compaction is worthwhile.
   private static let bytesMin = 4 << 20
-  /// The size up to which rewriting all files costs hardly more than a flush.
-  private static let tinyBytes = 1 << 20
   /// The longest time for which a flush waits for room, in milliseconds. Counter-example to more: a large compaction takes
   /// minutes. After five seconds, the flush counts as hanging, and after ten, requests time out.
   private static let patience = 3_000
@@ -65,11 +63,20 @@ final class Compactor: Sendable {
   }
 
   /// Starts to merge the files of a tiny database that is set up for large flushes. Counter-example to waiting for eight
-  /// files: a short queue looks for each new job in all of them, which adds a third to its cost.
+  /// files: short sessions and jobs are looked for in all of them, and the second one already adds a third to their cost.
   func mergeTinyFiles() {
-    guard settings.hasLargeFlushes, files.bytes <= Self.tinyBytes, files.newFiles > 1 else { return }
+    guard settings.hasLargeFlushes, hasTinyLayers else { return }
     waiting.withLock { $0.work.mergesTinyFiles = true }
     start()
+  }
+
+  /// Whether a read asks several files, and rewriting them all costs hardly more than the last flushes did.
+  private var hasTinyLayers: Bool {
+    let bytes = files.bytes
+    guard bytes <= 8 << 20 else { return false }
+    let sizes = files.levels
+    let layers = sizes.newFiles + (sizes.lastBytes > 0 ? 1 : 0)
+    return layers > 1 && (bytes <= 1 << 20 || sizes.newBytes >= bytes / 3)
   }
 
   @inline(__always)
@@ -126,11 +133,8 @@ final class Compactor: Sendable {
   /// Waits until no view can see the removed data. Counter-example to compacting at once: a backup or a check reads the
   /// former state, so the compaction keeps the data, and no other one follows.
   private func awaitOlderViews() {
-    let latest = isOpen.withLock { $0 ? rocksdb_get_latest_sequence_number(files.handle) : 0 }
-    var isSeen: Bool {
-      files.number("num-snapshots") > 0 && files.number("oldest-snapshot-sequence") < latest
-    }
-    while isOpen.withLock({ $0 && isSeen }) {
+    let latest = isOpen.withLock { $0 ? files.sequence : 0 }
+    while isOpen.withLock({ $0 && files.hasView(before: latest) }) {
       reviewIfNeeded()
       usleep(200_000)
     }
@@ -145,7 +149,7 @@ final class Compactor: Sendable {
 
   private func perform(_ work: Work) {
     collector.checkRoom()
-    if work.mergesTinyFiles, files.bytes <= Self.tinyBytes, hasRoom(toRewrite: files.bytes) {
+    if work.mergesTinyFiles, hasTinyLayers, hasRoom(toRewrite: files.bytes) {
       return files.compact(nil)
     }
     if let live = work.liveBytes, files.bytes - live >= max(live / 2, Self.bytesMin), hasRoom(toRewrite: live)

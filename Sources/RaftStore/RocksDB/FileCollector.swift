@@ -13,8 +13,8 @@ final class FileCollector: Sendable {
 
   private struct Notes {
     var limits: LevelLimits
-    /// Keys of the last large flush, at equal distances among its changes.
-    var samples: [Bytes] = []
+    /// Keys of the last large flush, at equal distances among its changes, or nil before the first one.
+    var samples: [Bytes]?
     /// The number of new files at the last review.
     var newFiles = 0
     /// The number of times that reads have asked one of them.
@@ -87,6 +87,9 @@ final class FileCollector: Sendable {
     set(.collecting)
     // With more files, the library has begun the merge by itself.
     guard step == .merge, sizes.newFiles < LevelLimits.collecting.newFiles else { return }
+    // Counter-example to merging beside a check: the files keep what it can see, so the library rewrites them all again
+    // when any later view ends, even on an idle node.
+    if files.hasView(before: files.sequence) { return }
     files.compact(nil)
     notes.withLock { ($0.newFiles, $0.lookups) = (0, 0) }
   }
@@ -114,7 +117,8 @@ final class FileCollector: Sendable {
   /// Counter-example to ignoring this: keys arrive in ascending order. The library would leave the older ones alone, but each
   /// merge rewrites them.
   private var areChangesSpread: Bool {
-    let (samples, all) = (notes.withLock { $0.samples }, files.bytes)
+    guard let samples = notes.withLock({ $0.samples }) else { return limits == .collecting }
+    let all = files.bytes
     // A wide gap is more likely untouched data between two busy places.
     let gaps = zip(samples, samples.dropFirst()).map { files.bytes(from: $0, to: $1) }
     return gaps.filter { $0 <= all / 8 }.reduce(0, +) >= all / 2

@@ -42,7 +42,9 @@ extension RocksDatabase {
     defer { rocksdb_ingestexternalfileoptions_destroy(manner) }
     rocksdb_ingestexternalfileoptions_set_move_files(manner, 1)
     var fault: UnsafeMutablePointer<CChar>?
-    draft.withCString { rocksdb_ingest_external_file(handle, [$0], 1, manner, &fault) }
+    compactor.files.removeReplaced(after: {
+      draft.withCString { rocksdb_ingest_external_file(handle, [$0], 1, manner, &fault) }
+    })
     try check(fault, "writing to")
     // A merge holds a block of each file in memory, so files with long values must not gather.
     if isFlush { compactor.collector.noteFlush(samples: isLong ? [] : samples) }
@@ -60,7 +62,7 @@ extension RocksDatabase {
   ///
   /// Counter-example to starting with a file: its pairs have the number 0, and so does the next view. While that view
   /// exists, a compaction in RocksDB 7.8 takes those pairs for overwritten, and drops them.
-  private var isNumbered: Bool { rocksdb_get_latest_sequence_number(handle) > 0 }
+  private var isNumbered: Bool { compactor.files.sequence > 0 }
 
   /// Removes the empty key, which no state has.
   private func beginNumbering() throws(StoreError) {

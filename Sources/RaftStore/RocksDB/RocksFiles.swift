@@ -18,6 +18,13 @@ struct RocksFiles: @unchecked Sendable {
 
   var bytes: Int { number("live-sst-files-size") }
 
+  /// The sequence number of the latest change.
+  var sequence: UInt64 { rocksdb_get_latest_sequence_number(handle) }
+
+  func hasView(before sequence: UInt64) -> Bool {
+    number("num-snapshots") > 0 && number("oldest-snapshot-sequence") < sequence
+  }
+
   var levels: LevelSizes {
     let files = rocksdb_livefiles(handle)
     defer { rocksdb_livefiles_destroy(files) }
@@ -59,6 +66,21 @@ struct RocksFiles: @unchecked Sendable {
     ExitGate.shared.pass { rocksdb_set_options(handle, Int32(options.count), names, values, &fault) }
     // They apply even if the library can't write them to its file, which no start reads.
     free(fault)
+  }
+
+  /// Runs `change`, which adds a file, and then has the library remove the files that compactions have replaced. Otherwise,
+  /// those that a lookup used as their compaction ended would stay until the next one, which may be days away.
+  ///
+  /// Counter-example to making it search the folder with `rocksdb_enable_file_deletions`: after a failed change of the
+  /// manifest, RocksDB 7.8 would remove the valid one.
+  func removeReplaced(after change: () -> Void) {
+    let options = rocksdb_readoptions_create()
+    defer { rocksdb_readoptions_destroy(options) }
+    rocksdb_readoptions_set_background_purge_on_iterator_cleanup(options, 1)
+    // Unlike a lookup, an iterator tidies up if it is the last user of a former set of files.
+    let iterator = rocksdb_create_iterator(handle, options)
+    change()
+    rocksdb_iter_destroy(iterator)
   }
 
   /// Compacts a range, or everything for nil. If that fails, the library refuses the next write with the reason.
