@@ -62,11 +62,8 @@ struct CollectingTests {
 
     init(freeBytes: UInt64 = 1 << 30) throws {
       folder = try TestFolder()
-      var seed: UInt64 = 1
-      noise = (0..<4_000).map { _ in
-        seed = seed &* 6_364_136_223_846_793_005 &+ 1
-        return UInt8(seed >> 56)
-      }
+      var random = RandomSource(seed: 1)
+      noise = (0..<4_000).map { _ in UInt8(random.next() >> 56) }
       (database, state) = try Self.open(folder.path + "/database", freeBytes: freeBytes)
       try flush(0..<Self.keys)
       database.compactor.files.compact(nil)

@@ -86,11 +86,8 @@ struct CompactorTests {
 
   @Test("a few megabytes are merged early only if a third of them are new", arguments: [1, 10])
   func shortLived(lastingValues: UInt8) throws {
-    var seed: UInt64 = 1
-    let noise: Bytes = (0..<600_000).map { _ in
-      seed = seed &* 6_364_136_223_846_793_005 &+ 1
-      return UInt8(seed >> 56)
-    }
+    var random = RandomSource(seed: 1)
+    let noise: Bytes = (0..<600_000).map { _ in UInt8(random.next() >> 56) }
     for key in 1...lastingValues { state.put(noise, for: [key + 1]) }
     try flush(0)
     database.compactor.files.compact(nil)

@@ -26,6 +26,7 @@ package final class RocksDatabase {
   func noteRemovals(in batch: WriteBatch) {}
   func reclaimSpace(keeping liveBytes: Int? = nil) {}
   func mergeTinyFiles() {}
+  func build(_ filter: inout KeyFilter, afterMisses misses: Int) {}
   package func leave() {}
 }
 

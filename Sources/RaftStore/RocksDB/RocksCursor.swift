@@ -47,11 +47,13 @@ final class RocksCursor {
   var isValid: Bool { rocksdb_iter_valid(iterator) != 0 }
 
   /// The current key, or nil at the end.
-  var key: Bytes? {
-    guard isValid else { return nil }
+  var key: Bytes? { isValid ? withKey { Bytes($0) } : nil }
+
+  /// Lends the current key. The cursor must be at a pair.
+  func withKey<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
     var count = 0
     let start = rocksdb_iter_key(iterator, &count)
-    return Bytes(UnsafeRawBufferPointer(start: start, count: count))
+    return body(UnsafeRawBufferPointer(start: start, count: count))
   }
 
   /// The size of the current key and value. The cursor must be at a pair.

@@ -29,7 +29,7 @@ public final class MachineState: @unchecked Sendable {
   private var readsUntilSample = 1
   private var tombstoneDebt = 0
   /// Recent changes that are not being written to the device yet.
-  private var recent = StateChanges()
+  private(set) var recent = StateChanges()
   /// The changes being written to the device.
   private var sealed = StateChanges()
   private var isSealed = false
@@ -37,8 +37,12 @@ public final class MachineState: @unchecked Sendable {
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
   private var written = StateChanges()
-  /// The successor of ``written``, which the flush prepares.
-  private let nextWritten = Mutex<StateChanges?>(nil)
+  /// The keys on the device, except for the ``sealed`` ones.
+  private(set) var filter = KeyFilter()
+  /// The number of keys that the device was asked for in vain since the last seal.
+  private(set) var misses = 0
+  /// The successors of ``written`` and ``filter``, which the flush prepares.
+  private let successors = Mutex<(StateChanges, KeyFilter)?>(nil)
   /// The hashes of the keys in ``warm(_:_:)``. It's kept for its memory.
   private var warmed: [UInt32] = []
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device
@@ -63,6 +67,8 @@ public final class MachineState: @unchecked Sendable {
     fileprivate var written: StateChanges?
     /// The size of the data with these changes, if it has shrunk.
     fileprivate var liveBytes: Int?
+    fileprivate var filter = KeyFilter()
+    fileprivate var misses = 0
   }
 
   /// Creates a state from the contents of a device.
@@ -121,6 +127,7 @@ public final class MachineState: @unchecked Sendable {
     recent.warm(&warmed)
     if isSealed { sealed.warm(&warmed) }
     written.warm(&warmed)
+    filter.sift(&warmed)
     cache?.records.warm(warmed)
     warmed.removeAll(keepingCapacity: true)
   }
@@ -201,37 +208,8 @@ public final class MachineState: @unchecked Sendable {
 
   package func forgetHeads() { heads = NotedHeads() }
 
-  /// The ``counts`` stored last, or nil if there are none, as in a state written by an older version.
-  public var storedCounts: [Int]? {
-    guard let record = value(of: [], .counts), record.count % 8 == 0 else { return nil }
-    var reader = ByteReader(record)
-    var counts: [Int] = []
-    while let number = try? reader.readUInt64() { counts.append(Int(truncatingIfNeeded: number)) }
-    return counts
-  }
-
-  /// The sizes of the indexes stored last. Their record repeats the counts, so they are nil once an older version has changed them.
-  package var storedIndexBytes: (all: Int, exempt: Int)? {
-    guard let counts = value(of: [], .counts), let record = value(of: [1], .counts),
-      record.starts(with: counts)
-    else { return nil }
-    var reader = ByteReader(Bytes(record.dropFirst(counts.count)))
-    guard let all = try? reader.readUInt64(), let exempt = try? reader.readUInt64() else { return nil }
-    return (Int(truncatingIfNeeded: all), Int(truncatingIfNeeded: exempt))
-  }
-
   /// The approximate size of the data on the device, in bytes.
   public var estimatedBytes: Int { device.estimatedBytes }
-
-  private func storeCounts() {
-    guard !recent.isEmpty, !counts.isEmpty else { return }
-    var writer = ByteWriter(capacity: 8 * counts.count)
-    for count in counts { writer.write(UInt64(truncatingIfNeeded: count)) }
-    set(writer.bytes, for: [], .counts)
-    guard let indexBytes else { return }
-    for size in [indexBytes, exemptIndexBytes] { writer.write(UInt64(truncatingIfNeeded: size)) }
-    set(writer.bytes, for: [1], .counts)
-  }
 
   // MARK: - For its owner
 
@@ -269,7 +247,8 @@ public final class MachineState: @unchecked Sendable {
     storeCounts()
     (sealed, isSealed) = (recent, true)
     recent = StateChanges()
-    return Sealed(changes: sealed, written: written, liveBytes: liveBytes)
+    defer { misses = 0 }
+    return Sealed(changes: sealed, written: written, liveBytes: liveBytes, filter: filter, misses: misses)
   }
 
   /// Writes sealed changes to the device. Returns when everything is on stable storage. Can be called from
@@ -291,7 +270,10 @@ public final class MachineState: @unchecked Sendable {
     if sealed.liveBytes != nil { cache?.records.sweep() }
     let next = sealed.changes.cache(
       above: written, bytesMax: cache?.writtenBytesMax ?? 3 << 19, overflow: cache?.records)
-    nextWritten.withLock { $0 = next }
+    var filter = sealed.filter
+    filter.add(sealed.changes)
+    database?.build(&filter, afterMisses: sealed.misses)
+    successors.withLock { [filter] in $0 = (next, filter) }
   }
 
   private func write(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
@@ -308,7 +290,7 @@ public final class MachineState: @unchecked Sendable {
 
   /// Records that the sealed changes are on the device.
   package func didFlush() {
-    written = nextWritten.withLock { $0.take() } ?? sealed
+    (written, filter) = successors.withLock { $0.take() } ?? (sealed, KeyFilter())
     (sealed, isSealed) = (StateChanges(), false)
   }
 
@@ -319,7 +301,7 @@ public final class MachineState: @unchecked Sendable {
     heads.forget(recent)
     storeCounts()
     let changes = recent
-    (recent, written) = (StateChanges(), StateChanges())
+    (recent, written, filter) = (StateChanges(), StateChanges(), KeyFilter())
     attempt { _ throws(StoreError) in try write(changes, isFlush: false) }
   }
 
@@ -379,12 +361,12 @@ public final class MachineState: @unchecked Sendable {
     return isSealed ? [recent, sealed] : [recent]
   }
 
-  private func set(_ value: Bytes?, for key: Bytes, _ owner: StateKey.Owner, isNew: Bool = false) {
+  func set(_ value: Bytes?, for key: Bytes, _ owner: StateKey.Owner, isNew: Bool = false) {
     noteSize(of: value, for: key)
     owner.withKey(key) { recent.set(value.map { LentBytes($0) }, for: $0, isNew: isNew) }
   }
 
-  private func value(of key: Bytes, _ owner: StateKey.Owner) -> Bytes? {
+  func value(of key: Bytes, _ owner: StateKey.Owner) -> Bytes? {
     owner.withKey(key) { key in
       if let value = recent.withChange(to: key, { $0?.bytes }) { return value }
       if let value = withOlderChange(to: key, { $0?.bytes }) { return value }
@@ -426,6 +408,7 @@ public final class MachineState: @unchecked Sendable {
   private func withStoredValue(of key: StateKey, keeps: Bool, _ body: (UnsafeRawBufferPointer) -> Void)
     -> Bool
   {
+    if filter.excludes(key.hash) { return false }
     if let isFound = cache?.records.lendValue(of: key, to: body) { return isFound }
     func pass(_ value: UnsafeRawBufferPointer) {
       // A flush can't overtake this read, because it writes only keys that have a change.
@@ -434,13 +417,15 @@ public final class MachineState: @unchecked Sendable {
       }
       body(value)
     }
-    return withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
+    let isFound = withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
       if let start = stored.baseAddress { key.copy(to: start) }
       return read { device throws(StoreError) -> Bool in
         guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
         return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
       } ?? false
     }
+    if !isFound { misses &+= 1 }
+    return isFound
   }
 
   private func scanStored(
@@ -462,7 +447,7 @@ public final class MachineState: @unchecked Sendable {
     StateKey.Owner.machine.withKey(key) { key in
       if recent.lendValue(of: key, to: body) != nil { return true }
       if isSealed, sealed.lendValue(of: key, to: body) != nil { return true }
-      return written.lendValue(of: key, to: body) != nil
+      return written.lendValue(of: key, to: body) != nil || filter.excludes(key.hash)
     }
   }
 

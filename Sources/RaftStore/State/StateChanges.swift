@@ -325,6 +325,11 @@ struct StateChanges: Sendable {
     }
   }
 
+  @inline(__always)
+  func forEachHashWithValue(_ visit: (UInt32) -> Void) {
+    for pair in pairs where pair.hasValue { visit(pair.hash) }
+  }
+
   /// Returns these changes, together with the newest values of `older` that they leave valid, as far as those fit
   /// into `bytesMax`. The other valid ones move to `overflow`. The result serves only for looking up keys.
   ///

@@ -37,6 +37,11 @@ struct StateKey {
     (mark, content, self.hash) = (stored[0], UnsafeRawBufferPointer(rebasing: stored[1...]), hash)
   }
 
+  /// Returns the ``hash`` of a key's stored form.
+  static func hash(ofStored stored: UnsafeRawBufferPointer) -> UInt32 {
+    KeyIndex.hash(UnsafeRawBufferPointer(rebasing: stored.dropFirst()))
+  }
+
   /// Returns the stored form of the end of a scan. Nil stands for the end of all keys of the state machine.
   static func machineEnd(_ upper: Bytes?) -> Bytes {
     upper.map(Owner.machine.stored) ?? Owner.counts.stored([])
