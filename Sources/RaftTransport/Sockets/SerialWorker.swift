@@ -53,7 +53,7 @@ package final class SerialWorker: Sendable {
     if jobs.withLock({ exchange(&$0.hasThread, with: true) }) { return }
     SystemThread.startOrBorrow(label: label) { [weak self, alarm, label, givesWay] in
       SystemThread.name(label)
-      if givesWay { SystemThread.lowerPriority(isAwaited: true) }
+      if givesWay { SystemThread.giveWayOnWaking() }
       SystemThread.surviveFileSizeLimit()
       while true {
         alarm.wait()

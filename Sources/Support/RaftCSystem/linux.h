@@ -5,13 +5,27 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/timerfd.h>
+#include <unistd.h>
 
 // Names the calling thread for debuggers, by the first 15 bytes of the name.
 static inline void csystem_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
 // Swift can't call `prctl`, which is variadic.
 static inline int csystem_control_process(int option, unsigned long value) { return prctl(option, value, 0, 0, 0); }
+
+// Gives the calling thread the policy SCHED_BATCH, a nice value, and from Linux 6.12 on, a slice of time. The C library
+// has no function for that.
+static inline long csystem_schedule_as_batch(int nice, unsigned long long nanoseconds) {
+  struct {
+    unsigned size, policy;
+    unsigned long long flags;
+    int nice, priority;
+    unsigned long long slice, deadline, period;
+  } settings = {.size = sizeof settings, .policy = 3, .nice = nice, .slice = nanoseconds};
+  return syscall(SYS_sched_setattr, 0, &settings, 0);
+}
 
 // <fcntl.h> declares it only for those that ask for GNU's extensions, which the C library's own module does not.
 extern int sync_file_range(int descriptor, long long offset, long long bytes, unsigned int flags);

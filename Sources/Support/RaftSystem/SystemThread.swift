@@ -85,4 +85,15 @@ package enum SystemThread {
     setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, isAwaited ? 2 : 10)
     #endif
   }
+
+  /// Makes the calling thread queue behind the others whenever it wakes. Counter-example to only a lower priority: 32
+  /// threads wake every millisecond, and each has slept long enough to displace the loop.
+  package static func giveWayOnWaking() {
+    lowerPriority(isAwaited: true)
+    #if os(Linux)
+    let nice = getpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0)
+    // Among the threads that are due, those with the shortest slices run first.
+    csystem_schedule_as_batch(nice, 20_000_000)
+    #endif
+  }
 }
