@@ -167,6 +167,25 @@ struct CollectingTests {
     #expect(store.isIntact)
   }
 
+  @Test("a start frees what a merge has kept for a view of the former process")
+  func interrupted() throws {
+    let store = try Store()
+    let before = store.levels.lastBytes
+    try withExtendedLifetime(store.database.view()) {
+      try store.flushSpreadChanges(times: 7)
+      store.database.compactor.files.compact(nil)
+      try store.flush(0..<1)
+      // This stands for a stop before the view ends.
+      store.database.compactor.files.set(["disable_auto_compactions": 1])
+    }
+    try store.reopen()
+    #expect(store.levels.lastBytes > before + 1_500_000)
+    store.database.reclaimSpace(keeping: before)
+    try eventually(
+      "the former values are gone", within: 20, holds: { store.levels.lastBytes < before + 100_000 })
+    #expect(store.isIntact)
+  }
+
   @Test("files that were replaced during a lookup are gone after the next flush")
   func replaced() throws {
     let store = try Store()

@@ -164,6 +164,8 @@ final class Compactor: Sendable {
       else { continue }
       files.compact(range)
     }
+    // The library takes one file at a time.
+    if work.liveBytes != nil, hasRoom(toRewrite: min(files.bytes, 256 << 20)) { files.freeUnviewed() }
   }
 
   /// Whether the disk can take the files of one step, which is at most 2 GiB. A compaction that fills it stops the node.

@@ -83,6 +83,11 @@ struct RocksFiles: @unchecked Sendable {
     rocksdb_iter_destroy(iterator)
   }
 
+  /// Has the library rewrite the files of the last level that keep data for views which have ended. It looks for them only
+  /// at the end of a view. Counter-example to waiting for one: a node stops during a check, and an hour after its next
+  /// start, it rewrites all its data, although it is idle.
+  func freeUnviewed() { rocksdb_release_snapshot(handle, rocksdb_create_snapshot(handle)) }
+
   /// Compacts a range, or everything for nil. If that fails, the library refuses the next write with the reason.
   func compact(_ range: (lower: Bytes, upper: Bytes)?) {
     let options = rocksdb_compactoptions_create()
