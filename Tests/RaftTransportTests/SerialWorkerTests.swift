@@ -55,6 +55,22 @@ struct SerialWorkerTests {
     #expect(seen.filter { $0 != "late work" } == ["timer", "first job", "second job"])
   }
 
+  @Test("the loop returns to its first thread after a job that was slow")
+  func returning() throws {
+    let (mayEnd, hasBegun) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+    let first = loop.run {
+      loop.offload(to: worker, isBrief: true) {
+        hasBegun.signal()
+        mayEnd.wait()
+      }
+      return SystemThread.current
+    }
+    hasBegun.wait()
+    #expect(loop.run { SystemThread.current } != first)
+    mayEnd.signal()
+    try eventually("it is back", within: 10, holds: { loop.run { SystemThread.current } == first })
+  }
+
   @Test("a brief job doesn't wait for slow work in the same turn")
   func slowTurn() {
     let isDone = DispatchSemaphore(value: 0)

@@ -1,3 +1,4 @@
+import Dispatch
 import RaftSystem
 import Synchronization
 
@@ -45,6 +46,8 @@ final class LoopThread: @unchecked Sendable {
   private(set) var helped: SerialWorker?
   /// Whether the own thread runs such a job.
   private var isHelping = false
+  /// The semaphore on which the first thread waits to get the loop back.
+  private var returning: DispatchSemaphore?
 
   /// The maximum time between checks of the timers, in milliseconds. Timers run on a clock that includes time
   /// asleep, but waiting does not.
@@ -54,7 +57,7 @@ final class LoopThread: @unchecked Sendable {
   init(label: String, world: (any LoopWorld)? = nil) {
     (self.label, self.world) = (label, world)
     poller = SocketPoller(world ?? Readinesses.makeQueue())
-    if world == nil { SystemThread.startOrBorrow(label: label) { self.run() } }
+    if world == nil { SystemThread.startOrBorrow(label: label) { self.runAsFirst() } }
   }
 
   var isCurrent: Bool { name.load(ordering: .relaxed) == SystemThread.current }
@@ -81,15 +84,37 @@ final class LoopThread: @unchecked Sendable {
     poller.wake()
   }
 
+  /// Takes the loop back whenever a job has lost it. Counter-example to leaving it with the successor: that thread has
+  /// another arena of the allocator, so one slow sync makes the node keep the loop's memory twice.
+  private func runAsFirst() {
+    let isBack = DispatchSemaphore(value: 0)
+    while true {
+      run()
+      let hasEnded = mailbox.withLock { mailbox in
+        if !mailbox.hasEnded { mailbox.posted.append { self.returning = isBack } }
+        return mailbox.hasEnded
+      }
+      if hasEnded { return }
+      poller.wake()
+      isBack.wait()
+    }
+  }
+
+  /// Runs the loop until it ends, or another thread has it.
   private func run() {
     name.store(SystemThread.current, ordering: .relaxed)
     SystemThread.name(label)
     SystemThread.surviveFileSizeLimit()
-    while turn() {
+    while turn(), returning == nil {
       if let worker = helped.take(), !help(worker) { return }
     }
     helped.take()?.wake()
-    standIn?.end()
+    if let first = returning.take() {
+      name.store(0, ordering: .relaxed)
+      first.signal()
+    } else {
+      standIn?.end()
+    }
   }
 
   /// Handles sockets, timers and posted work once. Returns false if the loop has ended.
@@ -152,7 +177,7 @@ final class LoopThread: @unchecked Sendable {
     return true
   }
 
-  /// Makes the stand-in's thread the loop's own for good, which is possible because no turn is under way. Counter-example
+  /// Makes the stand-in's thread the loop's own, which is possible because no turn is under way. Counter-example
   /// to only standing in: the disk hangs, a command is slow as well, and no third thread sends the heartbeats.
   private func succeed() {
     isHelping = false
