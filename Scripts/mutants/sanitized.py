@@ -42,8 +42,8 @@ BUGS = {
     "thread": Bug(
         2,
         "Sources/RaftTransport/Sockets/LoopThread.swift",
-        "if mustWake, !isCurrent {",
-        "if isStandingIn || mustWake && !isCurrent {",
+        "if mustWake, isForeign {",
+        "if isStandingIn || mustWake && isForeign {",
         "ThreadSanitizer: data race",
     ),
 }
