@@ -165,19 +165,22 @@ def values(plan: Plan) -> Iterator[Row]:
 
 
 def eviction(plan: Plan) -> Iterator[Row]:
-    count = plan.keys // 5
-    # The new keys lie between the others.
-    numbers = [3 * number for number in shuffled(2 * count)]
+    """Fills a cache, and replaces all of it. In shorter stretches, the merge of one would fall into the next."""
+    numbers, fifth = shuffled(2 * plan.keys), plan.keys // 5
+    costs: list[Cost] = []
     with Cluster(plan.raftnode, 1, arguments=UNVERIFIED) as cluster, cluster.nodes[0].redis() as client:
-        node = cluster.nodes[0]
         client.insist("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-        write(node, [number for number in range(6 * count) if number % 3])
-        await_idle(node)
-        with measured(node, count) as plain:
-            write(node, numbers[:count])
-        client.insist("CONFIG", "SET", "maxmemory", client.insist("INFO").text.split(b"\nused_memory:")[1].split()[0])
-        with measured(node, count) as evicting:
-            write(node, numbers[count:])
-        if int(client.insist("DBSIZE").text) > 5.1 * count:
+        for part in range(10):
+            if part == 5:
+                used = client.insist("INFO").text.split(b"\nused_memory:")[1].split()[0]
+                client.insist("CONFIG", "SET", "maxmemory", used)
+            with measured(cluster.nodes[0], fifth) as cost:
+                write(cluster.nodes[0], numbers[part * fifth : (part + 1) * fifth])
+            costs.append(cost)
+        if int(client.insist("DBSIZE").text) > 1.02 * plan.keys:
             raise RuntimeError("the node has evicted too few keys for a measurement")
-    yield evicting.compared(plain, "a `SET` that evicts, to a plain one", 3)
+    plain, evicting = ([cost.seconds for cost in half] for half in (costs[:5], costs[5:]))
+    row = Cost(fmean(evicting)).compared(Cost(fmean(plain)), "a `SET` that evicts, to a plain one", 3)
+    ranges = (f"{min(half) * 1e6:.1f} to {max(half) * 1e6:.1f}" for half in (evicting, plain))
+    row.figures += f" (in fifths: {', and '.join(ranges)})"
+    yield row
