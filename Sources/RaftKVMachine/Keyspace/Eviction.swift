@@ -10,7 +10,7 @@ package struct Eviction: ByteCodable, Hashable {
   /// The amount to free, in bytes. The remaining victims then stay.
   var bytes: Int
   /// The keys, in the order in which to remove them, each with the version that was chosen.
-  var victims: [WatchedKey]
+  var victims: VictimList
 
   /// The size that a record is taken to have beyond its key and value. That is about right for a key with an expiry.
   /// For others it's too much, and the next eviction then removes the rest.
@@ -20,18 +20,17 @@ package struct Eviction: ByteCodable, Hashable {
   package static var eventName: String { "evicted" }
 
   init(revision: UInt64, bytes: Int, victims: [WatchedKey]) {
-    (self.revision, self.bytes, self.victims) = (revision, bytes, victims)
+    (self.revision, self.bytes, self.victims) = (revision, bytes, VictimList(victims))
   }
 
   package func encode(into writer: inout ByteWriter) {
     writer.write(revision)
     writer.write(UInt64(truncatingIfNeeded: bytes))
-    writer.write(UInt32(victims.count))
-    for victim in victims { victim.encode(into: &writer) }
+    victims.encode(into: &writer)
   }
 
   package init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(revision: try reader.readUInt64(), bytes: Int(clamping: try reader.readUInt64()), victims: [])
-    for _ in 0..<(try reader.readCount(elementBytes: 16)) { victims.append(try WatchedKey(from: &reader)) }
+    victims = try VictimList(from: &reader)
   }
 }

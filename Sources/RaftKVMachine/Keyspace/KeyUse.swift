@@ -67,8 +67,7 @@ package final class KeyUse: Sendable {
     return digests.sorted()
   }
 
-  /// Lends the revisions of all known uses.
-  func withRecency<Result: Sendable>(_ body: (KeyRecency) -> Result) -> Result {
-    state.withLock { body($0.recency) }
-  }
+  /// The revisions of all known uses. Counter-example to lending them under the lock: a search for victims waits for the
+  /// disk, and the thread that stands in for the loop waits for the search, instead of sending heartbeats.
+  var recency: KeyRecency { state.withLock { $0.recency } }
 }

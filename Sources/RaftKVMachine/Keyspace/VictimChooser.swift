@@ -6,7 +6,7 @@ import Synchronization
 /// The node serves no client meanwhile, so each call does a few milliseconds of work, and the next call continues it.
 final class VictimChooser: Sendable {
   enum Choice: Sendable {
-    case victims([WatchedKey])
+    case victims(VictimList)
     /// The search needs another call.
     case undecided
     /// The policy spares all keys.

@@ -54,14 +54,14 @@ struct VictimPool {
   /// They stay in the pool until they are gone. Counter-example to dropping them: their eviction is overtaken, and the
   /// next one takes younger keys.
   mutating func victims(freeing bytes: Int, _ ranking: inout VictimRanking, in store: borrowing Keyspace)
-    -> [WatchedKey]
+    -> VictimList
   {
     // Victims go in order, so the last one tells about all.
     if let last = candidates.prefix(offered).last, store.backend.size(of: names[last.name]) == nil {
       candidates = candidates.dropFirst(offered)
     }
     offered = 0
-    var (victims, freed, nameBytes, stored) = ([WatchedKey](), 0, 0, Bytes())
+    var (victims, freed, nameBytes, stored) = (VictimList(), 0, 0, Bytes())
     let average = store.averageKeyBytes
     for place in candidates.indices.prefix(Self.victimsMax) {
       guard freed < bytes, nameBytes < Self.nameBytesMax else { break }

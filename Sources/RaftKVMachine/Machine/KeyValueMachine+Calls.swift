@@ -179,9 +179,8 @@ extension KeyValueMachine {
   func eviction(below bytesMax: Int) -> Reply {
     guard dataBytes > bytesMax else { return .integer(0) }
     let bytes = dataBytes - bytesMax + bytesMax / 100
-    let choice = use.withRecency {
-      victims.choose(freeing: bytes, below: bytesMax, by: VictimRanking(settings.policy, $0), in: keyspace)
-    }
+    let ranking = VictimRanking(settings.policy, use.recency)
+    let choice = victims.choose(freeing: bytes, below: bytesMax, by: ranking, in: keyspace)
     var eviction = Eviction(revision: keyspace.revision, bytes: bytes, victims: [])
     switch choice {
     case .victims(let keys): eviction.victims = keys

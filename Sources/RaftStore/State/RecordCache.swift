@@ -76,7 +76,9 @@ final class RecordCache: Sendable {
         }
       }
     }
-    changes.forEachChange { key, value in part(key.hash).withLock { $0.change(key, to: value) } }
+    changes.forEachChange(preparing: warm) { key, value in
+      part(key.hash).withLock { $0.change(key, to: value) }
+    }
   }
 
   /// Frees the records of all removed ranges now.

@@ -124,7 +124,9 @@ struct RecordShard: Sendable {
   }
 
   private mutating func repackIfWasteful() {
-    guard wastedBytes > max(liveBytes / 4, 16 << 10) else { return }
+    // A shard that has room can wait longer, and then copies less for each byte that it frees.
+    let spare = min(liveBytes, bytesMax / 5 * 4 - liveBytes)
+    guard wastedBytes > max(liveBytes / 4, spare, 16 << 10) else { return }
     let former = exchange(&self, with: RecordShard(bytesMax: bytesMax))
     removals = former.removals
     records.reserveCapacity(former.index.count / 8 * 9)

@@ -316,9 +316,11 @@ struct StateChanges: Sendable {
 
   // MARK: - As a cache
 
-  /// Visits all changes to single keys, in no particular order.
-  func forEachChange(_ visit: (StateKey, LentBytes?) -> Void) {
-    for place in pairs.indices where pairs[place].isUsed {
+  /// Visits all changes to single keys, in no particular order. `prepare` gets the hashes of the next few.
+  func forEachChange(preparing prepare: ([UInt32]) -> Void, _ visit: (StateKey, LentBytes?) -> Void) {
+    for place in pairs.indices {
+      if place % 32 == 0 { prepare(pairs[place...].prefix(32).map(\.hash)) }
+      guard pairs[place].isUsed else { continue }
       arena.withMemory(at: pairs[place].key) { stored in
         withValue(at: place) { visit(StateKey(stored: stored, hash: pairs[place].hash), $0) }
       }
