@@ -66,9 +66,11 @@ final class FetchPool: Sendable {
       var woken: [SerialWorker] = []
       while woken.count < work.keys.count - before, work.busyCount < Self.threadsMax {
         work.busyCount += 1
-        // Otherwise, each thread that wakes displaces the loop, and reads of cached keys wait for all of them.
+        // Otherwise, each thread that wakes displaces the loop, and reads of cached keys wait for all of them. The first
+        // one is exempt, because beside busy processors, giving way makes a single read four times as slow.
+        let givesWay = work.busyCount > 1
         woken.append(
-          work.idle.popLast() ?? SerialWorker(label: "raftnode.fetch.\(work.busyCount)", givesWay: true))
+          work.idle.popLast() ?? SerialWorker(label: "raftnode.fetch.\(work.busyCount)", givesWay: givesWay))
       }
       return woken
     }
@@ -103,7 +105,8 @@ final class FetchPool: Sendable {
   private func takeNext(for worker: SerialWorker) -> (Bytes, [Fetch])? {
     work.withLock { work in
       if let key = work.keys.popFirst() { return (key, work.fetches.updateValue([], forKey: key) ?? []) }
-      work.idle.append(worker)
+      // The thread that doesn't give way stays the next one to wake.
+      work.idle.insert(worker, at: work.idle.count - (work.idle.last?.givesWay == false ? 1 : 0))
       work.busyCount -= 1
       if work.busyCount == 0, let retry = work.whenIdle.take() { loop.async(retry) }
       return nil

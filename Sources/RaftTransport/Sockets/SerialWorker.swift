@@ -15,7 +15,7 @@ package final class SerialWorker: Sendable {
   }
 
   let label: String
-  private let givesWay: Bool
+  package let givesWay: Bool
   private let jobs = Mutex(Jobs())
   private let alarm = DispatchSemaphore(value: 0)
 
