@@ -103,6 +103,33 @@ struct KeyFilterTests {
     #expect(!filter.isComplete)
   }
 
+  @Test("a step gives up in a long run of tombstones, and the building ends after their compaction")
+  func tombstones() throws {
+    try fill(0...30_000)
+    let state = try open()
+    for number in 0..<30_000 { state.delete(key(number)) }
+    miss(state)
+    try flush(state)
+    #expect(!state.filter.isComplete)
+    state.database?.compactor.files.compact(nil)
+    try complete(state)
+    #expect(state.get(key(30_000)) == [0])
+  }
+
+  @Test("a building that has run out of room isn't repeated for the same estimate")
+  func underestimated() {
+    var (filter, steps) = (KeyFilter(), 0)
+    for _ in 0..<3 {
+      filter.build(keys: 0, bytesMax: 1_024) { _, visit in
+        steps += 1
+        for number in 0..<1_200 { key(number).withUnsafeBytes(visit) }
+        return key(1_200)
+      }
+      filter.add(StateChanges())
+    }
+    #expect(steps == 1)
+  }
+
   @Test("a full filter starts anew, unless the keys are too many")
   func full() {
     var (filter, changes) = (KeyFilter(), StateChanges())

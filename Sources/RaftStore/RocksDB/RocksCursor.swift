@@ -17,9 +17,10 @@ final class RocksCursor {
   ///   - upper: The exclusive upper bound, or nil for none.
   ///   - isRaw: Whether to pass through removed ranges as if they still existed.
   ///   - fillsCache: Whether the blocks that it reads enter the cache.
+  ///   - skipsMax: The number of tombstones and former values beyond which a move fails.
   init(
     _ database: RocksDatabase, at instant: OpaquePointer?, before upper: Bytes?, isRaw: Bool = false,
-    fillsCache: Bool = true
+    fillsCache: Bool = true, skipsMax: UInt64? = nil
   ) {
     self.database = database
     options = rocksdb_readoptions_create()
@@ -34,6 +35,7 @@ final class RocksCursor {
     }
     if isRaw { rocksdb_readoptions_set_ignore_range_deletions(options, 1) }
     if !fillsCache { rocksdb_readoptions_set_fill_cache(options, 0) }
+    if let skipsMax { rocksdb_readoptions_set_max_skippable_internal_keys(options, skipsMax) }
     iterator = rocksdb_create_iterator(database.handle, options)
   }
 

@@ -5,7 +5,7 @@ import RaftSystem
 extension RocksDatabase {
   /// The number of lookups of absent keys between two flushes from which a filter is worth building.
   static var missesMin: Int { 4_096 }
-  /// The longest time by which a step delays its flush.
+  /// The time after which a step ends, because it delays its flush.
   private static var stepNanoseconds: UInt64 { 200_000_000 }
 
   /// Builds a filter for about as long as some lookups of absent keys have taken.
@@ -14,7 +14,7 @@ extension RocksDatabase {
     let keys = compactor.files.number("estimate-num-keys")
     filter.build(keys: keys, bytesMax: filterBytes) { start, visit throws(StoreError) in
       // Only a raw cursor reports all damage; see `CheckedScan`. The removed keys that it passes do no harm.
-      let cursor = RocksCursor(self, at: nil, before: nil, isRaw: true, fillsCache: false)
+      let cursor = RocksCursor(self, at: nil, before: nil, isRaw: true, fillsCache: false, skipsMax: 50_000)
       let end = SystemClock.nanoseconds(CLOCK_MONOTONIC) + Self.stepNanoseconds
       var visits = 4 * misses
       cursor.seek(start)

@@ -17,6 +17,10 @@ struct KeyFilter: Sendable {
   /// The stored key with which the building goes on.
   private var next: Bytes = []
   private(set) var isComplete = false
+  /// The number of steps to leave out after one has failed.
+  private var pause = 0
+  /// The number of keys that a former building has found before it ran out of room.
+  private var keysMin = 0
 
   /// Returns true only if the device has no key with this hash.
   @inline(__always)
@@ -34,7 +38,11 @@ struct KeyFilter: Sendable {
   mutating func add(_ changes: StateChanges) {
     guard !words.isEmpty else { return }
     changes.forEachHashWithValue { add($0) }
-    if count > words.count * Self.keysPerWordMax { self = KeyFilter() }
+    guard count > words.count * Self.keysPerWordMax else { return }
+    // Counter-example to trusting the next estimate: after many removals, it is 0, and each building overflows.
+    let found = isComplete ? 0 : count
+    self = KeyFilter()
+    keysMin = found
   }
 
   /// Takes the next step of the building. It begins only if there is room for twice the keys.
@@ -42,9 +50,14 @@ struct KeyFilter: Sendable {
   /// - Parameter keys: The approximate number of keys on the device.
   mutating func build(keys: Int, bytesMax: Int, _ scan: Scan) {
     guard !isComplete else { return }
+    guard pause == 0 else {
+      pause -= 1
+      return
+    }
     if words.isEmpty {
-      // Room for eight times the keys, or for a few million, saves building it again and again during an import.
-      let size = min(max(keys, 1 << 19), bytesMax / 8)
+      let keys = max(keys, keysMin)
+      // Room for eight times the keys, or for eight million, saves building it again and again during an import.
+      let size = min(max(keys, 1 << 20), bytesMax / 8)
       guard keys < size * Self.keysPerWordMax / 2 else { return }
       words = [UInt64](repeating: 0, count: size)
     }
@@ -52,7 +65,8 @@ struct KeyFilter: Sendable {
       let rest = try scan(next) { add(StateKey.hash(ofStored: $0)) }
       (next, isComplete) = (rest ?? [], rest == nil)
     } catch {
-      // The step is repeated. Reads and verifications report the damage.
+      // Reads and verifications report damage, and compactions clear tombstones.
+      pause = 32
     }
   }
 

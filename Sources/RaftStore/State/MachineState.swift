@@ -298,6 +298,7 @@ public final class MachineState: @unchecked Sendable {
   /// where the device need not hold the state after some entry.
   package func spill() {
     guard failure == nil, !recent.isEmpty else { return }
+    precondition(database == nil || !isSealed, "the caches that a flush prepares would lack these changes")
     heads.forget(recent)
     storeCounts()
     let changes = recent
@@ -409,7 +410,11 @@ public final class MachineState: @unchecked Sendable {
     -> Bool
   {
     if filter.excludes(key.hash) { return false }
-    if let isFound = cache?.records.lendValue(of: key, to: body) { return isFound }
+    if let isFound = cache?.records.lendValue(of: key, to: body) {
+      // Only a fetch adds an absent key.
+      if !isFound { misses &+= 1 }
+      return isFound
+    }
     func pass(_ value: UnsafeRawBufferPointer) {
       // A flush can't overtake this read, because it writes only keys that have a change.
       if keeps, let records = cache?.records {
