@@ -116,7 +116,7 @@ struct KeyFilterTests {
     #expect(state.get(key(30_000)) == [0])
   }
 
-  @Test("a building that has run out of room isn't repeated for the same estimate")
+  @Test("a building that has run out of room is repeated only much later")
   func underestimated() {
     var (filter, steps) = (KeyFilter(), 0)
     for _ in 0..<3 {
@@ -128,6 +128,20 @@ struct KeyFilterTests {
       filter.add(StateChanges())
     }
     #expect(steps == 1)
+    for _ in 0..<500 { filter.build(keys: 0, bytesMax: 1_024) { _, _ in nil } }
+    #expect(filter.isComplete)
+  }
+
+  @Test("a step that fails is rarely repeated")
+  func failing() {
+    var (filter, steps) = (KeyFilter(), 0)
+    for _ in 0..<40 {
+      filter.build(keys: 0, bytesMax: 1_024) { _, _ throws(StoreError) in
+        steps += 1
+        throw .corrupt("a block")
+      }
+    }
+    #expect(steps == 2)
   }
 
   @Test("a full filter starts anew, unless the keys are too many")

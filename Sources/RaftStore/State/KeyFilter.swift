@@ -58,7 +58,11 @@ struct KeyFilter: Sendable {
       let keys = max(keys, keysMin)
       // Room for eight times the keys, or for eight million, saves building it again and again during an import.
       let size = min(max(keys, 1 << 20), bytesMax / 8)
-      guard keys < size * Self.keysPerWordMax / 2 else { return }
+      // Those keys may have been removed since, so their number fades.
+      guard keys < size * Self.keysPerWordMax / 2 else {
+        keysMin -= keysMin / 256
+        return
+      }
       words = [UInt64](repeating: 0, count: size)
     }
     do throws(StoreError) {
