@@ -102,6 +102,22 @@ final class TombstoneTests {
     #expect(takeSteps() <= expected.count)
   }
 
+  @Test("scattered tombstones in files count once, and make no range", arguments: [1, 3_000])
+  func scattered(valueBytes: Int) throws {
+    var random = RandomSource(seed: 1)
+    let value: Bytes = (0..<valueBytes).map { _ in UInt8(random.next() >> 56) }
+    for number in 0..<Self.count { state.put(value, for: key(number)) }
+    try state.flush()
+    // The view keeps a compaction from dropping the tombstones.
+    let view = device.view()
+    defer { withExtendedLifetime(view) {} }
+    for number in 0..<Self.count where number % 10 != 9 { state.delete(key(number)) }
+    try state.flush()
+    #expect(keys(of: state).count == Self.count / 10)
+    #expect(takeSteps() == Self.count)
+    #expect(state.recentBytes == 0)
+  }
+
   @Test(
     "the files of a large removed range are deleted without many more writes", .realTime,
     .timeLimit(.minutes(1)))

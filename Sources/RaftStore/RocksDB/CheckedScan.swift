@@ -1,6 +1,7 @@
 #if RocksDB
 import RaftCRocksDB
 import RaftCore
+import Synchronization
 
 /// A scan of a database that fails if a block of a file can't be read.
 ///
@@ -54,7 +55,13 @@ struct CheckedScan {
   private func confirm(
     _ steps: Int, from start: Bytes, with cursor: RocksCursor, _ reads: borrowing FileReads
   ) throws(StoreError) {
-    let (end, before) = (cursor.key, reads.bytes)
+    let (end, before, skipped) = (cursor.key, reads.bytes, reads.tombstones)
+    // Views are scanned on other threads, whose tombstones the state doesn't see.
+    defer {
+      if instant == nil {
+        database.repeatedTombstones.wrappingAdd(reads.tombstones &- skipped, ordering: .relaxed)
+      }
+    }
     var repeated = 0
     cursor.seek(start)
     while repeated < steps, cursor.isValid {
@@ -101,5 +108,10 @@ struct FileReads: ~Copyable {
 
   /// The size of all blocks so far, including those that couldn't be read.
   var bytes: UInt64 { rocksdb_perfcontext_metric(counters, Int32(rocksdb_block_read_byte)) }
+
+  /// The number of tombstones that cursors have passed so far.
+  var tombstones: UInt64 {
+    rocksdb_perfcontext_metric(counters, Int32(rocksdb_internal_delete_skipped_count))
+  }
 }
 #endif

@@ -26,6 +26,9 @@ package final class RocksDatabase: @unchecked Sendable {
   /// The location for copies of its files, or nil if none are made.
   let copies: CopyFolders?
   let compactor: Compactor
+  /// The tombstones that a ``CheckedScan`` of the current contents has passed again. Counter-example to counting them as
+  /// skipped: all those of a stretch seem to lie at its end, and each stretch leaves a removed range that holds nothing.
+  let repeatedTombstones = Atomic<UInt64>(0)
 
   /// Opens or creates a database. `folder` stays locked as long as the database is open.
   init(
@@ -351,12 +354,7 @@ extension RocksDatabase: StateDevice {
   }
 
   package var skippedTombstones: Int {
-    // Newer versions of the library only count on request.
-    rocksdb_set_perf_level(Int32(rocksdb_enable_count))
-    let counters = rocksdb_perfcontext_create()
-    defer { rocksdb_perfcontext_destroy(counters) }
-    return Int(
-      truncatingIfNeeded: rocksdb_perfcontext_metric(counters, Int32(rocksdb_internal_delete_skipped_count)))
+    Int(truncatingIfNeeded: FileReads().tombstones &- repeatedTombstones.load(ordering: .relaxed))
   }
 
   /// Removes the folder once the database is no longer used.
