@@ -15,7 +15,7 @@ extension Keyspace {
     backend.put(number: revision, for: StoredSettings.evictionKey)
     command = Eviction.eventName
     var (freed, membersLeft) = (0, Self.membersWithEviction)
-    var victims = eviction.victims.makeIterator()
+    var (victims, group) = (eviction.victims.makeIterator(), [WatchedKey]())
     while freed < eviction.bytes, membersLeft >= 4 {
       // Counter-example to going on while members remain: evicting a huge hash frees nothing at once, and the whole
       // cache is emptied.
@@ -25,7 +25,12 @@ extension Keyspace {
         membersLeft -= max(reclaimed.members, 4)
         continue
       }
-      guard let victim = victims.next() else { break }
+      if group.isEmpty {
+        while group.count < MemoryBackend.warmedMax, let victim = victims.next() { group.append(victim) }
+        backend.store.warm(group)
+        group.reverse()
+      }
+      guard let victim = group.popLast() else { break }
       freed += remove(victim)
     }
     return true

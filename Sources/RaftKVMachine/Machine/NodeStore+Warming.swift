@@ -12,6 +12,15 @@ extension NodeStore {
     }
   }
 
+  /// Does the same for one group of keys.
+  func warm(_ keys: [WatchedKey]) {
+    warm(keys: keys.indices) { position, stored in
+      let (namespace, key) = (keys[position].namespace, keys[position].key)
+      guard KeyLayout.startBytesMax(in: namespace) + key.count <= stored.room else { return }
+      KeyLayout.write(key, in: namespace, to: &stored)
+    }
+  }
+
   private func warm(_ calls: [KeyValueCall], _ positions: Range<Int>) {
     warm(keys: positions) { position, stored in
       guard calls[position].arguments.count > 1 else { return }

@@ -35,7 +35,7 @@ package struct RecordForecast {
     }
   }
 
-  private mutating func add(_ watched: [WatchedKey]) {
+  private mutating func add(_ watched: some Sequence<WatchedKey>) {
     for key in watched.prefix(Self.recordsMax) { add(key.key[...], in: key.namespace) }
   }
 
@@ -55,7 +55,7 @@ package struct RecordForecast {
   private mutating func add(reserved call: KeyValueCall) {
     switch ReservedCall(call) {
     case .reads(let watched): add(watched)
-    case .evict(let eviction): add(Array(eviction.victims))
+    case .evict(let eviction): add(eviction.victims)
     case .query(let read): add(query: read.query)
     default: break
     }

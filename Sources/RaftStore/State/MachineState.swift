@@ -125,6 +125,7 @@ public final class MachineState: @unchecked Sendable {
       }
     }
     recent.warm(&warmed)
+    heads.warm(&warmed)
     if isSealed { sealed.warm(&warmed) }
     written.warm(&warmed)
     filter.sift(&warmed)

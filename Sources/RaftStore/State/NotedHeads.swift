@@ -25,7 +25,7 @@ struct NotedHeads {
     index.insert(heads.count, key.hash)
     heads.append(
       Head(key: Int32(bytes.count), start: Int32(start), end: Int32(end), hash: key.hash, total: part.total))
-    bytes += key.stored
+    key.append(to: &bytes)
     bytes += part.bytes
   }
 
@@ -36,6 +36,15 @@ struct NotedHeads {
     var part = ValuePart(Int(heads[place].start)..<Int(heads[place].end), of: bytes)
     part.total = heads[place].total
     return part
+  }
+
+  /// Brings the heads of some keys into the processor's cache; see ``StateChanges/warm(_:)``.
+  func warm(_ hashes: inout [UInt32]) {
+    guard index.count > 0 else { return }
+    index.warm(&hashes, among: heads) { head in
+      bytes.prefetch(at: Int(head.key))
+      bytes.prefetch(at: Int(head.end) - 1)
+    }
   }
 
   /// Forgets the heads of the keys that some changes cover.

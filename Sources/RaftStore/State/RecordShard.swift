@@ -32,6 +32,8 @@ struct RecordShard: Sendable {
   init(bytesMax: Int) { self.bytesMax = bytesMax }
 
   private var liveBytes: Int { arena.bytes + index.count * Self.recordBytes }
+  /// The last fifth is for waste.
+  private var liveBytesMax: Int { bytesMax / 5 * 4 }
   private var wastedBytes: Int { arena.wasted + unused.count * Self.recordBytes }
 
   @inline(__always)
@@ -61,8 +63,7 @@ struct RecordShard: Sendable {
     let bytes = key.storedCount + (value?.count ?? 0) + Self.recordBytes
     guard bytes <= bytesMax / 4 else { return }
     if let place = place(of: key), !dropIfRemoved(place) { return }
-    // The last fifth is for waste.
-    while liveBytes + bytes > bytesMax / 5 * 4 {
+    while liveBytes + bytes > liveBytesMax {
       hand = hand + 1 < records.count ? hand + 1 : 0
       if records[hand].isUsed, !exchange(&records[hand].wasRead, with: false) { drop(hand) }
     }
@@ -98,6 +99,7 @@ struct RecordShard: Sendable {
   mutating func sweep() {
     guard !removals.isEmpty else { return }
     for place in records.indices where records[place].isUsed {
+      if place + 8 < records.count, records[place + 8].isUsed { arena.prefetch(at: records[place + 8].key) }
       if !dropIfRemoved(place) { records[place].age = 0 }
     }
     removals = []
@@ -125,7 +127,7 @@ struct RecordShard: Sendable {
 
   private mutating func repackIfWasteful() {
     // A shard that has room can wait longer, and then copies less for each byte that it frees.
-    let spare = min(liveBytes, bytesMax / 5 * 4 - liveBytes)
+    let spare = min(liveBytes, liveBytesMax - liveBytes)
     guard wastedBytes > max(liveBytes / 4, spare, 16 << 10) else { return }
     let former = exchange(&self, with: RecordShard(bytesMax: bytesMax))
     removals = former.removals
