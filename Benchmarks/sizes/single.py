@@ -165,21 +165,26 @@ def values(plan: Plan) -> Iterator[Row]:
 
 
 def eviction(plan: Plan) -> Iterator[Row]:
-    """Fills a cache, and replaces all of it. In shorter stretches, the merge of one would fall into the next."""
+    """Replaces all of a full cache, in turns with filling an empty one. Fewer writes could end before their merges."""
     numbers, fifth = shuffled(2 * plan.keys), plan.keys // 5
-    costs: list[Cost] = []
-    with Cluster(plan.raftnode, 1, arguments=UNVERIFIED) as cluster, cluster.nodes[0].redis() as client:
-        client.insist("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-        for part in range(10):
-            if part == 5:
-                used = client.insist("INFO").text.split(b"\nused_memory:")[1].split()[0]
-                client.insist("CONFIG", "SET", "maxmemory", used)
-            with measured(cluster.nodes[0], fifth) as cost:
-                write(cluster.nodes[0], numbers[part * fifth : (part + 1) * fifth])
-            costs.append(cost)
+    plain: list[float] = []
+    evicting: list[float] = []
+    with ExitStack() as stack:
+        empty, full = (stack.enter_context(Cluster(plan.raftnode, 1, arguments=UNVERIFIED)).nodes[0] for _ in range(2))
+        for node in empty, full:
+            with node.redis() as client:
+                client.insist("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        write(full, numbers[plan.keys :])
+        await_idle(full)
+        client = stack.enter_context(full.redis())
+        client.insist("CONFIG", "SET", "maxmemory", client.insist("INFO").text.split(b"\nused_memory:")[1].split()[0])
+        for part in range(5):
+            for node, seconds in (empty, plain), (full, evicting):
+                with measured(node, fifth) as cost:
+                    write(node, numbers[part * fifth : (part + 1) * fifth])
+                seconds.append(cost.seconds)
         if int(client.insist("DBSIZE").text) > 1.02 * plan.keys:
             raise RuntimeError("the node has evicted too few keys for a measurement")
-    plain, evicting = ([cost.seconds for cost in half] for half in (costs[:5], costs[5:]))
     row = Cost(fmean(evicting)).compared(Cost(fmean(plain)), "a `SET` that evicts, to a plain one", 3)
     ranges = (f"{min(half) * 1e6:.1f} to {max(half) * 1e6:.1f}" for half in (evicting, plain))
     row.figures += f" (in fifths: {', and '.join(ranges)})"
