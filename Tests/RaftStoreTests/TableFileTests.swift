@@ -92,6 +92,31 @@ struct TableFileTests {
     }
   }
 
+  @Test("a skim finds the pairs of sound files, and removes none that damage hides", arguments: 1...3)
+  func skimmed(seed: UInt64) throws {
+    // The keys of a state machine start with 1.
+    let expected = try Layout.write(to: path, seed: seed).keys.filter { $0 >> 8 == 1 }.map {
+      [UInt8($0 & 255)]
+    }
+    .sorted { $0[0] < $1[0] }
+    func skim(removing removed: [Bytes]) throws -> (found: [Bytes], lost: [Bytes]) {
+      let state = MachineState(try openToRead(cacheBytes: 1 << 20), generation: 1)
+      for key in removed { state.delete(key) }
+      var found: [Bytes] = []
+      state.skim(from: [], to: nil, upTo: 1) { key, _ in
+        found.append(key)
+        return true
+      }
+      return (found, expected.filter { StateKey.Owner.machine.withKey($0, state.recent.hides) })
+    }
+    #expect(try skim(removing: [expected[0]]).found == Array(expected[1...]))
+    // Two neighboring gaps together have enough tombstones for a range.
+    let absent: [Bytes] = expected.flatMap { key in (UInt8(0)..<20).map { key + [$0] } }
+    for file in try tables(in: path) {
+      try withFlippedBit(at: 10, of: file) { try #require(try skim(removing: absent).lost == []) }
+    }
+  }
+
   private func writeCompacted(keys: Int, valueBytes: Int) throws -> RocksDatabase {
     let database = try RocksDatabase(
       at: path, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 1 << 20))

@@ -102,6 +102,17 @@ final class TombstoneTests {
     #expect(takeSteps() <= expected.count)
   }
 
+  @Test("a skim spares later scans the tombstones", arguments: Layer.allCases)
+  func skimmed(layer: Layer) throws {
+    for number in 1..<Self.count - 1 { state.delete(key(number)) }
+    if layer == .sealed { _ = state.seal() }
+    if layer == .device { try state.flush() }
+    state.skim(from: [], to: nil, upTo: 0) { _, _ in true }
+    _ = takeSteps()
+    #expect(keys(of: state) == [key(0), key(Self.count - 1)])
+    #expect(takeSteps() == 2)
+  }
+
   @Test("scattered tombstones in files count once, and make no range", arguments: [1, 3_000])
   func scattered(valueBytes: Int) throws {
     var random = RandomSource(seed: 1)

@@ -15,7 +15,7 @@ extension Keyspace {
     backend.put(number: revision, for: StoredSettings.evictionKey)
     command = Eviction.eventName
     var (freed, membersLeft) = (0, Self.membersWithEviction)
-    var (victims, group) = (eviction.victims.makeIterator(), [WatchedKey]())
+    var victims = eviction.victims.makeIterator()
     while freed < eviction.bytes, membersLeft >= 4 {
       // Counter-example to going on while members remain: evicting a huge hash frees nothing at once, and the whole
       // cache is emptied.
@@ -25,29 +25,18 @@ extension Keyspace {
         membersLeft -= max(reclaimed.members, 4)
         continue
       }
-      if group.isEmpty {
-        while group.count < MemoryBackend.warmedMax, let victim = victims.next() { group.append(victim) }
-        backend.store.warm(group)
-        group.reverse()
-      }
-      guard let victim = group.popLast() else { break }
+      backend.store.warm(victims)
+      guard let victim = victims.next() else { break }
       freed += remove(victim)
     }
     return true
-  }
-
-  /// Returns the summary and size of a record. Victims are cold, so reading one from a database would take as long as a
-  /// whole write. If this node's own search has passed the record, and it hasn't changed since, the state has its head.
-  private func summary(ofVictim stored: Bytes) -> (RecordSummary, Int)? {
-    guard let head = backend.store.state?.notedHead(of: stored) else { return backend.summary(of: stored) }
-    return (head.bytes.lend { RecordSummary($0) }, head.total)
   }
 
   /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its
   /// eviction is on its way, and the new value goes.
   private mutating func remove(_ victim: WatchedKey) -> Int {
     let stored = KeyLayout.storedKey(namespace: victim.namespace, key: victim.key)
-    guard let (found, total) = summary(ofVictim: stored), let header = found.header else { return 0 }
+    guard let (found, total) = backend.summary(of: stored), let header = found.header else { return 0 }
     guard header.version == victim.version else { return 0 }
     if !header.isExpired(at: time) { counts.evicted &+= 1 }
     stored.lend {

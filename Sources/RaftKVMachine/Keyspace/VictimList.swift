@@ -5,8 +5,13 @@ import RaftCore
 struct VictimList: ByteCodable, Hashable, Sequence {
   struct Iterator: IteratorProtocol {
     fileprivate var reader: ByteReader
+    /// The number of calls of ``next()`` so far.
+    fileprivate(set) var position = 0
 
-    mutating func next() -> WatchedKey? { reader.remaining > 0 ? try? WatchedKey(from: &reader) : nil }
+    mutating func next() -> WatchedKey? {
+      position += 1
+      return reader.remaining > 0 ? try? WatchedKey(from: &reader) : nil
+    }
   }
 
   private var count = 0

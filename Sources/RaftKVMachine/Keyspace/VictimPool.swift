@@ -25,7 +25,7 @@ struct VictimPool {
   }
 
   /// The limits for one eviction.
-  private static var victimsMax: Int { 4_096 }
+  static var victimsMax: Int { 4_096 }
   private static var nameBytesMax: Int { 512 << 10 }
 
   private var candidates: ArraySlice<Candidate> = []

@@ -37,12 +37,12 @@ struct VictimSweep {
     /// Returns the highest rank for the next lap. In a database, it goes beyond the sixth while one pool can sort all the
     /// keys, or while they have two thirds of the age at which the sixth ends. Counter-example to always taking half: most
     /// keys are in use, and the first pool has only keys `active:*`.
-    func cutoff(inDatabase: Bool) -> UInt64? {
+    func cutoff(inDatabase: Bool, at now: UInt64) -> UInt64? {
       guard let sixth = remaining.endOfLowest(of: VictimSweep.visitsPerVictim) else { return nil }
       guard inDatabase, let half = remaining.endOfLowest(of: 2),
         let sortable = remaining.endOfLowest(of: max(remainingLoad.percent / 80 + 1, 2))
       else { return sixth }
-      let age = revision - min(sixth, revision)
+      let age = now - min(sixth, now)
       return max(sortable, min(sixth + age / 3, half))
     }
   }
@@ -81,17 +81,15 @@ struct VictimSweep {
   ) -> VictimPool? {
     var lap = self.lap.take() ?? newLap(in: store)
     if lap.stride > 1, !isHurried, let state = store.backend.store.state {
-      sample(lap, visits: &visits, &ranking, in: state)
+      sample(lap, visits: &visits, &ranking, in: state, at: store.revision)
       return nil
     }
     let (backend, takesAll) = (store.backend, isHurried && found.count == 0)
     let loadsValues = backend.memoryBytes == nil
     if policy.isRandom { cutoff = .max / UInt64(loadsValues ? 2 : Self.visitsPerVictim) }
-    let state = backend.store.state
-    if found.count == 0 { state?.forgetHeads() }
     var isOver = true
     visits -= Self.lookupVisits
-    backend.scan(from: lap.hand, to: lap.table.end, upTo: StoredValue.headRange.count) { key, value in
+    Self.scan(lap.table, from: lap.hand, in: backend) { key, value in
       // The index has the order of this policy, so its start is enough. Passing spared records must pay off, though.
       if policy == .volatileTTL, found.count >= max(wanted, lap.spared / Self.visitsPerVictim) || found.isFull
       {
@@ -117,23 +115,34 @@ struct VictimSweep {
       if !isLow, lap.pass() { lap.leave(stored, rank: rank, valueBytes: head.total) }
       guard isLow || takesAll else { return true }
       found.add(stored, rank: rank, header: header, valueBytes: head.total)
-      state?.note(head: head, of: stored)
       return true
     }
     barrenSince = isOver && !lap.hasEvictable && lap.stride == 1 ? lap.revision : nil
     if !isOver {
       self.lap = lap
     } else if policy.followsUse {
-      cutoff = lap.cutoff(inDatabase: loadsValues)
+      cutoff = lap.cutoff(inDatabase: loadsValues, at: store.revision)
     }
     guard found.count > 0, isOver || isHurried || found.isFull else { return nil }
     found.sort(keeping: takesAll ? found.count / Self.visitsPerVictim + 1 : .max)
     return exchange(&found, with: VictimPool())
   }
 
+  /// Visits records with their heads. A skim is enough, because the eviction looks up each victim. The start of the index is
+  /// read again and again, though, so it gains from the cache.
+  private static func scan(
+    _ table: StoredTable, from hand: Bytes, in backend: NodeBackend, _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    let length = StoredValue.headRange.count
+    guard table == .values, let state = backend.store.state else {
+      return backend.scan(from: hand, to: table.end, upTo: length, visit)
+    }
+    state.skim(from: hand, to: table.end, upTo: length, visit)
+  }
+
   /// Runs a step of a lap that only learns the cutoff.
   private mutating func sample(
-    _ start: Lap, visits: inout Int, _ ranking: inout VictimRanking, in state: MachineState
+    _ start: Lap, visits: inout Int, _ ranking: inout VictimRanking, in state: MachineState, at now: UInt64
   ) {
     var (lap, isOver) = (start, true)
     visits -= Self.lookupVisits
@@ -149,7 +158,7 @@ struct VictimSweep {
       if visits <= 0 { (lap.hand, isOver) = (key + [0], false) }
       return isOver
     }
-    if isOver { cutoff = lap.cutoff(inDatabase: true) } else { self.lap = lap }
+    if isOver { cutoff = lap.cutoff(inDatabase: true, at: now) } else { self.lap = lap }
   }
 
   /// Starts a lap. The index of expiries needs a lookup for each key, so it's better only if few keys expire.

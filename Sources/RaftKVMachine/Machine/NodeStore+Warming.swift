@@ -12,12 +12,15 @@ extension NodeStore {
     }
   }
 
-  /// Does the same for one group of keys.
-  func warm(_ keys: [WatchedKey]) {
-    warm(keys: keys.indices) { position, stored in
-      let (namespace, key) = (keys[position].namespace, keys[position].key)
-      guard KeyLayout.startBytesMax(in: namespace) + key.count <= stored.room else { return }
-      KeyLayout.write(key, in: namespace, to: &stored)
+  /// Does the same for the next victims.
+  func warm(_ victims: VictimList.Iterator) {
+    guard victims.position % MemoryBackend.warmedMax == 0 else { return }
+    var ahead = victims
+    warm(keys: 0..<MemoryBackend.warmedMax) { _, stored in
+      guard let victim = ahead.next(),
+        KeyLayout.startBytesMax(in: victim.namespace) + victim.key.count <= stored.room
+      else { return }
+      KeyLayout.write(victim.key, in: victim.namespace, to: &stored)
     }
   }
 

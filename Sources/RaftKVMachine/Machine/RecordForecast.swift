@@ -3,7 +3,8 @@ import RaftStore
 
 /// The records that a command or a query will probably read, judging by its words. A wrong guess only costs time.
 package struct RecordForecast {
-  private static var recordsMax: Int { 2_048 }
+  /// It covers all victims of an eviction, which are rarely in a cache.
+  private static var recordsMax: Int { VictimPool.victimsMax }
   /// The size of the longest key or member, in bytes.
   static var nameBytesMax: Int { 1_024 }
 

@@ -353,6 +353,7 @@ extension RocksDatabase: StateDevice {
     return Int(clamping: bytes)
   }
 
+  /// Only differences on one thread mean anything, and only while other threads scan nothing but views.
   package var skippedTombstones: Int {
     Int(truncatingIfNeeded: FileReads().tombstones &- repeatedTombstones.load(ordering: .relaxed))
   }

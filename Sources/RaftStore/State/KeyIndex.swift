@@ -53,22 +53,6 @@ struct KeyIndex: Sendable {
   /// Starts to fetch the slot at which the search for a hash begins.
   func prefetch(_ hash: UInt32) { slots.prefetch(at: Int(hash) & (slots.count - 1)) }
 
-  /// Fetches the slots of some hashes, then their items, and then visits those. It leaves the hashes that have none.
-  @inline(__always)
-  func warm<Item>(_ hashes: inout [UInt32], among items: [Item], _ visit: (Item) -> Void) {
-    for hash in hashes { prefetch(hash) }
-    for hash in hashes { if let place = likelyPlace(hash) { items.prefetch(at: place) } }
-    var left = 0
-    for position in hashes.indices {
-      if let place = likelyPlace(hashes[position]) {
-        visit(items[place])
-      } else {
-        (hashes[left], left) = (hashes[position], left + 1)
-      }
-    }
-    hashes.removeLast(hashes.count - left)
-  }
-
   /// Returns the slot of a key, or the free slot where it belongs.
   @inline(__always)
   private func slot(_ hash: UInt32, where isKey: (Int) -> Bool) -> Int {

@@ -1,6 +1,15 @@
 import RaftCore
 
 extension MachineState {
+  /// The database for quick scans, if there is one.
+  var unchecked: (any OrderedView)? {
+    #if RocksDB
+    database.map { UncheckedView(database: $0) }
+    #else
+    nil
+    #endif
+  }
+
   /// Whether ``sample(from:to:upTo:isWanted:_:)`` finds anything.
   package var canSample: Bool { database != nil }
 

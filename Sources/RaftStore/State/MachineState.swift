@@ -33,7 +33,6 @@ public final class MachineState: @unchecked Sendable {
   /// The changes being written to the device.
   private var sealed = StateChanges()
   private var isSealed = false
-  private var heads = NotedHeads()
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
   private var written = StateChanges()
@@ -125,7 +124,6 @@ public final class MachineState: @unchecked Sendable {
       }
     }
     recent.warm(&warmed)
-    heads.warm(&warmed)
     if isSealed { sealed.warm(&warmed) }
     written.warm(&warmed)
     filter.sift(&warmed)
@@ -193,21 +191,20 @@ public final class MachineState: @unchecked Sendable {
     ) { visit(StateKey.content(of: $0), $1) }
   }
 
-  /// Keeps the first bytes of a key's current value for ``notedHead(of:)``, if there is room. A scan may call it.
-  package func note(head: ValuePart, of key: Bytes) {
-    StateKey.Owner.machine.withKey(key) { key in
-      // The removal of a key that is only in the recent changes would leave no trace there.
-      guard !recent.covers(key) else { return }
-      heads.note(head, of: key, bytesMax: database?.writeBufferBytes ?? 1 << 20)
+  /// Visits pairs like `scan(from:to:upTo:_:)`, but reads a database only once, and leaves its cache alone. No result may
+  /// depend on it, because it may not notice damage.
+  package func skim(
+    from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
+  ) {
+    let lower = StateKey.Owner.machine.stored(lower)
+    let runs = TombstoneRuns(from: lower, on: device, debt: 0)
+    read { device throws(StoreError) in
+      try LayeredScan(layers: layers(), base: unchecked ?? device, length: length, tombstones: runs)
+        .run(from: lower, to: StateKey.machineEnd(upper)) { visit(StateKey.content(of: $0), $1) }
     }
+    // Counter-example to merging these runs without a checked scan: they hold keys that were missed, which would be lost.
+    for run in runs.ranges { scanStored(from: run.lower, to: run.upper, upTo: 0) { _, _ in true } }
   }
-
-  /// Returns the noted first bytes of a value; nil if there are none, or if the key has changed since.
-  package func notedHead(of key: Bytes) -> ValuePart? {
-    StateKey.Owner.machine.withKey(key) { recent.covers($0) ? nil : heads.head(of: $0) }
-  }
-
-  package func forgetHeads() { heads = NotedHeads() }
 
   /// The approximate size of the data on the device, in bytes.
   public var estimatedBytes: Int { device.estimatedBytes }
@@ -244,7 +241,6 @@ public final class MachineState: @unchecked Sendable {
   /// - Parameter liveBytes: The size of the data if it has shrunk, so that the flush returns the space.
   package func seal(keeping liveBytes: Int? = nil) -> Sealed {
     precondition(!isSealed, "changes are written to the device one after the other")
-    heads.forget(recent)
     storeCounts()
     (sealed, isSealed) = (recent, true)
     recent = StateChanges()
@@ -300,7 +296,6 @@ public final class MachineState: @unchecked Sendable {
   package func spill() {
     guard failure == nil, !recent.isEmpty else { return }
     precondition(database == nil || !isSealed, "the caches that a flush prepares would lack these changes")
-    heads.forget(recent)
     storeCounts()
     let changes = recent
     (recent, written, filter) = (StateChanges(), StateChanges(), KeyFilter())

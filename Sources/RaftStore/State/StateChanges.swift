@@ -90,7 +90,17 @@ struct StateChanges: Sendable {
   /// for the memory three times: for its slot, its pair and its bytes. Here, all keys share these three waits.
   @inline(never)
   mutating func warm(_ hashes: inout [UInt32]) {
-    index.warm(&hashes, among: pairs) { arena.prefetch(at: $0.key) }
+    for hash in hashes { index.prefetch(hash) }
+    for hash in hashes { if let place = index.likelyPlace(hash) { pairs.prefetch(at: place) } }
+    var left = 0
+    for position in hashes.indices {
+      if let place = index.likelyPlace(hashes[position]) {
+        arena.prefetch(at: pairs[place].key)
+      } else {
+        (hashes[left], left) = (hashes[position], left + 1)
+      }
+    }
+    hashes.removeLast(hashes.count - left)
   }
 
   // MARK: - Changing

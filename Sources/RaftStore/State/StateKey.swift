@@ -59,11 +59,6 @@ struct StateKey {
     return stored
   }
 
-  func append(to bytes: inout Bytes) {
-    bytes.append(mark)
-    bytes.append(contentsOf: content)
-  }
-
   /// Copies ``stored`` to memory that has room for it.
   @inline(__always)
   func copy(to target: UnsafeMutableRawPointer) {

@@ -84,7 +84,7 @@ struct VictimChoiceTests {
   }
 
   @Test("the node that has chosen the victims evicts the same as others", arguments: [false, true])
-  func notedHeads(flushesAgain: Bool) throws {
+  func changedVictims(flushesAgain: Bool) throws {
     var nodes = (0..<2).map { _ in MachineLog(cache: .allKeysLRU, inDatabase: true) }
     let state = try #require(nodes[0].machine.keyspace.backend.store.state)
     let first = [
@@ -93,7 +93,6 @@ struct VictimChoiceTests {
     for node in nodes.indices { nodes[node].run(first) }
     try state.flush()
     let eviction = try #require(nodes[0].eviction(below: 1))
-    #expect(state.notedHead(of: KeyLayout.storedKey(namespace: MachineLog.namespace, key: [0x61])) != nil)
     for node in nodes.indices { nodes[node].run(["SET b new", "DEL c"]) }
     if flushesAgain { try state.flush() }
     for node in nodes.indices { nodes[node].apply(eviction) }
