@@ -14,11 +14,11 @@ struct FlushPacingTests {
 
   @Test(
     "a larger buffer holds only as many records as a restart reads quickly",
-    arguments: [(1, 100_000), (2, 131_072), (1_000, 170_000)])
-  func records(gibibytes: Int, count: Int) {
-    #expect(pacing.isEnough(changes: 16, records: count, data: gibibytes << 30))
-    #expect(!pacing.isEnough(changes: 16, records: count - 1, data: gibibytes << 30))
-    #expect(!pacing.isEnough(changes: 15, records: count, data: gibibytes << 30))
+    arguments: [(512, 100_000), (1_024, 131_072), (1 << 20, 170_000)])
+  func records(mebibytes: Int, count: Int) {
+    #expect(pacing.isEnough(changes: 16, records: count, data: mebibytes << 20))
+    #expect(!pacing.isEnough(changes: 16, records: count - 1, data: mebibytes << 20))
+    #expect(!pacing.isEnough(changes: 15, records: count, data: mebibytes << 20))
   }
 
   @Test("changes that replace each other wait, unless a restart would have to read too many")

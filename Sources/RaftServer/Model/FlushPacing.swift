@@ -8,7 +8,7 @@ package struct FlushPacing: Hashable, Sendable {
   /// Returns the number of records that a restart reads in about two seconds, or in up to four for much data, whose
   /// compactions cost the most. Counter-example to going by the time that applying took: the records were in a cache, which
   /// a restart doesn't have.
-  private static func recordsMax(data: Int) -> Int { min(max(data >> 14, 100_000), 170_000) }
+  private static func recordsMax(data: Int) -> Int { min(max(data >> 13, 100_000), 170_000) }
 
   /// Returns whether changes are enough for a flush. Every few files rewrite older data, so larger files save writes only if
   /// there is much of it, or if the changes replace each other. Counter-example to ignoring that: clients keep renewing
