@@ -55,11 +55,23 @@ struct RecordCacheTests {
         add(former[late], late, to: cache, asOf: edition)
         add(device[timely], timely, to: cache, asOf: cache.edition)
         guard let value = known(read, in: cache) else { continue }
+        if round % 8 == 0 { StateKey.Owner.machine.withKey(key(read), cache.forget) }
         hits += 1
         #expect(value == device[read])
       }
     }
     #expect(hits > 2_000)
+  }
+
+  @Test("a new record takes the memory of the one that makes room for it")
+  func reuse() {
+    var shard = RecordShard(bytesMax: 100_000)
+    let waste = (0..<1_000).map { number in
+      let value = LentBytes(Bytes(repeating: 1, count: 333))
+      StateKey.Owner.machine.withKey(key(number)) { shard.add(value, for: $0) }
+      return shard.wastedBytes
+    }
+    #expect(waste.max() == 0)
   }
 
   @Test("a full cache keeps the newest records and those in use")

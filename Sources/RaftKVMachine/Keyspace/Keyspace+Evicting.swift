@@ -42,6 +42,7 @@ extension Keyspace {
     stored.lend {
       erase((found, total), at: $0, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
     }
+    backend.store.state?.cache?.forget(stored)
     let indexBytes = rules.countsIndexes && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
     return stored.count + total + max(indexBytes, Eviction.overheadBytes)
   }

@@ -11,6 +11,8 @@ struct ByteArena: Sendable {
     fileprivate var count: UInt16 = 0
 
     fileprivate var isLong: Bool { count == .max }
+
+    func hasRoom(for bytes: Int) -> Bool { !isLong && bytes <= Int(count) }
   }
 
   private static var blockBytes: Int { 32 << 10 }
@@ -82,6 +84,14 @@ struct ByteArena: Sendable {
   mutating func remove(at spot: Spot) {
     bytes -= spot.isLong ? exchange(&blocks[Int(spot.block)], with: []).count : Int(spot.count)
     wasted += spot.isLong ? MemoryLayout<Bytes>.size : Int(spot.count)
+  }
+
+  /// Takes the start of a removed spot for new bytes. It must have room for them.
+  @inline(__always)
+  mutating func reuse(_ removed: Spot, count: Int, _ fill: (UnsafeMutableRawPointer) -> Void) -> Spot {
+    (bytes, wasted) = (bytes + count, wasted - count)
+    write(at: removed, fill)
+    return Spot(block: removed.block, offset: removed.offset, count: UInt16(count))
   }
 
   private mutating func reserve(_ count: Int) -> Spot {

@@ -123,6 +123,9 @@ package final class DeviceCache: Sendable {
     StateKey.Owner.machine.withKey(key) { records.add(value.map { LentBytes($0) }, for: $0, asOf: edition) }
   }
 
+  /// Frees the copy of a record that was just read for the last time. The flush would have to find it again.
+  package func forget(_ key: Bytes) { StateKey.Owner.machine.withKey(key) { records.forget($0) } }
+
   func noteLong(_ key: Bytes) {
     let hash = key.withUnsafeBytes { KeyIndex.hash($0) }
     longKeys.withLock { keys in

@@ -62,6 +62,9 @@ final class RecordCache: Sendable {
     part(key.hash).withLock { if seen == edition { $0.add(value, for: key) } }
   }
 
+  /// Drops the copy of a key, if there is one.
+  func forget(_ key: StateKey) { part(key.hash).withLock { $0.change(key, to: nil) } }
+
   /// Follows changes that the device has just applied.
   func didWrite(_ changes: StateChanges) {
     // This comes first, so that a former value is either rejected, or already in its shard.

@@ -20,6 +20,7 @@ struct RecordShard: Sendable {
 
   private let bytesMax: Int
   private var records: [Record] = []
+  /// The places of dropped records, which still name the memory that they had.
   private var unused: [Int32] = []
   private var arena = ByteArena()
   private var index = KeyIndex()
@@ -34,7 +35,7 @@ struct RecordShard: Sendable {
   private var liveBytes: Int { arena.bytes + index.count * Self.recordBytes }
   /// The last fifth is for waste.
   private var liveBytesMax: Int { bytesMax / 5 * 4 }
-  private var wastedBytes: Int { arena.wasted + unused.count * Self.recordBytes }
+  var wastedBytes: Int { arena.wasted + unused.count * Self.recordBytes }
 
   @inline(__always)
   private func place(of key: StateKey) -> Int? {
@@ -67,8 +68,17 @@ struct RecordShard: Sendable {
       hand = hand + 1 < records.count ? hand + 1 : 0
       if records[hand].isUsed, !exchange(&records[hand].wasRead, with: false) { drop(hand) }
     }
-    var record = Record(key: arena.add(key), hash: key.hash, age: UInt8(removals.count), isUsed: true)
-    if let value { (record.value, record.hasValue) = (arena.add(value), true) }
+    var record = Record(hash: key.hash, age: UInt8(removals.count), isUsed: true, hasValue: value != nil)
+    // Counter-example to always taking new memory: a full cache repacks four records for each one that it adds.
+    if let value, let former = unused.last.map({ records[Int($0)] }), former.hasValue,
+      former.key.hasRoom(for: key.storedCount), former.value.hasRoom(for: value.count)
+    {
+      record.key = arena.reuse(former.key, count: key.storedCount) { key.copy(to: $0) }
+      record.value = arena.reuse(former.value, count: value.count) { value.copy(to: $0) }
+    } else {
+      record.key = arena.add(key)
+      if let value { record.value = arena.add(value) }
+    }
     insert(record)
     repackIfWasteful()
   }
@@ -118,7 +128,8 @@ struct RecordShard: Sendable {
   }
 
   private mutating func drop(_ place: Int) {
-    let record = exchange(&records[place], with: Record())
+    records[place].isUsed = false
+    let record = records[place]
     index.remove(place, record.hash)
     arena.remove(at: record.key)
     if record.hasValue { arena.remove(at: record.value) }
