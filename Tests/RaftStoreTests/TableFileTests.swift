@@ -68,6 +68,18 @@ struct TableFileTests {
     #expect(try bytesRead() - before < 20 << 20)
   }
 
+  @Test("a skim doesn't load a long value again after each removed range")
+  func skimmedRanges() throws {
+    _ = try Layout.write(to: path, seed: 1, longValueBytes: 1 << 20)
+    let state = MachineState(try openToRead(cacheBytes: 16 << 20), generation: 1)
+    for byte in UInt8(0)..<100 { state.delete(from: [byte, 1], to: [byte, 2]) }
+    let reads = FileReads()
+    let before = reads.bytes
+    state.skim(from: [], to: nil, upTo: 1) { _, _ in true }
+    let megabytes = (reads.bytes - before) >> 20
+    #expect((1...3).contains(megabytes))
+  }
+
   @Test("with a bit flipped in any block, a scan is right or fails, and a check fails", arguments: 1...3)
   func damaged(seed: UInt64) throws {
     let expected = try Layout.write(to: path, seed: seed)

@@ -14,6 +14,11 @@ struct VictimSweep {
     let revision: UInt64
     /// The stored key at which the next step starts.
     var hand: Bytes
+    /// The number of keys at its start, and that of the records visited so far.
+    let keys: Int
+    var visited = 0
+    /// Whether it only skims the records. That is enough, because the eviction looks up each victim.
+    var skims = false
     /// The number of keys that each one in ``remaining`` stands for, and the number passed so far.
     var stride = 1
     var passed = 0
@@ -63,6 +68,9 @@ struct VictimSweep {
   private var lap: Lap?
   private(set) var lapCount: UInt64 = 0
   private var found = VictimPool()
+  /// Whether the last lap has skimmed too few keys, so that the next one must notice damage. Counter-example: a damaged block
+  /// hides most keys from every lap, and this node evicts the others for the whole cluster, however young they are.
+  private var isDoubtful = false
   /// The revision at the start of the last lap, if that found no key that the policy may evict.
   private(set) var barrenSince: UInt64?
 
@@ -89,7 +97,7 @@ struct VictimSweep {
     if policy.isRandom { cutoff = .max / UInt64(loadsValues ? 2 : Self.visitsPerVictim) }
     var isOver = true
     visits -= Self.lookupVisits
-    Self.scan(lap.table, from: lap.hand, in: backend) { key, value in
+    Self.scan(lap, in: backend) { key, value in
       // The index has the order of this policy, so its start is enough. Passing spared records must pay off, though.
       if policy == .volatileTTL, found.count >= max(wanted, lap.spared / Self.visitsPerVictim) || found.isFull
       {
@@ -99,6 +107,7 @@ struct VictimSweep {
         (lap.hand, isOver) = (key, false)
         return false
       }
+      lap.visited += 1
       let isIndex = lap.table == .expiries
       let stored = isIndex ? StoredTable.values.prefix + key.dropFirst(StoredTable.prefixBytes + 8) : key
       let head = isIndex ? backend.part(StoredValue.headRange, of: stored) : value
@@ -117,7 +126,8 @@ struct VictimSweep {
       found.add(stored, rank: rank, header: header, valueBytes: head.total)
       return true
     }
-    barrenSince = isOver && !lap.hasEvictable && lap.stride == 1 ? lap.revision : nil
+    if isOver { isDoubtful = lap.skims && lap.visited < min(lap.keys, store.counts.keys) / 8 * 7 }
+    barrenSince = isOver && !lap.hasEvictable && lap.stride == 1 && !isDoubtful ? lap.revision : nil
     if !isOver {
       self.lap = lap
     } else if policy.followsUse {
@@ -128,16 +138,13 @@ struct VictimSweep {
     return exchange(&found, with: VictimPool())
   }
 
-  /// Visits records with their heads. A skim is enough, because the eviction looks up each victim. The start of the index is
-  /// read again and again, though, so it gains from the cache.
-  private static func scan(
-    _ table: StoredTable, from hand: Bytes, in backend: NodeBackend, _ visit: (Bytes, ValuePart) -> Bool
-  ) {
+  /// Visits the remaining records of a lap, with their heads.
+  private static func scan(_ lap: Lap, in backend: NodeBackend, _ visit: (Bytes, ValuePart) -> Bool) {
     let length = StoredValue.headRange.count
-    guard table == .values, let state = backend.store.state else {
-      return backend.scan(from: hand, to: table.end, upTo: length, visit)
+    guard lap.skims, let state = backend.store.state else {
+      return backend.scan(from: lap.hand, to: lap.table.end, upTo: length, visit)
     }
-    state.skim(from: hand, to: table.end, upTo: length, visit)
+    state.skim(from: lap.hand, to: lap.table.end, upTo: length, visit)
   }
 
   /// Runs a step of a lap that only learns the cutoff.
@@ -166,7 +173,9 @@ struct VictimSweep {
     lapCount += 1
     let areFew = store.counts.expiring.reduce(0, &+) < store.counts.keys / Self.lookupVisits
     let table: StoredTable = policy == .volatileTTL || policy.isVolatile && areFew ? .expiries : .values
-    var lap = Lap(table: table, revision: store.revision, hand: table.prefix)
+    var lap = Lap(table: table, revision: store.revision, hand: table.prefix, keys: store.counts.keys)
+    // The start of the index is read again and again, so it gains from the cache.
+    lap.skims = table == .values && !isDoubtful && store.backend.store.state != nil
     // A sample lacks the recent changes, so they must be a small part of the keys.
     if lapCount == 1, cutoff == nil, table == .values, let state = store.backend.store.state, state.canSample,
       store.counts.keys >= max(sampledFrom, 4 * state.recentRecords)

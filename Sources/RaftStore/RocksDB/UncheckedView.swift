@@ -1,10 +1,18 @@
 #if RocksDB
 import RaftCore
+import Synchronization
 
-/// The current contents of a database, whose scans bypass the cache. After a damaged block, they may miss pairs or find
+/// The current contents of a database, for one pass. After a damaged block, its scans may miss pairs or find
 /// former ones without an error; see ``CheckedScan``.
-struct UncheckedView: OrderedView {
-  let database: RocksDatabase
+final class UncheckedView: OrderedView {
+  /// The number of scans that bypass the cache. Counter-example to all of them: removed ranges split a pass into 200 scans,
+  /// and each seek loads the same block with a long value.
+  private static var uncachedMax: Int { 2 }
+
+  private let database: RocksDatabase
+  private let scans = Atomic(0)
+
+  init(database: RocksDatabase) { self.database = database }
 
   func get(_ key: Bytes) throws(StoreError) -> Bytes? { try database.get(key) }
 
@@ -15,7 +23,8 @@ struct UncheckedView: OrderedView {
   func scan(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) throws(StoreError) {
-    let cursor = RocksCursor(database, at: nil, before: upper, fillsCache: false)
+    let fillsCache = scans.add(1, ordering: .relaxed).newValue > Self.uncachedMax
+    let cursor = RocksCursor(database, at: nil, before: upper, fillsCache: fillsCache)
     cursor.seek(lower)
     while let key = cursor.key, visit(key, cursor.value(upTo: length)) { cursor.advance() }
     try cursor.check()

@@ -191,8 +191,8 @@ public final class MachineState: @unchecked Sendable {
     ) { visit(StateKey.content(of: $0), $1) }
   }
 
-  /// Visits pairs like `scan(from:to:upTo:_:)`, but reads a database only once, and leaves its cache alone. No result may
-  /// depend on it, because it may not notice damage.
+  /// Visits pairs like `scan(from:to:upTo:_:)`, but usually reads a database only once, and leaves its cache alone.
+  /// Applying must not depend on it, because it may not notice damage.
   package func skim(
     from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
   ) {

@@ -1,10 +1,11 @@
 import Foundation
 import RaftCore
 import RaftServer
-import RaftStore
+import RaftTestSupport
 import Testing
 
 @testable import RaftKVMachine
+@testable import RaftStore
 
 extension MachineLog {
   /// Creates a cache whose searches take short steps, so that a few hundred keys need many of them.
@@ -81,6 +82,39 @@ struct VictimChoiceTests {
     try state.flush()
     let evicted = log.evictedPrefixes(percent: 30)
     #expect(evicted == ["old"])
+  }
+
+  @Test("a search fails if a damaged block hides many keys from it")
+  func damage() throws {
+    let folder = URL.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
+    let database = try RocksDatabase(
+      at: folder.path, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 256 << 10))
+    database.leave()
+    var (log, random) = (MachineLog(), RandomSource(seed: 1))
+    let state = MachineState(database, generation: 1)
+    log.machine.keep(in: state)
+    log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
+    let noise: Bytes = (0..<8_192).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }
+    for half in UInt8(0)...1 {
+      for byte in UInt8(0)..<100 {
+        log.apply(
+          .run([
+            KeyValueCall(
+              namespace: MachineLog.namespace, arguments: [Bytes("SET".utf8), [byte, half], noise])
+          ]))
+      }
+      try state.flush()
+    }
+    database.compactor.files.compact(nil)
+    let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).filter {
+      $0.hasSuffix(".sst")
+    }
+    // RocksDB 7.8 loses an error in the first block of a level's second file.
+    let file = try FileHandle(forUpdating: URL(filePath: "\(folder.path)/\(try #require(names.max()))"))
+    try file.write(contentsOf: Data("damage".utf8))
+    try file.close()
+    log.evict(below: log.machine.dataBytes - 1)
+    #expect(state.failure != nil)
   }
 
   @Test("the node that has chosen the victims evicts the same as others", arguments: [false, true])
