@@ -55,7 +55,10 @@ struct RecordCacheTests {
         add(former[late], late, to: cache, asOf: edition)
         add(device[timely], timely, to: cache, asOf: cache.edition)
         guard let value = known(read, in: cache) else { continue }
-        if round % 8 == 0 { StateKey.Owner.machine.withKey(key(read), cache.forget) }
+        if round % 8 == 0 {
+          StateKey.Owner.machine.withKey(key(read), cache.forget)
+          #expect(known(read, in: cache) == nil)
+        }
         hits += 1
         #expect(value == device[read])
       }

@@ -28,6 +28,11 @@ struct VictimSweep {
     /// The number of records that the policy spares.
     var spared = 0
 
+    /// Whether a complete lap has skimmed too few of the keys that are there now. A sample lacks the unwritten ones.
+    func hasMissedMany(of current: Int) -> Bool {
+      skims && 8 * visited < min(keys, current) * (stride > 1 ? 4 : 7)
+    }
+
     /// Passes a key, and returns whether it belongs to the sample.
     mutating func pass() -> Bool {
       passed += 1
@@ -126,7 +131,8 @@ struct VictimSweep {
       found.add(stored, rank: rank, header: header, valueBytes: head.total)
       return true
     }
-    if isOver { isDoubtful = lap.skims && lap.visited < min(lap.keys, store.counts.keys) / 8 * 7 }
+    if isOver { isDoubtful = lap.hasMissedMany(of: store.counts.keys) }
+    if isOver, isDoubtful, !isHurried { found = VictimPool() }
     barrenSince = isOver && !lap.hasEvictable && lap.stride == 1 && !isDoubtful ? lap.revision : nil
     if !isOver {
       self.lap = lap
@@ -155,6 +161,7 @@ struct VictimSweep {
     visits -= Self.lookupVisits
     state.sample(from: start.hand, to: start.table.end, upTo: StoredValue.headRange.count) { bytes in
       visits -= 1 + bytes / Self.visitBytes
+      lap.visited += 1
       return lap.pass() || visits <= 0
     } _: { key, head in
       if lap.passed % lap.stride == 0, let header = StoredValue.Header(head.bytes),
@@ -165,6 +172,7 @@ struct VictimSweep {
       if visits <= 0 { (lap.hand, isOver) = (key + [0], false) }
       return isOver
     }
+    if isOver { isDoubtful = lap.hasMissedMany(of: lap.keys) }
     if isOver { cutoff = lap.cutoff(inDatabase: true, at: now) } else { self.lap = lap }
   }
 

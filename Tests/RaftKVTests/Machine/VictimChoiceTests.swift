@@ -84,8 +84,8 @@ struct VictimChoiceTests {
     #expect(evicted == ["old"])
   }
 
-  @Test("a search fails if a damaged block hides many keys from it")
-  func damage() throws {
+  @Test("a search fails if a damaged block hides many keys from it", arguments: [0, Int.max])
+  func damage(sampledFrom: Int) throws {
     let folder = URL.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
     let database = try RocksDatabase(
       at: folder.path, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 256 << 10))
@@ -94,6 +94,7 @@ struct VictimChoiceTests {
     let state = MachineState(database, generation: 1)
     log.machine.keep(in: state)
     log.set(.evictionPolicy, EvictionPolicy.allKeysLRU.rawValue)
+    log.machine.victims = VictimChooser(sampledFrom: sampledFrom)
     let noise: Bytes = (0..<8_192).map { _ in random.next() }.withUnsafeBytes { Bytes($0) }
     for half in UInt8(0)...1 {
       for byte in UInt8(0)..<100 {
