@@ -49,6 +49,26 @@ struct VictimPool {
     candidates = candidates.sorted { $0.rank < $1.rank }.prefix(count)
   }
 
+  /// Returns the highest rank of a similar age, which is two thirds.
+  static func lastSimilar(to rank: UInt64, at now: UInt64) -> UInt64 { rank + (now - min(rank, now)) / 3 }
+
+  /// Orders the candidates, but leaves those of a similar age in the order of their keys. Random ranks all count as similar.
+  ///
+  /// Counter-example to sorting exactly: the data exceeds the cache, and every replica loads a block for each victim.
+  mutating func sortRoughly(at now: UInt64) {
+    var (ends, start) = ([UInt64](), candidates.lazy.map(\.rank).min() ?? now)
+    while start < now {
+      start = Self.lastSimilar(to: start, at: now) + 1
+      ends.append(start)
+    }
+    var groups = [[Candidate]](repeating: [], count: ends.count + 1)
+    for candidate in candidates {
+      groups[ends.firstIndex { candidate.rank < $0 } ?? ends.count].append(candidate)
+    }
+    candidates.removeAll(keepingCapacity: true)
+    for group in groups { candidates += group }
+  }
+
   /// Returns the first candidates that free some bytes, without those that were used since they were ranked.
   ///
   /// They stay in the pool until they are gone. Counter-example to dropping them: their eviction is overtaken, and the

@@ -52,8 +52,7 @@ struct VictimSweep {
       guard inDatabase, let half = remaining.endOfLowest(of: 2),
         let sortable = remaining.endOfLowest(of: max(remainingLoad.percent / 80 + 1, 2))
       else { return sixth }
-      let age = now - min(sixth, now)
-      return max(sortable, min(sixth + age / 3, half))
+      return max(sortable, min(VictimPool.lastSimilar(to: sixth, at: now), half))
     }
   }
 
@@ -65,7 +64,7 @@ struct VictimSweep {
   /// The distance between the keys of a sample. It is prime, because neighbouring keys often come in groups of a few kinds.
   private static var sampleStride: Int { 17 }
 
-  /// The number of keys from which the first lap takes a sample.
+  /// The number of keys in a database from which the first lap takes a sample, and victims are sorted roughly.
   private let sampledFrom: Int
   let policy: EvictionPolicy
   /// The highest rank to collect; nil until a lap has found it.
@@ -140,7 +139,11 @@ struct VictimSweep {
       cutoff = lap.cutoff(inDatabase: loadsValues, at: store.revision)
     }
     guard found.count > 0, isOver || isHurried || found.isFull else { return nil }
-    found.sort(keeping: takesAll ? found.count / Self.visitsPerVictim + 1 : .max)
+    if lap.skims, lap.keys >= sampledFrom, !takesAll {
+      found.sortRoughly(at: store.revision)
+    } else {
+      found.sort(keeping: takesAll ? found.count / Self.visitsPerVictim + 1 : .max)
+    }
     return exchange(&found, with: VictimPool())
   }
 

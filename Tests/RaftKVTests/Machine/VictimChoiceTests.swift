@@ -84,6 +84,22 @@ struct VictimChoiceTests {
     #expect(evicted == ["old"])
   }
 
+  @Test("in a large database, victims of a similar age go in the order of their keys")
+  func neighbours() {
+    var log = MachineLog(cache: .allKeysLRU, inDatabase: true)
+    log.machine.victims = VictimChooser(sampledFrom: 1)
+    for number in (100..<400).reversed() { log.run(["SET \(number) v"]) }
+    let machine = log.machine
+    let choice = machine.victims.choose(
+      freeing: 1 << 20, below: 1, by: VictimRanking(.allKeysLRU, KeyRecency()), in: machine.keyspace)
+    guard case .victims(let victims) = choice else {
+      Issue.record("no victims")
+      return
+    }
+    #expect(
+      victims.map { Int(String(decoding: $0.key, as: UTF8.self)) } == Array(300..<400) + Array(249..<300))
+  }
+
   @Test("a search fails if a damaged block hides many keys from it", arguments: [0, Int.max])
   func damage(sampledFrom: Int) throws {
     let folder = URL.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
