@@ -52,7 +52,7 @@ struct VictimPool {
   /// Returns the highest rank of a similar age, which is two thirds.
   static func lastSimilar(to rank: UInt64, at now: UInt64) -> UInt64 { rank + (now - min(rank, now)) / 3 }
 
-  /// Orders the candidates, but leaves those of a similar age in the order of their keys. Random ranks all count as similar.
+  /// Orders the candidates, but leaves those of a similar age in the order of their keys.
   ///
   /// Counter-example to sorting exactly: the data exceeds the cache, and every replica loads a block for each victim.
   mutating func sortRoughly(at now: UInt64) {

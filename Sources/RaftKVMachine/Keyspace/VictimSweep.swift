@@ -139,7 +139,8 @@ struct VictimSweep {
       cutoff = lap.cutoff(inDatabase: loadsValues, at: store.revision)
     }
     guard found.count > 0, isOver || isHurried || found.isFull else { return nil }
-    if lap.skims, lap.keys >= sampledFrom, !takesAll {
+    // Counter-example to the order of keys for a random policy: one small eviction takes half of the first prefix.
+    if lap.skims, lap.keys >= sampledFrom, !takesAll, policy.followsUse {
       found.sortRoughly(at: store.revision)
     } else {
       found.sort(keeping: takesAll ? found.count / Self.visitsPerVictim + 1 : .max)

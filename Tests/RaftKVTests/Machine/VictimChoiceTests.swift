@@ -100,6 +100,15 @@ struct VictimChoiceTests {
       victims.map { Int(String(decoding: $0.key, as: UTF8.self)) } == Array(300..<400) + Array(249..<300))
   }
 
+  @Test("in a large database, a random policy spreads even a small eviction")
+  func spread() {
+    var log = MachineLog(cache: .allKeysRandom, inDatabase: true)
+    log.machine.victims = VictimChooser(sampledFrom: 1)
+    for name in ["a", "b", "c"] { log.run((0..<300).map { "SET \(name):\($0) v" }) }
+    let evicted = log.evictedPrefixes(percent: 10)
+    #expect(evicted == ["a", "b", "c"])
+  }
+
   @Test("a search fails if a damaged block hides many keys from it", arguments: [0, Int.max])
   func damage(sampledFrom: Int) throws {
     let folder = URL.temporaryDirectory.appending(path: "raftnode-test-\(UUID().uuidString)")
