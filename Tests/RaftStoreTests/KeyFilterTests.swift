@@ -81,6 +81,21 @@ struct KeyFilterTests {
     #expect(state.get([1]) == [1])
   }
 
+  @Test("a database that fills after it was cleared has a filter from its first flush on")
+  func cleared() throws {
+    let state = try open()
+    state.delete(from: [], to: [255])
+    for number in 0..<RocksDatabase.missesMin {
+      _ = key(number).withUnsafeBytes { state.put($0, for: $0) { $0 == nil } }
+    }
+    try flush(state)
+    #expect(state.filter.isComplete)
+    #expect(
+      (0..<RocksDatabase.missesMin).allSatisfy {
+        StateKey.Owner.machine.withKey(key($0)) { !state.filter.excludes($0.hash) }
+      })
+  }
+
   @Test("nothing is built without misses, or with a small cache", arguments: [false, true])
   func needless(isSmall: Bool) throws {
     let state = try open(cacheBytes: isSmall ? 32 << 20 : 128 << 20)
@@ -108,6 +123,7 @@ struct KeyFilterTests {
     try fill(0...30_000)
     let state = try open()
     for number in 0..<30_000 { state.delete(key(number)) }
+    try flush(state)
     miss(state)
     try flush(state)
     #expect(!state.filter.isComplete)

@@ -4,19 +4,23 @@ import RaftStore
 import struct RaftSystem.ByteFiller
 
 extension NodeStore {
+  /// The size of a group, which is a power of two.
+  @inline(__always)
+  private var warmedMax: Int { isDatabase ? MachineState.warmedMax : MemoryBackend.warmedMax }
+
   /// Prepares the memory for the first keys of the calls from a position on, a group at a time. It changes no result.
   @inline(__always)
   func warm(_ calls: [KeyValueCall], at position: Int) {
-    if position % MemoryBackend.warmedMax == 0, calls.count - position >= 4 {
-      warm(calls, position..<min(position + MemoryBackend.warmedMax, calls.count))
+    if position % MemoryBackend.warmedMax == 0, calls.count - position >= 4, position & (warmedMax - 1) == 0 {
+      warm(calls, position..<min(position + warmedMax, calls.count))
     }
   }
 
   /// Does the same for the next victims.
   func warm(_ victims: VictimList.Iterator) {
-    guard victims.position % MemoryBackend.warmedMax == 0 else { return }
+    guard victims.position & (warmedMax - 1) == 0 else { return }
     var ahead = victims
-    warm(keys: 0..<MemoryBackend.warmedMax) { _, stored in
+    warm(keys: 0..<warmedMax) { _, stored in
       guard let victim = ahead.next(),
         KeyLayout.startBytesMax(in: victim.namespace) + victim.key.count <= stored.room
       else { return }

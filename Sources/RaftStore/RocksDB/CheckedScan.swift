@@ -106,6 +106,13 @@ struct FileReads: ~Copyable {
 
   deinit { rocksdb_perfcontext_destroy(counters) }
 
+  /// Runs reads without counting them, which saves a little time for each file that they ask.
+  static func leavingOut(_ reads: () -> Void) {
+    rocksdb_set_perf_level(Int32(rocksdb_disable))
+    reads()
+    rocksdb_set_perf_level(Int32(rocksdb_enable_count))
+  }
+
   /// The size of all blocks so far, including those that couldn't be read.
   var bytes: UInt64 { rocksdb_perfcontext_metric(counters, Int32(rocksdb_block_read_byte)) }
 

@@ -14,6 +14,9 @@ extension RocksDatabase {
     var loadsFilters = false
     /// See ``VolumeOptions/hasLargeFlushes``.
     var hasLargeFlushes = false
+    /// The time after which a ``LookupGroup`` reads no further file. Counter-example to no limit: its keys have
+    /// values of 64 MiB in 32 files, and the library holds them all at once.
+    var groupMicroseconds: UInt64 = 20_000
     /// The function that measures the disk of a folder, in bytes.
     var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
     /// The text that follows each report of damage.

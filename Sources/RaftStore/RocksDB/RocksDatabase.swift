@@ -15,6 +15,10 @@ package final class RocksDatabase: @unchecked Sendable {
   let recordBytes: Int
   let writeBufferBytes: Int
   let handle: OpaquePointer
+  /// Its only column family; nil if it's only read.
+  let family: OpaquePointer?
+  /// The time for a ``LookupGroup``; nil if the database has too few new files to gain from one, and perhaps too little memory.
+  let groupMicroseconds: UInt64?
   private let remedy: String
   private let options: OpaquePointer
   private let writing: OpaquePointer
@@ -39,6 +43,7 @@ package final class RocksDatabase: @unchecked Sendable {
     (recordBytes, writeBufferBytes) = (settings.recordBytes, settings.writeBufferBytes)
     cacheBytes = settings.cacheBytes - settings.recordBytes
     remedy = settings.remedy
+    groupMicroseconds = settings.hasLargeFlushes ? settings.groupMicroseconds : nil
     self.path = path
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
@@ -78,7 +83,9 @@ package final class RocksDatabase: @unchecked Sendable {
       if !settings.hasLog { try Self.set("allow_fallocate=false", in: options, path) }
       try Self.setCache(of: options, bytes: cacheBytes, path)
       if settings.loadsFilters { try Self.loadFilters(with: options, path) }
-      handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
+      var family: OpaquePointer?
+      handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options, &family)
+      self.family = family
     } catch {
       throw Self.adding(settings.remedy, to: error)
     }
@@ -136,7 +143,9 @@ package final class RocksDatabase: @unchecked Sendable {
     return handle
   }
 
-  private static func open(_ path: String, _ options: OpaquePointer) throws(StoreError) -> OpaquePointer {
+  private static func open(_ path: String, _ options: OpaquePointer, _ family: inout OpaquePointer?)
+    throws(StoreError) -> OpaquePointer
+  {
     // Without this check, RocksDB would create a new database over the existing one.
     if let missing = (try? LogFiles(in: path))?.missing {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
@@ -144,7 +153,12 @@ package final class RocksDatabase: @unchecked Sendable {
     try VolumeFolder.makePrivateFolder(path)
     unlink("\(path)/\(draftName)")
     var fault: UnsafeMutablePointer<CChar>?
-    if let handle = rocksdb_open(options, path, &fault) { return handle }
+    func attempt() -> OpaquePointer? {
+      "default".withCString {
+        rocksdb_open_column_families(options, path, 1, [$0], [options], &family, &fault)
+      }
+    }
+    if let handle = attempt() { return handle }
     let error = error(fault, "opening", path)
     guard case .corrupt(let reason) = error else { throw error }
     guard let damage = try LogFiles(in: path).firstDamage() else { throw error }
@@ -153,7 +167,7 @@ package final class RocksDatabase: @unchecked Sendable {
     }
     try LogFiles.cut(damage.file, at: damage.offset)
     fault = nil
-    guard let handle = rocksdb_open(options, path, &fault) else { throw Self.error(fault, "opening", path) }
+    guard let handle = attempt() else { throw Self.error(fault, "opening", path) }
     return handle
   }
 
@@ -165,6 +179,7 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_readoptions_destroy(reading)
     rocksdb_writeoptions_destroy(writing)
     rocksdb_writeoptions_destroy(writingSynced)
+    if let family { rocksdb_column_family_handle_destroy(family) }
     rocksdb_close(handle)
     rocksdb_options_destroy(options)
   }

@@ -126,6 +126,12 @@ package final class DeviceCache: Sendable {
   /// Frees the copy of a record that was just read for the last time. The flush would have to find it again.
   package func forget(_ key: Bytes) { StateKey.Owner.machine.withKey(key) { records.forget($0) } }
 
+  /// Returns whether only the device has a record, which isn't known to be long.
+  func lacksShortRecord(_ key: StateKey) -> Bool {
+    records.lendValue(of: key) { _ in } == nil
+      && !longKeys.withLock { [hash = key.hash] in $0.contains(hash) }
+  }
+
   func noteLong(_ key: Bytes) {
     let hash = key.withUnsafeBytes { KeyIndex.hash($0) }
     longKeys.withLock { keys in

@@ -38,12 +38,13 @@ public final class MachineState: @unchecked Sendable {
   private var written = StateChanges()
   /// The keys on the device, except for the ``sealed`` ones.
   private(set) var filter = KeyFilter()
-  /// The number of keys that the device was asked for in vain since the last seal.
+  /// The number of keys that the device was asked for in vain since the last seal, or would have been without a removed range.
   private(set) var misses = 0
   /// The successors of ``written`` and ``filter``, which the flush prepares.
   private let successors = Mutex<(StateChanges, KeyFilter)?>(nil)
   /// The hashes of the keys in ``warm(_:_:)``. It's kept for its memory.
   private var warmed: [UInt32] = []
+  let group = LookupGroup()
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device
   /// together with the changes made before them. After a crash, ``storedCounts`` returns the numbers that
   /// match the recovered state.
@@ -113,14 +114,21 @@ public final class MachineState: @unchecked Sendable {
     }
   }
 
-  /// Makes the next lookups of some keys faster, if they are in memory. `write` writes the key with a number, if it fits.
+  /// The best number of keys for ``warm(_:_:)``, which RocksDB takes in one step.
+  @inlinable package static var warmedMax: Int { 32 }
+
+  /// Makes the next lookups of some keys faster. `write` writes the key with a number, if it fits.
   package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
+    // On a slow disk, other threads fetch the keys.
+    let isGroup = database?.groupMicroseconds != nil && group.begin() && cache?.isDiskSlow == false
     // Fewer changes stay in the processor's cache anyway.
-    guard recent.count + sealed.count + written.count >= 16_384 else { return }
+    guard isGroup || recent.count + sealed.count + written.count >= 16_384 else { return }
     withUnsafeTemporaryAllocation(byteCount: 256, alignment: 1) { key in
       for number in numbers {
         let end = ByteFiller.fill(key) { write(number, &$0) }
-        warmed.append(KeyIndex.hash(UnsafeRawBufferPointer(rebasing: key[..<end])))
+        let next = StateKey(.machine, UnsafeRawBufferPointer(rebasing: key[..<end]))
+        warmed.append(next.hash)
+        if isGroup, end > 0 { group.add(next) }
       }
     }
     recent.warm(&warmed)
@@ -128,7 +136,21 @@ public final class MachineState: @unchecked Sendable {
     written.warm(&warmed)
     filter.sift(&warmed)
     cache?.records.warm(warmed)
+    if isGroup { loadGroup() }
     warmed.removeAll(keepingCapacity: true)
+  }
+
+  @inline(never)
+  private func loadGroup() {
+    guard let database, let cache else { return }
+    group.load(from: database) { key in
+      if !warmed.contains(key.hash) || recent.hides(key) || sealed.hides(key) { return false }
+      guard !written.hides(key), cache.lacksShortRecord(key) else { return false }
+      // Counter-example to measuring a read after the group: neighbours have loaded its block, so no disk seems slow.
+      readsUntilSample -= 1
+      if readsUntilSample == 0 { readsUntilSample = cache.measure { _ = try? database.get(key.stored) } }
+      return true
+    }
   }
 
   /// If the disk is slow, starts to fetch keys that the state machine is about to read.
@@ -153,7 +175,10 @@ public final class MachineState: @unchecked Sendable {
     let value = value.map { LentBytes($0) }
     if let isPut = recent.replace(with: value, for: key, if: accepts) { return isPut }
     var isAccepted = false
-    let isNew = recent.hides(key) || !withValueBelow(of: key, keeps: false) { isAccepted = accepts($0) }
+    let isHidden = recent.hides(key)
+    // Counter-example to not counting these: a cache fills after FLUSHALL, and gets its filter only by a long scan.
+    if isHidden { misses &+= 1 }
+    let isNew = isHidden || !withValueBelow(of: key, keeps: false) { isAccepted = accepts($0) }
     guard isNew ? accepts(nil) : isAccepted else { return false }
     if value != nil || !isNew { recent.insert(value, for: key, isNew: isNew) }
     return true
@@ -254,6 +279,9 @@ public final class MachineState: @unchecked Sendable {
   /// - Throws: ``StoreError``. The node must then stop.
   package func flush(_ sealed: Sealed) throws(StoreError) {
     if let failure = flushFailure.error { throw failure }
+    var filter = sealed.filter
+    // This comes first, so that the scan needn't pass these changes.
+    database?.build(&filter, afterMisses: sealed.misses)
     do throws(StoreError) {
       if !sealed.changes.isEmpty { try write(sealed.changes, isFlush: true) }
       try device.flush()
@@ -267,9 +295,7 @@ public final class MachineState: @unchecked Sendable {
     if sealed.liveBytes != nil { cache?.records.sweep() }
     let next = sealed.changes.cache(
       above: written, bytesMax: cache?.writtenBytesMax ?? 3 << 19, overflow: cache?.records)
-    var filter = sealed.filter
     filter.add(sealed.changes)
-    database?.build(&filter, afterMisses: sealed.misses)
     successors.withLock { [filter] in $0 = (next, filter) }
   }
 
@@ -289,6 +315,7 @@ public final class MachineState: @unchecked Sendable {
   package func didFlush() {
     (written, filter) = successors.withLock { $0.take() } ?? (sealed, KeyFilter())
     (sealed, isSealed) = (StateChanges(), false)
+    group.clear()
   }
 
   /// Writes the changes to the device without making them durable. This is for states under construction,
@@ -299,6 +326,7 @@ public final class MachineState: @unchecked Sendable {
     storeCounts()
     let changes = recent
     (recent, written, filter) = (StateChanges(), StateChanges(), KeyFilter())
+    group.clear()
     attempt { _ throws(StoreError) in try write(changes, isFlush: false) }
   }
 
@@ -319,24 +347,6 @@ public final class MachineState: @unchecked Sendable {
   package func view() -> MachineStateView? {
     attempt { device throws(StoreError) in try device.view() }
       .map { MachineStateView($0, below: layers()) }
-  }
-
-  /// Starts to return the space that a former process has left in use. It does nothing for a machine that keeps no
-  /// ``counts``, because a size of 0 may then mean that the size is unknown.
-  package func reclaimSpace(keeping liveBytes: Int) {
-    if let database, storedCounts != nil { database.reclaimSpace(keeping: liveBytes) }
-  }
-
-  /// Whether the device's files can serve as a snapshot.
-  package var hasFiles: Bool { database?.copies != nil }
-
-  /// Copies the device's files. They hold the state as of the last ``didFlush()`` or later. Returns nil if
-  /// there are none. Can be called from any thread.
-  ///
-  /// - Throws: ``StoreError``.
-  package func copyFiles() throws(StoreError) -> SnapshotFolder? {
-    guard let database, let copies = database.copies else { return nil }
-    return try copies.copy(database)
   }
 
   /// Whether the state is empty.
@@ -416,15 +426,19 @@ public final class MachineState: @unchecked Sendable {
       if keeps, let records = cache?.records {
         records.add(LentBytes(value), for: key, asOf: records.edition)
       }
+      group.note(valueBytes: value.count)
+      if value.count >= DeviceCache.longBytes { cache?.noteLong(StateKey.content(of: key.stored)) }
       body(value)
     }
-    let isFound = withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
-      if let start = stored.baseAddress { key.copy(to: start) }
-      return read { device throws(StoreError) -> Bool in
-        guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
-        return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
-      } ?? false
-    }
+    let isFound =
+      group.lendValue(of: key, to: pass)
+      ?? withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
+        if let start = stored.baseAddress { key.copy(to: start) }
+        return read { device throws(StoreError) -> Bool in
+          guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
+          return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
+        } ?? false
+      }
     if !isFound { misses &+= 1 }
     return isFound
   }
