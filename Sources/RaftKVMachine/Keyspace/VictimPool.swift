@@ -10,12 +10,12 @@ struct VictimPool {
 
   /// The room that some keys need.
   struct Load {
-    private var count = 0
+    private(set) var count = 0
     private var nameBytes = 0
     private var valueBytes = 0
 
     /// The percentage of a pool that they fill.
-    var percent: Int { max(count / 1_000, nameBytes / (40 << 10), valueBytes / (640 << 10)) }
+    var percent: Int { max(count / 1_300, nameBytes / (40 << 10), valueBytes / (640 << 10)) }
 
     mutating func add(_ stored: Bytes, valueBytes: Int) {
       count += 1

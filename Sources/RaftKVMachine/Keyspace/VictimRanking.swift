@@ -47,6 +47,8 @@ struct RankSample {
     if place < ranks.count { ranks[place] = rank }
   }
 
-  /// Returns the rank that ends the lowest of some equal parts; nil if there are no ranks.
-  func endOfLowest(of parts: Int) -> UInt64? { ranks.isEmpty ? nil : ranks.sorted()[ranks.count / parts] }
+  /// Returns the rank that ends the lowest `count` of some equal parts; nil if there are no ranks.
+  func endOfLowest(_ count: Int = 1, of parts: Int) -> UInt64? {
+    ranks.isEmpty ? nil : ranks.sorted()[min(ranks.count * max(count, 0) / max(parts, 1), ranks.count - 1)]
+  }
 }

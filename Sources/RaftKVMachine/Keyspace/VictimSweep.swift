@@ -49,8 +49,10 @@ struct VictimSweep {
     /// keys are in use, and the first pool has only keys `active:*`.
     func cutoff(inDatabase: Bool, at now: UInt64) -> UInt64? {
       guard let sixth = remaining.endOfLowest(of: VictimSweep.visitsPerVictim) else { return nil }
+      // Counter-example to half of the remaining keys: new ones replace the victims, so each lap gets only a third of all.
+      let count = min(keys / 2, remainingLoad.count * 80 / (remainingLoad.percent + 1))
       guard inDatabase, let half = remaining.endOfLowest(of: 2),
-        let sortable = remaining.endOfLowest(of: max(remainingLoad.percent / 80 + 1, 2))
+        let sortable = remaining.endOfLowest(count, of: remainingLoad.count)
       else { return sixth }
       return max(sortable, min(VictimPool.lastSimilar(to: sixth, at: now), half))
     }

@@ -100,6 +100,22 @@ struct VictimChoiceTests {
       victims.map { Int(String(decoding: $0.key, as: UTF8.self)) } == Array(300..<400) + Array(249..<300))
   }
 
+  @Test("each lap through a full database finds half of its keys")
+  func laps() throws {
+    var log = MachineLog(cache: .allKeysLRU, inDatabase: true)
+    var (sweep, ranking) = (VictimSweep(.allKeysLRU), VictimRanking(.allKeysLRU, KeyRecency()))
+    var (visits, oldest) = (Int.max, 0)
+    for number in 0..<200 { log.run(["SET \(number) v"]) }
+    for lap in 0..<5 {
+      let pool = sweep.step(visits: &visits, wanted: 1, isHurried: false, &ranking, in: log.machine.keyspace)
+      guard lap > 0 else { continue }
+      let count = try #require(pool?.count)
+      #expect((99...101).contains(count))
+      for number in oldest..<oldest + count { log.run(["DEL \(number)", "SET \(number + 200) v"]) }
+      oldest += count
+    }
+  }
+
   @Test("in a large database, a random policy spreads even a small eviction")
   func spread() {
     var log = MachineLog(cache: .allKeysRandom, inDatabase: true)
