@@ -29,13 +29,24 @@ struct LevelSizesTests {
       LevelSizes(newFiles: 1, newBytes: 64 << 20, lastBytes: 3 << 30).step(lookups: 0) == .leaveToLibrary)
   }
 
+  @Test("a large database collects files that would fill the middle level")
+  func large() {
+    func step(files: Int, mebibytes: Int) -> LevelSizes.Step {
+      LevelSizes(newFiles: files, newBytes: files * (mebibytes << 20), lastBytes: 2 << 30).step(lookups: 0)
+    }
+    #expect(step(files: 1, mebibytes: 10) == .leaveToLibrary)
+    #expect(step(files: 1, mebibytes: 11) == .collect)
+    #expect(step(files: 24, mebibytes: 11) == .merge)
+  }
+
   @Test("reads bring the merge forward, and many of them prevent collecting")
   func reads() {
     #expect(end(fileBytes: 50_000, readsPerFile: 1_000) == (.merge, 15))
     #expect(end(fileBytes: 50_000, readsPerFile: 5_000) == (.leaveToLibrary, 2))
   }
 
-  @Test("at any pace, collecting ends in time, and a merge rewrites at most four old bytes for a new one")
+  @Test(
+    "at any pace, collecting ends in time, and a small merge rewrites at most four old bytes for a new one")
   func bounds() {
     for bytes in stride(from: 1, to: 400_000, by: 997) {
       for reads in [0, 10, 300, 1_000, 3_000, 100_000] {

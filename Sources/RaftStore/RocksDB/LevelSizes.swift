@@ -13,6 +13,9 @@ struct LevelSizes {
   static let filesMax = 24
   /// The size of all files up to which one compaction may rewrite them.
   static let bytesMax = 4 << 30
+  /// The usual size of the middle level. The library also rewrites about all data whenever that much has passed through it.
+  /// Counter-example to asking for more: a slow node's files are a little too small, and its compactions cost twice as much.
+  private static let middleBytesMax = 256 << 20
   /// The bytes that a compaction rewrites in the time for which a lookup asks one file's filter.
   private static let bytesPerLookup = 24.0
 
@@ -24,7 +27,7 @@ struct LevelSizes {
   /// - Parameter lookups: The number of times that reads have asked one of the new files.
   func step(lookups: Int) -> Step {
     // Counter-example to collecting small files: a few busy counters rewrite gigabytes every few minutes.
-    let bytesMin = lastBytes / 4
+    let bytesMin = min(lastBytes / 4, Self.middleBytesMax)
     guard bytesMin > 0, newFiles > 0, newBytes / newFiles * Self.filesMax >= bytesMin else {
       return .leaveToLibrary
     }
