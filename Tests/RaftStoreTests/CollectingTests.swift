@@ -37,6 +37,8 @@ struct LevelSizesTests {
     #expect(step(files: 1, mebibytes: 10) == .leaveToLibrary)
     #expect(step(files: 1, mebibytes: 11) == .collect)
     #expect(step(files: 24, mebibytes: 11) == .merge)
+    let usual = LevelSizes(newFiles: 2, newBytes: 32 << 20, middleBytes: 250 << 20, lastBytes: 2 << 30)
+    #expect(usual.step(lookups: 1 << 30) == .leaveToLibrary)
   }
 
   @Test("reads bring the merge forward, and many of them prevent collecting")

@@ -17,6 +17,8 @@ struct VictimSweep {
     /// The number of keys at its start, and that of the records visited so far.
     let keys: Int
     var visited = 0
+    /// The number of those keys that the policy may evict.
+    var eligible = 0
     /// Whether it only skims the records. That is enough, because the eviction looks up each victim.
     var skims = false
     /// The number of keys that each one in ``remaining`` stands for, and the number passed so far.
@@ -50,11 +52,12 @@ struct VictimSweep {
     func cutoff(inDatabase: Bool, at now: UInt64) -> UInt64? {
       guard let sixth = remaining.endOfLowest(of: VictimSweep.visitsPerVictim) else { return nil }
       // Counter-example to half of the remaining keys: new ones replace the victims, so each lap gets only a third of all.
-      let count = min(keys / 2, remainingLoad.count * 80 / (remainingLoad.percent + 1))
+      let count = min(eligible / 2, remainingLoad.count * 80 / (remainingLoad.percent + 1))
       guard inDatabase, let half = remaining.endOfLowest(of: 2),
         let sortable = remaining.endOfLowest(count, of: remainingLoad.count)
       else { return sixth }
-      return max(sortable, min(VictimPool.lastSimilar(to: sixth, at: now), half))
+      // Any number of keys may share that last rank, and overflow the pool.
+      return max(max(sortable, 1) - 1, min(VictimPool.lastSimilar(to: sixth, at: now), half))
     }
   }
 
@@ -185,9 +188,11 @@ struct VictimSweep {
   /// Starts a lap. The index of expiries needs a lookup for each key, so it's better only if few keys expire.
   private mutating func newLap(in store: borrowing Keyspace) -> Lap {
     lapCount += 1
-    let areFew = store.counts.expiring.reduce(0, &+) < store.counts.keys / Self.lookupVisits
+    let expiring = store.counts.expiring.reduce(0, &+)
+    let areFew = expiring < store.counts.keys / Self.lookupVisits
     let table: StoredTable = policy == .volatileTTL || policy.isVolatile && areFew ? .expiries : .values
     var lap = Lap(table: table, revision: store.revision, hand: table.prefix, keys: store.counts.keys)
+    lap.eligible = policy.isVolatile ? expiring : lap.keys
     // The start of the index is read again and again, so it gains from the cache.
     lap.skims = table == .values && !isDoubtful && store.backend.store.state != nil
     // A sample lacks the recent changes, so they must be a small part of the keys.

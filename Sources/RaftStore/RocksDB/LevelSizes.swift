@@ -36,7 +36,9 @@ struct LevelSizes {
     // The sum of both costs is least if reads have lost as much time as the merge takes.
     let loss = Double(lookups) * Self.bytesPerLookup / Double(lastBytes)
     let isDue = newFiles >= Self.filesMax || newBytes + middleBytes >= lastBytes / 2 || loss >= 1
-    if isDue { return newBytes + middleBytes >= bytesMin ? .merge : .leaveToLibrary }
+    // A full middle level is normal, so that alone must not let reads start a merge.
+    let isEnough = newBytes >= bytesMin || newBytes + middleBytes >= lastBytes / 4
+    if isDue { return isEnough ? .merge : .leaveToLibrary }
     // The loss grows with the square of the files, so this tells early whether enough of them would gather.
     let progress = Double(newBytes) / Double(bytesMin)
     return loss <= progress * progress ? .collect : .leaveToLibrary

@@ -42,12 +42,12 @@ struct VictimChoiceTests {
     #expect(evicted == [["old"], ["old"]])
   }
 
-  @Test("keys in use stay in a database whose older half exceeds a pool")
-  func largeDatabase() {
+  @Test("keys in use stay in a database whose older half exceeds a pool", arguments: [(300, 100), (83, 45)])
+  func largeDatabase(active: Int, old: Int) {
     var log = MachineLog(cache: .allKeysLRU, inDatabase: true)
     let value = Bytes(repeating: 0, count: 1 << 20)
     // All keys share the memory of their record.
-    for (prefix, count, version) in [("active", 300, 90), ("old", 100, 10)] {
+    for (prefix, count, version) in [("active", active, 90), ("old", old, 10)] {
       let record = StoredValue(kind: .string, payload: value, version: UInt64(version)).encoded
       for number in 0..<count {
         let stored = KeyLayout.storedKey(
@@ -97,21 +97,24 @@ struct VictimChoiceTests {
       return
     }
     #expect(
-      victims.map { Int(String(decoding: $0.key, as: UTF8.self)) } == Array(300..<400) + Array(249..<300))
+      victims.map { Int(String(decoding: $0.key, as: UTF8.self)) } == Array(300..<400) + Array(250..<300))
   }
 
-  @Test("each lap through a full database finds half of its keys")
-  func laps() throws {
-    var log = MachineLog(cache: .allKeysLRU, inDatabase: true)
-    var (sweep, ranking) = (VictimSweep(.allKeysLRU), VictimRanking(.allKeysLRU, KeyRecency()))
+  @Test(
+    "each lap through a full database finds half of the keys that may go",
+    arguments: [EvictionPolicy.allKeysLRU, .volatileLRU])
+  func laps(policy: EvictionPolicy) throws {
+    var log = MachineLog(cache: policy, inDatabase: true)
+    var (sweep, ranking) = (VictimSweep(policy), VictimRanking(policy, KeyRecency()))
+    if policy.isVolatile { log.run((0..<300).map { "SET lasting:\($0) v" }) }
     var (visits, oldest) = (Int.max, 0)
-    for number in 0..<200 { log.run(["SET \(number) v"]) }
+    for number in 0..<200 { log.run(["SET \(number) v EX 9999"]) }
     for lap in 0..<5 {
       let pool = sweep.step(visits: &visits, wanted: 1, isHurried: false, &ranking, in: log.machine.keyspace)
       guard lap > 0 else { continue }
       let count = try #require(pool?.count)
       #expect((99...101).contains(count))
-      for number in oldest..<oldest + count { log.run(["DEL \(number)", "SET \(number + 200) v"]) }
+      for number in oldest..<oldest + count { log.run(["DEL \(number)", "SET \(number + 200) v EX 9999"]) }
       oldest += count
     }
   }
