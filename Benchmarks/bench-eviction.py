@@ -1,6 +1,7 @@
 """Runs situations in which a cache evicts on Redis, and on nodes with each store. Fails if the nodes miss a target."""
 
 import argparse
+import os
 import statistics
 import subprocess
 import sys
@@ -60,8 +61,9 @@ class Cache:
         return len(kept) - int(self.writer.insist("EXISTS", *kept).text), self.figure("evicted_keys") - before
 
     def processor_seconds(self) -> float:
-        threads = Path(f"/proc/{self.process.pid}/task").glob("*/schedstat")
-        return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
+        """Includes the threads that have ended."""
+        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 @contextmanager
@@ -134,10 +136,11 @@ def expiring_fields(cache: Cache, count: int) -> str:
     return f"{read_times(cache)}; with room: {before}"
 
 
-def set_seconds(cache: Cache, count: int) -> float:
+def set_seconds(cache: Cache, count: int, suffix: str) -> float:
     """Returns the server's processor time for a pipelined SET of a new key."""
     host, port = cache.writer.socket.getpeername()
-    options = f"-h {host} -p {port} -t set -d 100 -r 1000000000 -c 8 -P 32 -n {count}"
+    # The suffix keeps the keys new, even if two runs draw the same numbers.
+    options = f"-h {host} -p {port} -r 1000000000 -c 8 -P 32 -n {count} SET key:__rand_int__{suffix} {VALUE}"
     before = cache.processor_seconds()
     subprocess.run(["redis-benchmark", *options.split()], check=True, capture_output=True)
     return (cache.processor_seconds() - before) / count
@@ -163,13 +166,15 @@ def main() -> None:
                     missed.append(f"{store}: {scene.__doc__}")
         with cache(options.raftnode, store, nodes=1) as single:
             single.begin("allkeys-lru")
-            plain = set_seconds(single, options.keys)
+            plain = set_seconds(single, options.keys, "a")
             single.limit()
-            full = set_seconds(single, options.keys)
+            full = set_seconds(single, options.keys, "b")
+            if single.figure("evicted_keys") < options.keys * 0.8:
+                missed.append(f"{store}: too few keys were evicted for a measurement")
             print(f"  a SET that evicts: {full * 1e6:.1f} µs, {full / plain:.1f} times one that doesn't")
             # The first figure began with an empty database, which has no files to search or to compact.
             single.writer.insist("CONFIG", "SET", "maxmemory", 0)
-            print(f"    {full / set_seconds(single, options.keys // 2):.1f} times one after the limit is lifted")
+            print(f"    {full / set_seconds(single, options.keys // 2, 'c'):.1f} times one after the limit is lifted")
             if store != "Redis" and full > 3 * plain:
                 missed.append(f"{store}: the cost of SET")
             hashes = options.keys // 4
