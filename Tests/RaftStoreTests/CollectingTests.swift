@@ -21,8 +21,8 @@ struct LevelSizesTests {
 
   @Test("small files aren't collected, and large ones only up to half of the last level")
   func sizes() {
-    #expect(end(fileBytes: 24_999) == (.leaveToLibrary, 1))
-    #expect(end(fileBytes: 25_000) == (.merge, 24))
+    #expect(end(fileBytes: 18_749) == (.leaveToLibrary, 1))
+    #expect(end(fileBytes: 18_750) == (.merge, 32))
     #expect(end(fileBytes: 100_000) == (.merge, 12))
     #expect(LevelSizes(newFiles: 1, newBytes: 64 << 20, lastBytes: 2 << 30).step(lookups: 0) == .collect)
     #expect(
@@ -34,9 +34,9 @@ struct LevelSizesTests {
     func step(files: Int, mebibytes: Int) -> LevelSizes.Step {
       LevelSizes(newFiles: files, newBytes: files * (mebibytes << 20), lastBytes: 2 << 30).step(lookups: 0)
     }
-    #expect(step(files: 1, mebibytes: 10) == .leaveToLibrary)
-    #expect(step(files: 1, mebibytes: 11) == .collect)
-    #expect(step(files: 24, mebibytes: 11) == .merge)
+    #expect(step(files: 1, mebibytes: 7) == .leaveToLibrary)
+    #expect(step(files: 1, mebibytes: 8) == .collect)
+    #expect(step(files: 32, mebibytes: 8) == .merge)
     let usual = LevelSizes(newFiles: 2, newBytes: 32 << 20, middleBytes: 250 << 20, lastBytes: 2 << 30)
     #expect(usual.step(lookups: 1 << 30) == .leaveToLibrary)
   }
@@ -53,7 +53,7 @@ struct LevelSizesTests {
     for bytes in stride(from: 1, to: 400_000, by: 997) {
       for reads in [0, 10, 300, 1_000, 3_000, 100_000] {
         let (step, files) = end(fileBytes: bytes, readsPerFile: reads)
-        #expect(files <= 24 && (files - 1) * bytes < 1_200_000)
+        #expect(files <= LevelSizes.filesMax && (files - 1) * bytes < 1_200_000)
         #expect(step == .leaveToLibrary || files * bytes >= 600_000)
       }
     }
@@ -62,9 +62,9 @@ struct LevelSizesTests {
 
 @Suite("Collecting new files", .realTime)
 struct CollectingTests {
-  /// A database of 16 MB, whose middle level may have 4 MiB.
+  /// A database of 20 MB, whose middle level may have 4 MiB.
   private final class Store {
-    static let keys = 4_096
+    static let keys = 5_120
     var awaitsReviews = true
     private let folder: TestFolder
     private(set) var database: RocksDatabase
@@ -135,7 +135,7 @@ struct CollectingTests {
     }
 
     func flushSpreadChanges(times: Int) throws {
-      for _ in 0..<times { try flush(stride(from: round % 7, to: Self.keys, by: 56)) }
+      for _ in 0..<times { try flush(stride(from: round % 7, to: Self.keys, by: 70)) }
     }
 
     private func key(_ number: Int) -> Bytes { [UInt8(number >> 8), UInt8(number & 255)] }
@@ -152,6 +152,17 @@ struct CollectingTests {
       #expect(store.levels.newFiles == 0 && store.levels.middleBytes == 0)
       store.database.compactor.collector.review()
     }
+    #expect(store.isIntact)
+  }
+
+  @Test("a merge writes large files, and the library's own compactions small ones")
+  func fileSizes() throws {
+    let store = try Store()
+    try store.flushSpreadChanges(times: LevelSizes.filesMax)
+    #expect(store.levels.largestFileBytes == store.levels.lastBytes)
+    try store.flush(100..<180)
+    store.database.compactor.files.compact(nil)
+    #expect(store.levels.largestFileBytes < store.levels.lastBytes / 2)
     #expect(store.isIntact)
   }
 
@@ -275,7 +286,7 @@ struct CollectingTests {
     let store = try Store()
     try store.flushSpreadChanges(times: 12)
     try store.reopen()
-    store.database.reclaimSpace(keeping: 16 << 20)
+    store.database.reclaimSpace(keeping: 20 << 20)
     store.database.compactor.startReview()
     try store.awaitReview()
     try store.flushSpreadChanges(times: 1)

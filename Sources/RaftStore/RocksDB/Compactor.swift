@@ -160,12 +160,14 @@ final class Compactor: Sendable {
       let removed = files.bytes(from: range.lower, to: range.upper)
       // Only the newest files, and those at the ends of the range, have data that stays.
       guard removed >= max(files.bytes / 16, Self.bytesMin),
-        hasRoom(toRewrite: min(files.bytes - removed, 256 << 20))
+        hasRoom(toRewrite: min(files.bytes - removed, files.levels.stepBytes))
       else { continue }
       files.compact(range)
     }
     // The library takes one file at a time.
-    if work.liveBytes != nil, hasRoom(toRewrite: min(files.bytes, 256 << 20)) { files.freeUnviewed() }
+    if work.liveBytes != nil, hasRoom(toRewrite: min(files.bytes, files.levels.stepBytes)) {
+      files.freeUnviewed()
+    }
   }
 
   /// Whether the disk can take the files of one step, which is at most 2 GiB. A compaction that fills it stops the node.

@@ -59,7 +59,7 @@ final class FileCollector: Sendable {
   }
 
   /// Counts a read. Returns whether it's time for a review. Counter-example to reviewing only after flushes: the writes end,
-  /// and every scan opens twenty files for good.
+  /// and every scan opens thirty files for good.
   @inline(__always)
   func count(_ read: Read) -> Bool {
     let (before, after) = reads.wrappingAdd(read.rawValue, ordering: .relaxed)
@@ -136,7 +136,7 @@ final class FileCollector: Sendable {
     files.set([
       "level0_file_num_compaction_trigger": next.newFiles, "max_bytes_for_level_base": next.levelBytes,
       "level0_slowdown_writes_trigger": next.slowFiles, "level0_stop_writes_trigger": next.stopFiles,
-      "disable_auto_compactions": 0,
+      "target_file_size_base": next.fileBytes, "disable_auto_compactions": 0,
     ])
     notes.withLock { $0.limits = next }
   }

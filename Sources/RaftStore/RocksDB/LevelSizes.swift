@@ -10,7 +10,7 @@ struct LevelSizes {
   }
 
   /// The number of new files at which they are merged at the latest.
-  static let filesMax = 24
+  static let filesMax = 32
   /// The size of all files up to which one compaction may rewrite them.
   static let bytesMax = 4 << 30
   /// The usual size of the middle level. The library also rewrites about all data whenever that much has passed through it.
@@ -23,6 +23,10 @@ struct LevelSizes {
   var newBytes = 0
   var middleBytes = 0
   var lastBytes = 0
+  var largestFileBytes = 0
+
+  /// The room for a compaction of a few files.
+  var stepBytes: Int { max(256 << 20, (128 << 20) + 2 * largestFileBytes) }
 
   /// - Parameter lookups: The number of times that reads have asked one of the new files.
   func step(lookups: Int) -> Step {

@@ -87,6 +87,7 @@ package final class RocksDatabase: @unchecked Sendable {
       handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options, &family)
       self.family = family
     } catch {
+      Self.destroy(options, writing: [writing, writingSynced], reading: reading, batch)
       throw Self.adding(settings.remedy, to: error)
     }
     compactor = Compactor(of: handle, at: path, settings, limits: limits)
@@ -106,11 +107,13 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_level0_slowdown_writes_trigger(options, Int32(limits.slowFiles))
     rocksdb_options_set_level0_stop_writes_trigger(options, Int32(limits.stopFiles))
     rocksdb_options_set_max_bytes_for_level_base(options, UInt64(limits.levelBytes))
-    let fileBytes = UInt64(min(max(4 * writeBufferBytes, 8 << 20), 64 << 20))
+    let fileBytes = UInt64(limits.fileBytes)
     rocksdb_options_set_target_file_size_base(options, fileBytes)
     // A compaction removes its old files only at its end. Counter-example to the default of 25 files: on a disk of 200 MiB,
     // it copies all data at once, while a check keeps the former data too.
     rocksdb_options_set_max_compaction_bytes(options, min(max(diskBytes / 8, 2 * fileBytes), 25 * fileBytes))
+    // Counter-example to syncing a file only at its end: the disk gets 64 MiB at once, and the log's next sync waits for them.
+    rocksdb_options_set_bytes_per_sync(options, 1 << 20)
     guard settings.hasLargeFlushes else { return limits }
     // RocksDB 7.8 would call the system for each block. The buffer also takes a copy of a long value, so small nodes have none.
     rocksdb_options_compaction_readahead_size(options, 256 << 10)
@@ -175,12 +178,18 @@ package final class RocksDatabase: @unchecked Sendable {
 
   private func shutDown() {
     compactor.stop()
-    rocksdb_writebatch_destroy(batch)
-    rocksdb_readoptions_destroy(reading)
-    rocksdb_writeoptions_destroy(writing)
-    rocksdb_writeoptions_destroy(writingSynced)
     if let family { rocksdb_column_family_handle_destroy(family) }
     rocksdb_close(handle)
+    Self.destroy(options, writing: [writing, writingSynced], reading: reading, batch)
+  }
+
+  /// Frees what exists before the database is open. Swift runs no `deinit` if opening fails.
+  private static func destroy(
+    _ options: OpaquePointer, writing: [OpaquePointer], reading: OpaquePointer, _ batch: OpaquePointer
+  ) {
+    rocksdb_writebatch_destroy(batch)
+    rocksdb_readoptions_destroy(reading)
+    for manner in writing { rocksdb_writeoptions_destroy(manner) }
     rocksdb_options_destroy(options)
   }
 

@@ -32,6 +32,7 @@ struct RocksFiles: @unchecked Sendable {
     let last: Int32 = 6
     for file in 0..<rocksdb_livefiles_count(files) {
       let bytes = rocksdb_livefiles_size(files, file)
+      sizes.largestFileBytes = max(sizes.largestFileBytes, bytes)
       switch rocksdb_livefiles_level(files, file) {
       case 0: (sizes.newFiles, sizes.newBytes) = (sizes.newFiles + 1, sizes.newBytes + bytes)
       case last: sizes.lastBytes += bytes
