@@ -27,22 +27,19 @@ extension Keyspace {
       }
       backend.store.warm(victims)
       guard let victim = victims.next() else { break }
-      freed += remove(victim)
+      KeyLayout.lend(victim.key, in: victim.namespace) { freed += remove(victim, at: $0) }
     }
     return true
   }
 
   /// Removes a key, and returns its size. Counter-example to ignoring the version: the key is written again while its
   /// eviction is on its way, and the new value goes.
-  private mutating func remove(_ victim: WatchedKey) -> Int {
-    let stored = KeyLayout.storedKey(namespace: victim.namespace, key: victim.key)
+  private mutating func remove(_ victim: VictimList.Victim, at stored: BorrowedBytes) -> Int {
     guard let (found, total) = backend.summary(of: stored), let header = found.header else { return 0 }
     guard header.version == victim.version else { return 0 }
     if !header.isExpired(at: time) { counts.evicted &+= 1 }
-    stored.lend {
-      erase((found, total), at: $0, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
-    }
-    backend.store.state?.cache?.forget(stored)
+    erase((found, total), at: stored, keyBytes: victim.key.count, in: victim.namespace, keepsMembers: false)
+    backend.store.state?.cache?.forget(stored.memory)
     let indexBytes = rules.countsIndexes && found.due != nil ? ExpiryIndex.recordBytes(of: stored) : 0
     return stored.count + total + max(indexBytes, Eviction.overheadBytes)
   }

@@ -95,8 +95,8 @@ struct VictimPool {
         if victims.isEmpty { candidates.removeFirst() }
         continue
       }
-      let key = Bytes(stored[ranking.prefix.count...])
-      victims.append(WatchedKey(namespace: ranking.namespace, key: key, version: header.version))
+      let key = names[candidate.name].dropFirst(ranking.prefix.count)
+      victims.append(VictimList.Victim(namespace: ranking.namespace, key: key, version: header.version))
       // Only a packed record tells the size of a collection's members.
       let hasMore =
         header.kind == .stream || header.isPaged

@@ -13,7 +13,7 @@ struct VictimRanking {
   /// Returns the rank of a stored key, or nil if the policy spares it. `seed` selects one random order.
   mutating func rank(of stored: Bytes, _ header: StoredValue.Header, seed: UInt64) -> UInt64? {
     guard !policy.isVolatile || header.expiry != nil else { return nil }
-    if !stored.starts(with: prefix) {
+    if !stored.lend({ stored in prefix.lend { stored.part(upTo: $0.count).equals($0) } }) {
       guard let name = KeyLayout.splitNamespace(stored) else { return nil }
       (namespace, prefix) = (name.namespace, Bytes(stored[..<name.rest.startIndex]))
     }

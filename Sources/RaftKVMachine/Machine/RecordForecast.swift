@@ -36,7 +36,7 @@ package struct RecordForecast {
     }
   }
 
-  private mutating func add(_ watched: some Sequence<WatchedKey>) {
+  private mutating func add(_ watched: [WatchedKey]) {
     for key in watched.prefix(Self.recordsMax) { add(key.key[...], in: key.namespace) }
   }
 
@@ -56,7 +56,8 @@ package struct RecordForecast {
   private mutating func add(reserved call: KeyValueCall) {
     switch ReservedCall(call) {
     case .reads(let watched): add(watched)
-    case .evict(let eviction): add(eviction.victims)
+    case .evict(let eviction):
+      for victim in eviction.victims.prefix(Self.recordsMax) { add(victim.key, in: victim.namespace) }
     case .query(let read): add(query: read.query)
     default: break
     }

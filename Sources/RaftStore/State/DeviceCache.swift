@@ -85,7 +85,7 @@ package final class DeviceCache: Sendable {
       func follow(_ value: UnsafeRawBufferPointer) { further += record.records(behind: value) }
       if let topic = record.rehearsal?.topic {
         if isWorthRehearsing(topic) { absent.append(record) }
-      } else if state?.peek(record.key, follow) != true, !peek(record.key, follow), !isLong(record.key) {
+      } else if state?.peek(record.key, follow) != true, !peek(record.key, follow), !isLong(record.hash) {
         absent.append(record)
       }
     }
@@ -104,7 +104,7 @@ package final class DeviceCache: Sendable {
       }
       return fetched
     }
-    guard !isLong(record.key) else { return fetched }
+    guard !isLong(record.hash) else { return fetched }
     let edition = records.edition
     var (value, isRead, isShort) = (Bytes?.none, false, true)
     useDevice {
@@ -113,7 +113,7 @@ package final class DeviceCache: Sendable {
         if isShort { (value, fetched.further) = (Bytes(found), record.records(behind: found)) }
       }
     }
-    if !isShort { noteLong(record.key) } else if isRead { fetched.found = (record.key, value, edition) }
+    if !isShort { noteLong(record.hash) } else if isRead { fetched.found = (record.key, value, edition) }
     return fetched
   }
 
@@ -124,16 +124,14 @@ package final class DeviceCache: Sendable {
   }
 
   /// Frees the copy of a record that was just read for the last time. The flush would have to find it again.
-  package func forget(_ key: Bytes) { StateKey.Owner.machine.withKey(key) { records.forget($0) } }
+  package func forget(_ key: UnsafeRawBufferPointer) { records.forget(StateKey(.machine, key)) }
 
   /// Returns whether only the device has a record, which isn't known to be long.
   func lacksShortRecord(_ key: StateKey) -> Bool {
-    records.lendValue(of: key) { _ in } == nil
-      && !longKeys.withLock { [hash = key.hash] in $0.contains(hash) }
+    records.lendValue(of: key) { _ in } == nil && !isLong(key.hash)
   }
 
-  func noteLong(_ key: Bytes) {
-    let hash = key.withUnsafeBytes { KeyIndex.hash($0) }
+  func noteLong(_ hash: UInt32) {
     longKeys.withLock { keys in
       if keys.count >= Self.notesMax { keys.removeAll() }
       keys.insert(hash)
@@ -153,9 +151,7 @@ package final class DeviceCache: Sendable {
     StateKey.Owner.machine.withKey(key) { records.lendValue(of: $0, to: body) != nil }
   }
 
-  private func isLong(_ key: Bytes) -> Bool {
-    longKeys.withLock { !$0.isEmpty && $0.contains(key.withUnsafeBytes { KeyIndex.hash($0) }) }
-  }
+  private func isLong(_ hash: UInt32) -> Bool { longKeys.withLock { $0.contains(hash) } }
 
   /// Counter-example to always rehearsing: the top of a leaderboard is cached, but each read of it runs twice, and waits
   /// for a thread behind the fetches of other clients.

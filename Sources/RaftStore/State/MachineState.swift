@@ -135,7 +135,7 @@ public final class MachineState: @unchecked Sendable {
     if isSealed { sealed.warm(&warmed) }
     written.warm(&warmed)
     filter.sift(&warmed)
-    cache?.records.warm(warmed)
+    _ = cache?.records.warm(warmed)
     if isGroup { loadGroup() }
     warmed.removeAll(keepingCapacity: true)
   }
@@ -427,7 +427,7 @@ public final class MachineState: @unchecked Sendable {
         records.add(LentBytes(value), for: key, asOf: records.edition)
       }
       group.note(valueBytes: value.count)
-      if value.count >= DeviceCache.longBytes { cache?.noteLong(StateKey.content(of: key.stored)) }
+      if value.count >= DeviceCache.longBytes { cache?.noteLong(key.hash) }
       body(value)
     }
     let isFound =
@@ -468,7 +468,7 @@ public final class MachineState: @unchecked Sendable {
 
   @inline(__always)
   private func noteSize(of value: Bytes?, for key: Bytes) {
-    if let value, value.count >= DeviceCache.longBytes { cache?.noteLong(key) }
+    if let value, value.count >= DeviceCache.longBytes { cache?.noteLong(key.withUnsafeBytes(KeyIndex.hash)) }
   }
 
   /// Attempts to read from the device, and measures some of these reads.

@@ -44,12 +44,18 @@ final class RecordCache: Sendable {
     return part(key.hash).withLock { $0.lendValue(of: key, to: body) }
   }
 
-  /// Brings the records of some hashes into the processor's cache; see ``StateChanges/warm(_:)``.
-  func warm(_ hashes: [UInt32]) {
-    guard isUsed.load(ordering: .relaxed) else { return }
+  /// Brings the records of up to 64 hashes into the processor's cache; see ``StateChanges/warm(_:)``.
+  ///
+  /// - Returns: One bit for each hash, from the lowest on. It is clear only if no record has that hash.
+  func warm(_ hashes: [UInt32]) -> UInt64 {
+    guard isUsed.load(ordering: .sequentiallyConsistent) else { return 0 }
+    var known = UInt64.max
     for step in 0..<3 {
-      for hash in hashes { part(hash).withLock { $0.warm(hash, step: step) } }
+      for (place, hash) in hashes.enumerated() where known &>> place & 1 == 1 {
+        if !part(hash).withLock({ $0.warm(hash, step: step) }) { known &= ~(1 &<< place) }
+      }
     }
+    return known
   }
 
   /// Adds what a read of the device has found, unless the device has changed since an ``edition``.
@@ -79,7 +85,7 @@ final class RecordCache: Sendable {
         }
       }
     }
-    changes.forEachChange(preparing: warm) { key, value in
+    changes.forEachChange(selecting: warm) { key, value in
       part(key.hash).withLock { $0.change(key, to: value) }
     }
   }

@@ -52,11 +52,16 @@ struct RecordShard: Sendable {
     return record.hasValue
   }
 
-  /// Starts one of the three accesses to memory that the lookup of a hash needs.
-  mutating func warm(_ hash: UInt32, step: Int) {
-    guard step > 0 else { return index.prefetch(hash) }
-    guard let place = index.likelyPlace(hash) else { return }
+  /// Starts one of the three accesses to memory that the lookup of a hash needs. Returns false once it knows that no
+  /// record has the hash.
+  mutating func warm(_ hash: UInt32, step: Int) -> Bool {
+    if step == 0 {
+      index.prefetch(hash)
+      return true
+    }
+    guard let place = index.likelyPlace(hash) else { return false }
     if step == 1 { records.prefetch(at: place) } else { arena.prefetch(at: records[place].key) }
+    return true
   }
 
   /// Adds a record, unless it is known or too long. A nil value says that the device lacks the key.

@@ -316,11 +316,13 @@ struct StateChanges: Sendable {
 
   // MARK: - As a cache
 
-  /// Visits all changes to single keys, in no particular order. `prepare` gets the hashes of the next few.
-  func forEachChange(preparing prepare: ([UInt32]) -> Void, _ visit: (StateKey, LentBytes?) -> Void) {
+  /// Visits changes to single keys, in no particular order. `select` gets the hashes of the next few, and returns a bit
+  /// for each, from the lowest on, that says whether to visit it.
+  func forEachChange(selecting select: ([UInt32]) -> UInt64, _ visit: (StateKey, LentBytes?) -> Void) {
+    var selected: UInt64 = 0
     for place in pairs.indices {
-      if place % 32 == 0 { prepare(pairs[place...].prefix(32).map(\.hash)) }
-      guard pairs[place].isUsed else { continue }
+      if place % 32 == 0 { selected = select(pairs[place...].prefix(32).map(\.hash)) }
+      guard pairs[place].isUsed, selected &>> (place % 32) & 1 == 1 else { continue }
       arena.withMemory(at: pairs[place].key) { stored in
         withValue(at: place) { visit(StateKey(stored: stored, hash: pairs[place].hash), $0) }
       }

@@ -26,6 +26,8 @@ package struct WantedRecord: Sendable {
     rehearsal = (topic.reduce(0 as UInt32) { $0 &* 31 &+ UInt32($1) }, run)
   }
 
+  var hash: UInt32 { key.withUnsafeBytes(KeyIndex.hash) }
+
   func records(behind value: UnsafeRawBufferPointer) -> [WantedRecord] {
     guard let further, value.count <= Self.leadBytesMax else { return [] }
     return further(Bytes(value))

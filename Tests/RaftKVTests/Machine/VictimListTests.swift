@@ -12,7 +12,9 @@ struct VictimListTests {
     let keys = (0..<count).map { _ in WatchedKey(namespace: name(), key: name(), version: random.next()) }
     let bytes: Bytes = [UInt8(count), 0, 0, 0] + keys.flatMap { $0.encoded() }
     #expect(VictimList(keys).encoded() == bytes)
-    #expect(Array(try VictimList(decoding: bytes)) == keys)
+    let victims = try VictimList(decoding: bytes)
+    #expect(
+      victims.map { WatchedKey(namespace: $0.namespace, key: Bytes($0.key), version: $0.version) } == keys)
     for end in bytes.indices {
       #expect(throws: MalformedBytes.self) { try VictimList(decoding: Bytes(bytes[..<end])) }
     }
