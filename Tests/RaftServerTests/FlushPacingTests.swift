@@ -1,3 +1,4 @@
+import RaftCore
 import Testing
 
 @testable import RaftServer
@@ -43,6 +44,28 @@ struct FlushPacingTests {
       counted += clock.count(2 * slowness) { used }
     }
     #expect(used == work)
+  }
+
+  @Test(
+    "members with large buffers flush in turns, and never late",
+    arguments: [(1 << 30, [200, 191, 182]), (Int.max, [200, 200, 200])])
+  func turns(earlyBytes: Int, distances: [Int]) throws {
+    var options = ReplicaOptions()
+    (options.flushes.earlyBytes, options.snapshotEntries) = (earlyBytes, 200)
+    var network = try DriverNetwork(3, options: options)
+    let leader = try network.elect()
+    var flushes = [[Int]](repeating: [], count: 3)
+    for place in 0..<3 { network.drivers[place].core.disk.flushed = .zero }
+    for _ in 0..<410 {
+      _ = network.add(1, at: leader)
+      try network.run(ticks: 2)
+      for place in 0..<3 where network.drivers[place].core.disk.isFlushing {
+        let applied = network.drivers[place].appliedIndex
+        network.drivers[place].core.didFlush(through: applied)
+        flushes[place].append(Int(applied.rawValue))
+      }
+    }
+    #expect(flushes.map { $0[1] - $0[0] } == distances)
   }
 
   @Test("the thread's other work doesn't count, nor does the time of another thread")

@@ -20,6 +20,8 @@ struct DiskWork: Sendable {
   var isFlushing = false
   /// The start time of the last flush.
   var flushingSince = Ticks.zero
+  /// See ``FlushPacing/lead(ofMemberAt:)``.
+  var flushLead = 0
   /// The largest size of the data that was flushed since the store was last told that it has shrunk.
   var peakBytes = 0
   /// The time that applying the entries since the last flush took, in milliseconds.

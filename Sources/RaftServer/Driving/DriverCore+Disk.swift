@@ -175,13 +175,17 @@ extension DriverCore {
   /// Age alone is no reason. Counter-example: a key expires tomorrow, so the leader proposes the time twice a second.
   /// A flush every ten seconds makes the database rewrite its files all day.
   private mutating func planFlush() {
-    guard let flushed = disk.flushed,
-      flushed.distance(to: lastApplied.index) >= options.snapshotEntries
-        || disk.bytesSinceSnapshot - disk.partBytes >= options.snapshotBytes
-        || disk.recentBytes >= options.stateBytes
+    guard let flushed = disk.flushed else { return }
+    let lead = disk.flushLead
+    func overstated(_ amount: Int) -> Int { amount &+ amount / 20 &* lead }
+    let (changes, logged) = (
+      overstated(disk.recentBytes), overstated(disk.bytesSinceSnapshot - disk.partBytes)
+    )
+    guard
+      overstated(flushed.distance(to: lastApplied.index)) >= options.snapshotEntries
+        || logged >= options.snapshotBytes || changes >= options.stateBytes
         || options.flushes.isEnough(
-          changes: disk.recentBytes, records: disk.recentRecords, data: machine.dataBytes,
-          logged: disk.bytesSinceSnapshot - disk.partBytes)
+          changes: changes, records: overstated(disk.recentRecords), data: machine.dataBytes, logged: logged)
         || isFlushOverdue(since: flushed) || hasSpaceToReturn || hasCostlyChanges
     else { return }
     beginFlush()
@@ -211,6 +215,8 @@ extension DriverCore {
     guard let flushed = disk.flushed, !disk.isFlushing, lastApplied.index > flushed else { return }
     (disk.isFlushing, disk.isFlushUrgent) = (true, hasCostlyChanges)
     disk.flushingSince = now.ticks
+    let place = node.configuration.members.firstIndex { [id] in $0.id == id }
+    disk.flushLead = options.flushes.lead(ofMemberAt: place ?? 0)
     disk.bytesSinceSnapshot = 0
     disk.waiting.append(.flush)
   }

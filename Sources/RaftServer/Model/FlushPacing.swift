@@ -24,6 +24,14 @@ package struct FlushPacing: Hashable, Sendable {
       && (changes >= max(data / 4, logged / 4 * 3) || records >= Self.recordsMax(data: data))
   }
 
+  /// Returns the twentieths by which a member overstates its changes, so that members with large buffers flush in turns.
+  ///
+  /// Counter-example to equal limits: all members apply the same entries, so they flush and merge at the same moment,
+  /// and no majority is left that answers quickly.
+  ///
+  /// - Parameter place: The member's position in the configuration.
+  func lead(ofMemberAt place: Int) -> Int { earlyBytes == .max ? 0 : place % 5 }
+
   /// Returns whether a restart would take too long to apply the changes again. Counter-example to counting only entries and
   /// bytes: after 3,000 scripts of 10 ms, a restart takes half a minute.
   func isCostly(milliseconds: Int) -> Bool {
