@@ -1,12 +1,13 @@
-"""How the commands of operators write files, and find nodes."""
+"""How the commands of operators write files, find nodes, and wait for them."""
 
 import os
+import signal
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from harness.cluster import Cluster, Node
+from harness.cluster import Cluster, Node, eventually
 
 Run = Callable[..., list[str]]
 NOBODY = 65534
@@ -73,3 +74,30 @@ def test_an_export_is_durable(run: Run, node: Node, tmp_path: Path) -> None:
 @pytest.mark.parametrize("command", ["put a 1", "bench --clients 2 --requests 10 --warmup 0"])
 def test_all_addresses_of_a_name_are_tried(run: Run, node: Node, command: str) -> None:
     run(*command.split(), "--ip", f"twice.test:{node.port}")
+
+
+def test_verify_begins_again_after_all_nodes_have_restarted(raftnode: Path) -> None:
+    with Cluster(raftnode) as cluster:
+        with cluster.await_leader().redis() as client:
+            client.insist("MSET", *(word for number in range(40) for word in (number, "v" * 100_000)))
+        line = [raftnode, "verify", "--patience", "60", "--ip", ",".join(node.address for node in cluster.nodes)]
+        # Without a complete verification, the leader would soon start one by itself.
+        subprocess.run(line, check=True, capture_output=True)
+        for node in cluster.nodes:
+            node.stop()
+        # At this rate, a verification takes a minute.
+        cluster.start(extra=["--verify-bandwidth", "64kb"])
+        with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as verify:
+            assert any("for the digest" in told for told in verify.stderr)
+            # Otherwise, it could ask again before the last node is back, and that check would be incomplete.
+            verify.send_signal(signal.SIGSTOP)
+            try:
+                for node in cluster.nodes:
+                    node.stop()
+                cluster.start()
+                eventually("all nodes keep up", cluster.is_settled)
+            finally:
+                verify.send_signal(signal.SIGCONT)
+            result, errors = verify.communicate()
+        assert verify.returncode == 0, errors
+        assert "All 3 members have the same data" in result

@@ -25,23 +25,20 @@ struct VerifyCommand: OperatorCommand {
   }
 
   func perform() throws {
-    let index = try beginCheck()
-    let checks = try node.awaitCheck(from: index) { () throws(NodeError) in try node.view() }
+    let checks = try node.awaitCheck(from: try beginCheck(), repeating: askForCheck, in: node.view)
     var report = VerifyReport(checks, askedAt: node.addresses[0])
     if limit > 0 { report.compareKeys(limit: limit, through: side) }
     node.show(report.text, report.fields)
     if report.status != .success { throw ArgumentParser.ExitCode(report.status.rawValue) }
   }
 
-  /// Asks the leader for a check, and returns its index.
+  /// Waits until the leader has begun a check, and returns its index.
   private func beginCheck() throws(NodeError) -> LogIndex {
     _ = try node.view()
-    var index: LogIndex?
+    var index = LogIndex.zero
     try node.wait(for: "no check began") { () throws(NodeError) in
       do throws(NodeError) {
-        let reply = try NodeLink.ask(
-          NodeRequest("verify"), anyOf: node.addresses, seconds: node.secondsToAnswer)
-        index = reply.fields["data"]?["index"].flatMap(LogIndex.init(json:))
+        index = try askForCheck()
         return nil
       } catch {
         switch error {
@@ -53,7 +50,14 @@ struct VerifyCommand: OperatorCommand {
         }
       }
     }
-    guard let index else { throw .unreadable(node.ip) }
+    return index
+  }
+
+  private func askForCheck() throws(NodeError) -> LogIndex {
+    let reply = try NodeLink.ask(NodeRequest("verify"), anyOf: node.addresses, seconds: node.secondsToAnswer)
+    guard let index = reply.fields["data"]?["index"].flatMap(LogIndex.init(json:)) else {
+      throw .unreadable(node.ip)
+    }
     return index
   }
 
@@ -71,10 +75,14 @@ extension WaitingOptions {
   var secondsToAnswer: Int { min(patience, 15) }
 
   /// Waits until a check at `index` or later expects no more digests.
+  ///
+  /// - Parameter begin: Asks for another check, if the one at that index is lost. Counter-example to waiting on: all
+  ///   nodes restart, and they have stored only complete checks.
   func awaitCheck(
-    from index: LogIndex, in view: () throws(NodeError) -> NodeStatus
+    from first: LogIndex, repeating begin: (() throws(NodeError) -> LogIndex)? = nil,
+    in view: () throws(NodeError) -> NodeStatus
   ) throws(NodeError) -> StateCheckStatus {
-    var result = StateCheckStatus()
+    var (index, result) = (first, StateCheckStatus())
     try wait(for: "the check did not end") { () throws(NodeError) in
       let status = try view()
       guard let checks = status.checks else {
@@ -83,7 +91,11 @@ extension WaitingOptions {
         )
       }
       result = checks
-      guard let latest = checks.latest, latest.index >= index else { return "the check is about to begin" }
+      guard let latest = checks.latest, latest.index >= index else {
+        guard let begin, status.appliedIndex >= index else { return "the check is about to begin" }
+        index = try begin()
+        return "the check was lost, and begins again"
+      }
       let missing = latest.members.filter { $0.digest == nil }.map(\.address)
       return checks.isRunning ? "for the digest of \(Words.list(missing))" : nil
     }
@@ -120,9 +132,9 @@ extension MemberCommand {
       let request = NodeRequest("repair", [("addr", "\(target.id)"), ("from", "\(source.id)")])
       _ = try NodeLink.ask(request, anyOf: [address], seconds: node.secondsToAnswer, isRepeatable: false)
       let (index, aside) = try awaitRepair(of: address)
-      let checks = try node.awaitCheck(from: index.next) { () throws(NodeError) in
-        try ClusterProbe.view(of: address, seconds: node.secondsToAnswer)
-      }
+      let checks = try node.awaitCheck(
+        from: index.next,
+        in: { () throws(NodeError) in try ClusterProbe.view(of: address, seconds: node.secondsToAnswer) })
       let report = VerifyReport(checks, askedAt: node.addresses[0])
       node.show(
         "\(target.address) has the data of \(source.address) now."
