@@ -18,6 +18,8 @@ from harness.redis_server import RedisServer, insist_all
 VALUE = "v" * 100
 # The clock of use in Redis counts whole seconds.
 AGE_SECONDS = 1.1
+# One round takes a few seconds, in which the speed of a shared machine can change by half.
+ROUNDS = 8
 
 
 def send(client: RedisClient, commands: Sequence[Command]) -> None:
@@ -146,6 +148,20 @@ def set_seconds(cache: Cache, count: int, suffix: str) -> float:
     return (cache.processor_seconds() - before) / count
 
 
+def set_costs(executable: str, store: str, keys: int) -> tuple[float, float, float]:
+    """Returns that time for a new server that fills up, while it evicts, and after its limit is lifted."""
+    with cache(executable, store, nodes=1) as single:
+        single.begin("allkeys-lru")
+        plain = set_seconds(single, keys, "a")
+        single.limit()
+        full = set_seconds(single, keys, "b")
+        if single.figure("evicted_keys") < keys * 0.8:
+            raise RuntimeError(f"{store}: too few keys were evicted for a measurement")
+        # The first figure began with an empty database, which has no files to search or to compact.
+        single.writer.insist("CONFIG", "SET", "maxmemory", 0)
+        return plain, full, set_seconds(single, keys // 2, "c")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("raftnode", help="the executable")
@@ -164,19 +180,14 @@ def main() -> None:
                 allowed = 0 if scene is locks else shares.setdefault(scene, share) + 0.01
                 if store != "Redis" and (share > allowed or not evicted):
                     missed.append(f"{store}: {scene.__doc__}")
+        rounds = [set_costs(options.raftnode, store, options.keys) for _ in range(ROUNDS)]
+        plain, full, lifted = map(statistics.fmean, zip(*rounds, strict=True))
+        ratios = ", ".join(f"{evicting / first:.1f}" for first, evicting, _ in rounds)
+        print(f"  a SET that evicts: {full * 1e6:.1f} µs, {full / plain:.2f} times one that doesn't (rounds: {ratios})")
+        print(f"    {full / lifted:.1f} times one after the limit is lifted")
+        if store != "Redis" and full > 3 * plain:
+            missed.append(f"{store}: the cost of SET")
         with cache(options.raftnode, store, nodes=1) as single:
-            single.begin("allkeys-lru")
-            plain = set_seconds(single, options.keys, "a")
-            single.limit()
-            full = set_seconds(single, options.keys, "b")
-            if single.figure("evicted_keys") < options.keys * 0.8:
-                missed.append(f"{store}: too few keys were evicted for a measurement")
-            print(f"  a SET that evicts: {full * 1e6:.1f} µs, {full / plain:.1f} times one that doesn't")
-            # The first figure began with an empty database, which has no files to search or to compact.
-            single.writer.insist("CONFIG", "SET", "maxmemory", 0)
-            print(f"    {full / set_seconds(single, options.keys // 2, 'c'):.1f} times one after the limit is lifted")
-            if store != "Redis" and full > 3 * plain:
-                missed.append(f"{store}: the cost of SET")
             hashes = options.keys // 4
             print(f"  a read while full of {hashes:,} hashes with an expiring field: {expiring_fields(single, hashes)}")
     if missed:
