@@ -41,6 +41,12 @@ struct LevelSizesTests {
     #expect(usual.step(lookups: 1 << 30) == .leaveToLibrary)
   }
 
+  @Test("a step has room for a large file at each end of its range")
+  func room() {
+    #expect(LevelSizes(largestFileBytes: 1 << 20).stepBytes == 256 << 20)
+    #expect(LevelSizes(largestFileBytes: 256 << 20).stepBytes == 640 << 20)
+  }
+
   @Test("reads bring the merge forward, and many of them prevent collecting")
   func reads() {
     #expect(end(fileBytes: 50_000, readsPerFile: 1_000) == (.merge, 15))

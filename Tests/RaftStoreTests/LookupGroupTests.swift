@@ -138,6 +138,19 @@ struct LookupGroupTests {
     #expect(isInGroup(8, of: state))
   }
 
+  @Test("a group whose keys are all in memory pauses the groups briefly")
+  func needless() throws {
+    let state = try open()
+    for number in 0..<8 { state.put([1], for: key(number)) }
+    miss(state)
+    warm(state, Array(0..<8))
+    for (misses, isGrouped) in [(10, false), (LookupGroup.shortPauseLength, true)] {
+      for number in 0..<misses { _ = state.get([8] + key(number)) }
+      warm(state, Array(8..<16))
+      #expect(isInGroup(8, of: state) == isGrouped)
+    }
+  }
+
   @Test("a group that runs out of time has no wrong result", arguments: [0, 20, 50, 100, 200, 400, 800])
   func late(microseconds: UInt64) throws {
     let (values, state) = (try fill(), try open(microseconds: microseconds))

@@ -19,6 +19,9 @@ final class LookupGroup {
   private static var longBytes: Int { 64 << 10 }
   /// The number of single lookups at the start, after a long value, and after a group has failed.
   static var pauseLength: Int { 512 }
+  /// The number of single lookups after a group whose keys were all in memory. Counter-example to none: calls on busy keys
+  /// miss only their records of expiry, and each step gathers a group in vain.
+  static var shortPauseLength: Int { 64 }
 
   private var members: [Member] = []
   private var bytes: Bytes = []
@@ -52,6 +55,7 @@ final class LookupGroup {
     names.withUnsafeBytes { names in
       func name(_ member: Member) -> UnsafeRawBufferPointer { .init(rebasing: names[member.key]) }
       members.removeAll { !isWanted(StateKey(stored: name($0), hash: $0.hash)) }
+      if members.isEmpty { demand = -Self.shortPauseLength }
       guard members.count >= Self.countMin else { return members.removeAll(keepingCapacity: true) }
       let isLoaded = database.withValues(of: members.map(name), shorterThan: Self.longBytes) { place, value in
         members[place].value = bytes.count..<bytes.count + value.count
