@@ -41,8 +41,10 @@ extension FeatureLevel {
       hpttl httl monitor replconf role sentinel spublish ssubscribe sunsubscribe sync
       """
     let seventh = "delex delifeq digest hgetdel hgetex hsetex waitaof"
+    let eighth = "bf.card bf.insert xackdel xdelex"
     let lists: [(String, UInt8)] = [
       (first, lowest), (connections, lowest), (scripts, 4), (collections, 5), (sixth, 6), (seventh, 7),
+      (eighth, 8),
     ]
     let levels = lists.flatMap { names, level in names.split { $0.isWhitespace }.map { (String($0), level) } }
     return Dictionary(levels) { level, _ in level }

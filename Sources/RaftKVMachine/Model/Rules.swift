@@ -160,4 +160,9 @@ struct Rules: Hashable, Sendable {
   /// Whether commands and scripts answer as Redis 7.4 does, where they followed 7.0 or differed from both. Reads follow
   /// the log in this. Otherwise, ZINCRBY and ZSCORE would write one score in two ways.
   var followsRedis74: Bool { logLevel >= 8 }
+
+  // MARK: - Since version 0.7
+
+  /// Whether replies have the details that version 0.6 left out, such as the descriptions and flags in FUNCTION LIST.
+  var completesReplies: Bool { level >= 9 }
 }

@@ -12,9 +12,9 @@ public enum FeatureLevel {
   /// The level supported by every version that can take part in a cluster with this one.
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
-  /// collections, level 6 settings, level 7 packed collections and the stored log, and level 8 shared steps and
-  /// corrected replies.
-  public static let highest: UInt8 = 8
+  /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 shared steps and
+  /// corrected replies, and level 9 the descriptions of functions.
+  public static let highest: UInt8 = 9
 }
 
 // The levels that code outside the key-value machine has to know. `Rules` has those of single commands.
