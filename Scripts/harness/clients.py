@@ -16,6 +16,10 @@ def encoded(word: Word) -> bytes:
     return word if isinstance(word, bytes) else str(word).encode()
 
 
+def framed(command: Command) -> bytes:
+    return b"*%d\r\n" % len(command) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in map(encoded, command))
+
+
 class Connection:
     """A connection to a node on loopback."""
 
@@ -99,10 +103,7 @@ class RedisClient(Connection):
 
     def send(self, commands: Iterable[Command]) -> int:
         """Returns the number of commands, without waiting for their replies."""
-        requests = [
-            b"*%d\r\n" % len(command) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in map(encoded, command))
-            for command in commands
-        ]
+        requests = [framed(command) for command in commands]
         self.socket.sendall(b"".join(requests))
         return len(requests)
 
