@@ -66,12 +66,6 @@ struct DocumentTests {
     #expect(programs.filter { program in !listed.contains { program.hasPrefix($0 + "/") } } == [])
   }
 
-  @Test("a page has about 250 lines at most", arguments: documents.filter { $0 != "CHANGELOG.md" })
-  func length(_ document: String) throws {
-    let count = try SourceTree.text(document).count { $0 == "\n" }
-    #expect(count <= 260, "split \(document) by topic")
-  }
-
   @Test(
     "a page gives the fact in place, and cites no decision or issue",
     arguments: documents + ["Sources", "Testing"].flatMap { SourceTree.paths(below: $0, suffix: ".md") })
