@@ -86,4 +86,4 @@ groups:
       - alert: RaftnodeCertificateEnds
         expr: raftnode_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         annotations:
-          summary: The {{ $labels.use }} certificate of {{ $labels.instance }} ends within two weeks.
+          summary: The {{ $labels.use }} certificate of {{ $labels.instance }} expires within two weeks.
