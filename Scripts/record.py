@@ -11,16 +11,16 @@ from functools import partial
 from pathlib import Path
 
 from harness.cluster import Cluster
-from recording import cases, files, level5, level6, level7, limits
+from harness.releases import COMMITS
+from recording import cases, files, level5, level6, level7, level8, limits
 from recording.recorder import Recorder
 
-# The commit of each release.
-RELEASES = {"0.2.0": "fd2cf79", "0.3.0": "cb5f903", "0.4.0": "11ef28f1", "0.5.0": "bef4f81b"}
 SCENES = {
     "0.2.0": limits.SCENES,
     "0.3.0": limits.SCENES + level5.SCENES,
     "0.4.0": level6.SCENES,
     "0.5.0": level7.SCENES,
+    "0.6.0": level8.SCENES,
 }
 # The first release that has each kind of file.
 FILES = {"volume": "0.2.0", "snapshot": "0.2.0", "backup": "0.3.0", "stored-log": "0.5.0"}
@@ -29,6 +29,7 @@ ENVIRONMENTS: dict[Callable[[Recorder], None], dict[str, str]] = {
     level5.level_4: {"RAFTNODE_FEATURE_LEVEL": "4"},
     level6.held_level: {"RAFTNODE_HOLD_LEVEL": "5"},
     level7.held_at_level_6: {"RAFTNODE_HOLD_LEVEL": "6"},
+    level8.held_at_level_7: {"RAFTNODE_HOLD_LEVEL": "7"},
 }
 
 
@@ -41,7 +42,7 @@ def record_log(executable: Path, scene: Callable[[Recorder], None], path: Path) 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("version", choices=RELEASES)
+    parser.add_argument("version", choices=COMMITS)
     parser.add_argument("executable", type=Path, help="raftnode, built from the release's commit")
     options = parser.parse_args()
     executable = options.executable.resolve()
@@ -50,7 +51,7 @@ def main() -> None:
             parser.error(f"{executable} is version {version}")
 
     jobs: dict[str, Callable[[Path], None]] = {}
-    for name, text in cases.files(RELEASES[options.version]):
+    for name, text in cases.files(COMMITS[options.version]):
         jobs[f"redis-{name}.entries.gz"] = partial(record_log, executable, partial(cases.record, text=text))
     for scene in SCENES[options.version]:
         jobs[scene.__name__.replace("_", "-") + ".entries.gz"] = partial(record_log, executable, scene)

@@ -13,9 +13,11 @@ SEGMENT_HEAD_BYTES, FRAME_HEADER_BYTES, MARK = 36, 38, 0xA5
 ENTRY_TABLE = b"\0\0\0\0\x12"
 # The operations of the key-value machine. OWN stands for all that no client gets a reply to.
 PUT_KEY, DELETE_KEY, RUN, TICK, BACKUP, OWN = 1, 2, 3, 4, 8, -1
-PART = 4
+PART, TIME_OFFSET = 4, 6
 # A command of one call that has no namespace and one word, up to the length of that word.
 RESERVED_CALL = struct.pack("<BIIII", RUN, 0, 1, 0, 1)
+# From level 8 on, the call before those of a short transaction, up to their number.
+TRANSACTION_MARK = struct.pack("<III", 0, 1, 6) + b"\0\x08"
 EVICT, USED = b"\0\3", b"\0\4"
 
 
@@ -128,7 +130,10 @@ def operations(entry: bytes) -> list[int]:
         length, kind = struct.unpack_from("<IB", batch, offset)
         end = offset + 4 + length
         body = batch[offset + (37 if kind & 0x80 else 5) : end]
-        found.append(operation_of_part(body) if kind & 0x7F == PART else operation(body))
+        if kind == TIME_OFFSET:
+            found.append(OWN)
+        else:
+            found.append(operation_of_part(body) if kind & 0x7F == PART else operation(body))
         offset = end
     return found
 

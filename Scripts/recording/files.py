@@ -1,5 +1,6 @@
 """Volumes, snapshot files and backups of a release, and what a node that opens them has to answer."""
 
+import hashlib
 import json
 import os
 import shutil
@@ -11,8 +12,10 @@ from harness.clients import JSON, JSONClient, RedisClient
 from harness.cluster import Cluster, Node
 from harness.state import data_digest
 
+from . import large
 from .level5 import LIBRARY, back_up
 from .level7 import await_stored_log
+from .level8 import DESCRIBED
 from .limits import many_keys
 from .recorder import config_requests
 
@@ -38,12 +41,17 @@ def commands(text: str) -> list[str]:
 def write(node: Node, number: int) -> None:
     with node.redis() as redis, node.json() as client:
         redis.pipeline(command.split() for command in commands(WRITES.replace("#", str(number))))
+        if node.status().get("level", 0) >= 8:
+            redis.pipeline([*large.writes(number), ["FUNCTION", "LOAD", "REPLACE", DESCRIBED]])
         session = client.insist({"type": "session"})["session"]
         client.insist({"type": "put", "key": f"json{number}", "value": {"a": [number]}, "session": session, "seq": 1})
 
 
 def answers(client: RedisClient, questions: list[str]) -> dict[str, str]:
-    return {question: client.call(*question.split()).raw.decode("latin-1") for question in questions}
+    def brief(reply: bytes) -> str:
+        return reply.decode("latin-1") if len(reply) < 1_000 else f"SHA-256 {hashlib.sha256(reply).hexdigest()}"
+
+    return {question: brief(client.call(*question.split()).raw) for question in questions}
 
 
 def administrator(node: Node) -> JSONClient:
@@ -58,14 +66,13 @@ def observe(node: Node, questions: list[str]) -> JSON:
         return {"replies": answers(redis, questions), "digest": data_digest(client.snapshot()[1])}
 
 
-def pack(source: Path, expected: JSON, path: Path) -> None:
+def pack(source: Path, path: Path) -> None:
     def anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo:
         member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
         return member
 
     with tarfile.open(path, "w:gz") as archive:
         archive.add(source, "content", filter=anonymous)
-    expectation(path).write_text(json.dumps(expected, indent=2) + "\n")
 
 
 def expectation(archive: Path) -> Path:
@@ -102,6 +109,8 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 # It travels in parts.
                 client.insist("SET", "large", "x" * (3 << 20))
                 questions += commands(LEVEL_6_READS)
+            if has_large_values := node.status().get("level", 0) >= 8:
+                questions += [*commands(large.READS), "FCALL told 0"]
             if kind == "volume":
                 client.call(*many_keys(20_000))
             client.insist("SET", "after", 1)
@@ -116,7 +125,12 @@ def record(executable: Path, kind: str, path: Path) -> None:
             with administrator(node) as operator:
                 await_stored_log(operator)
         node.kill()
-        pack(source, expected, path)
+        pack(source, path)
+        if has_large_values:
+            cluster.start()
+            with node.redis() as client:
+                expected["afterwards"] = answers(client, commands(f"{large.CHANGES}; {large.READS}"))
+        expectation(path).write_text(json.dumps(expected, indent=2) + "\n")
 
 
 def reopen(executable: Path, path: Path) -> list[str]:
@@ -135,7 +149,10 @@ def reopen(executable: Path, path: Path) -> list[str]:
             run(executable, "snapshot", "restore", source, *moment, "--volume", node.volume, "--ip", node.address)
         cluster.start()
         found = observe(node, list(expected["replies"]))
+        with node.redis() as client:
+            later = answers(client, list(expected.get("afterwards", {})))
     compared = [(question, reply, found["replies"][question]) for question, reply in expected["replies"].items()]
+    compared += [(f"afterwards, {words}", expected["afterwards"][words], reply) for words, reply in later.items()]
     compared.append(("the digest of the data", expected["digest"], found["digest"]))
     return [f"{what}: {now!r}, and was {then!r}" for what, then, now in compared if now != then]
 

@@ -89,7 +89,7 @@ def held_at_level_6(recorder: Recorder) -> None:
     recorder.each(work)
     recorder.node.environment.clear()
     recorder.restart()
-    eventually("the level rises", lambda: recorder.node.status()["level"] == 7)
+    eventually("the level rises", lambda: recorder.node.status()["level"] > 6)
     recorder.each(work)
 
 

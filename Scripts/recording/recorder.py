@@ -5,14 +5,14 @@ A recording is a sequence of records, each with a mark (1 byte), a length (4 byt
     E  an entry of the log, as in the disk format
     2  the replies to the next request of that entry in RESP2, and likewise 3 in RESP3
     O  the outcome of the next request in words, as far as the reply shows it
-    -  the next request is the node's own, and has no reply
+    -  the next request is the node's own, or no client has seen its reply
     S  the number of header bytes to skip, and the SHA-256 of the rest of a snapshot after that entry
 """
 
 import gzip
 import hashlib
 import struct
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -20,7 +20,7 @@ from harness.clients import JSON, Command, Reply, Word
 from harness.cluster import Cluster, Node
 from harness.state import header_length
 
-from .entries import DELETE_KEY, OWN, PUT_KEY, LogFollower, operations
+from .entries import DELETE_KEY, OWN, PUT_KEY, TRANSACTION_MARK, LogFollower, operations
 
 UNDONE = b"EXECABORT Transaction discarded because of: "
 
@@ -113,6 +113,25 @@ class Recorder:
     def collect(self, describe: Callable[[int], tuple[bytes, bytes]] | None = None) -> bool:
         """Takes the new entries, and returns whether they hold the request that `describe` has the reply to."""
         is_found = False
+        for entry, operation in self.new_requests():
+            if describe is None or is_found:
+                raise RuntimeError(f"entry {len(self.entries)} has a request without a reply")
+            entry.records.append(with_mark(describe(operation), entry.content))
+            is_found = True
+        return is_found
+
+    def collect_each(self, records: Sequence[tuple[bytes, bytes]]) -> None:
+        """Takes the new entries, which must hold one request for each record."""
+        for (entry, _), record in zip(self.new_requests(), records, strict=True):
+            entry.records.append(record)
+
+    def collect_unanswered(self) -> None:
+        """Takes requests whose replies the node has kept from its client. Their charges and the state pin them."""
+        for entry, _ in self.new_requests():
+            entry.records.append((b"-", b""))
+
+    def new_requests(self) -> Iterator[tuple[Entry, int]]:
+        """Takes the new entries, and yields the operation of each request that isn't the node's own."""
         for index, content in self.follower.new_entries():
             if index != len(self.entries) + 1:
                 raise RuntimeError(f"entry {index} follows entry {len(self.entries)}")
@@ -120,12 +139,8 @@ class Recorder:
             for operation in operations(content):
                 if operation == OWN:
                     entry.records.append((b"-", b""))
-                elif describe is None or is_found:
-                    raise RuntimeError(f"entry {index} has a request without a reply")
                 else:
-                    entry.records.append(describe(operation))
-                    is_found = True
-        return is_found
+                    yield entry, operation
 
     def note_state(self) -> None:
         if self.copies == 2:
@@ -175,6 +190,17 @@ class Recorder:
             for mark, text in [(b"E", entry.content), *entry.records, *state]:
                 content += mark + struct.pack("<I", len(text)) + text
         path.write_bytes(gzip.compress(content, mtime=0))
+
+
+def with_mark(record: tuple[bytes, bytes], entry: bytes) -> tuple[bytes, bytes]:
+    """Adds the reply to the mark of an entry's only transaction. If that is undone, all of its calls get the error."""
+    kind, replies = record
+    _, mark, rest = entry.partition(TRANSACTION_MARK)
+    if not mark or kind not in b"23":
+        return record
+    if replies.startswith(b"-ERR not executed") and replies.count(b"\n") == 1:
+        return kind, replies * (1 + int.from_bytes(rest[:4], "little"))
+    return kind, b"+OK\r\n" + replies
 
 
 def config_requests(settings: str) -> list[JSON]:

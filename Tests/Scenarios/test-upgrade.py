@@ -19,8 +19,8 @@ from pathlib import Path
 from harness.cluster import Cluster, NeverHappened, Node, eventually
 from harness.load import Load, Violation
 from harness.place import Place
+from harness.releases import build_release, version_of
 
-ROOT = Path(__file__).resolve().parents[2]
 ROLES = ("leader", "follower 1", "follower 2")
 
 
@@ -28,7 +28,6 @@ ROLES = ("leader", "follower 1", "follower 2")
 class Release:
     """A release whose nodes can work beside today's."""
 
-    commit: str
     level: int
     # How its node ends once the level has risen: the exit status, and words of its log.
     refusal: tuple[int, str]
@@ -39,27 +38,11 @@ class Release:
 
 
 RELEASES = {
-    "0.5.0": Release("bef4f81b", 7, (76, "and this version reads level 7")),
-    "0.4.0": Release("11ef28f1", 6, (76, "and this version reads level 6")),
-    "0.3.0": Release("cb5f903", 5, (74, "is of format 2, and this version reads format 1")),
+    "0.6.0": Release(8, (76, "and this version reads level 8")),
+    "0.5.0": Release(7, (76, "and this version reads level 7")),
+    "0.4.0": Release(6, (76, "and this version reads level 6")),
+    "0.3.0": Release(5, (74, "is of format 2, and this version reads format 1")),
 }
-
-
-def build_release(commit: str) -> Path:
-    """Builds a release from the history, unless an earlier run has. Clones can share a folder in RAFT_RELEASES."""
-    folder = Path(os.environ.get("RAFT_RELEASES") or ROOT / ".build") / f"release-{commit}"
-    executable = folder / ".build/debug/raftnode"
-    if not executable.exists():
-        sources = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=False)
-        if sources.returncode:
-            sys.exit(f"the history lacks commit {commit}: run 'git fetch --unshallow', or name its executable as OLD")
-        folder.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["tar", "-x"], cwd=folder, input=sources.stdout, check=True)
-        # CI makes warnings errors, and a release can't follow newer compilers.
-        environment = {name: value for name, value in os.environ.items() if name not in ("CI", "RAFT_STRICT")}
-        command = [str(ROOT / "Scripts/build.sh"), "--disable-index-store", "--product", "raftnode"]
-        subprocess.run(command, cwd=folder, env=environment | {"WHOLE_MODULES": "1"}, check=True)
-    return executable
 
 
 @dataclass
@@ -223,10 +206,6 @@ def run(release: Release, old: Path, new: Path, name: str, store: str, steps: Ca
     return True
 
 
-def version_of(executable: Path) -> str:
-    return subprocess.check_output([executable, "--version"], text=True).split()[-1]
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("new", type=Path, help="the executable to upgrade to")
@@ -238,7 +217,7 @@ def main() -> None:
     new = options.new.resolve()
     if options.old and version_of(options.old) not in RELEASES:
         parser.error(f"{options.old} is none of the versions {', '.join(RELEASES)}")
-    executables = [options.old] if options.old else [build_release(release.commit) for release in RELEASES.values()]
+    executables = [options.old] if options.old else [build_release(version) for version in RELEASES]
     if options.build:
         return
     olds = {version_of(path): path.resolve() for path in executables}
