@@ -1,6 +1,6 @@
 # `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test-fresh test-sqlite test test-history test-upgrade test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help build release install package test-package test-fresh test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -81,6 +81,10 @@ test-upgrade: ## Upgrade clusters under load from earlier releases, which it bui
 	@Scripts/prerequisites.sh python3
 	Scripts/build.sh --product raftnode
 	@Scripts/python.sh Tests/Scenarios/test-upgrade.py .build/debug/raftnode $(if $(OLD),--old "$(OLD)")
+
+release-compare: release ## Compare generated conversations with 0.5.0 and later releases, which it builds once; SEED, ROUNDS (1), ONLY
+	@Scripts/prerequisites.sh python3
+	@Scripts/python.sh Tests/Scenarios/compare-releases.py .build/release/raftnode --seed $(or $(SEED),1) --rounds $(or $(ROUNDS),1) --only "$(ONLY)"
 
 api: ## Check that programs written for the releases still work: compare the build with the lists in API/
 	@Scripts/prerequisites.sh python3

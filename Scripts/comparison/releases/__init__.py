@@ -1,0 +1,1 @@
+"""Compares whole conversations with this version and with earlier releases."""
