@@ -63,23 +63,30 @@ extension EndToEnd {
       }
     }
 
-    @Test("cannot send an endless object, fast or slowly", .tags(.heavy))
+    @Test("cannot send an endless object", .tags(.heavy))
     func endlessObject() async throws {
-      try await withNode(["--request-timeout", "1", "--request-bytes-max", "4194304"]) { node in
+      try await withNode(["--request-bytes-max", "4194304"]) { node in
         try await Witness.watching(node) {
           let fast = try node.connect()
           try fast.send(#"{"type":"put","key":"k","value":""#)
           let piece = [UInt8](repeating: UInt8(ascii: "v"), count: 1 << 16)
           let code = try await refusalCode(of: fast, whileSending: piece, times: 128)
           #expect(code == "request_too_large")
-
-          let slow = try node.connect()
-          try slow.send(#"{"type":"put","key":"k","value":["#)
-          async let answer = slow.receiveToEnd()
-          // Sends one element after another until the node closes the connection.
-          while (try? slow.send("1,")) != nil { usleep(20_000) }
-          #expect(try Answer(String(decoding: try await answer, as: UTF8.self)).refusal?.code == "deadline")
         }
+      }
+    }
+
+    @Test("cannot send an object slowly before their login")
+    func slowObject() async throws {
+      try await withNode(["--request-timeout", "1"]) { node in
+        #expect(
+          try RedisSocket(to: node.port.number).ask("ACL", "SETUSER", "default", ">secret") == "+OK\r\n")
+        let slow = try node.connect()
+        try slow.send(#"{"type":"put","key":"k","value":["#)
+        async let answer = slow.receiveToEnd()
+        // Sends one element after another until the node closes the connection.
+        while (try? slow.send("1,")) != nil { usleep(20_000) }
+        #expect(try Answer(String(decoding: try await answer, as: UTF8.self)).refusal?.code == "deadline")
       }
     }
 
@@ -139,13 +146,12 @@ extension EndToEnd {
 
           let silent = try node.connect()
           try silent.send(#"{"type":"put","key":"k""#)
-          let late = try Answer(String(decoding: try silent.receiveToEnd(), as: UTF8.self))
-          #expect(late.refusal?.code == "deadline")
 
           let polite = try node.connect()
           try polite.send(Request.put("k", "1"))
           polite.endOutput()
           #expect(try Answer(String(decoding: try polite.receiveToEnd(), as: UTF8.self)).isSuccess)
+          #expect(try silent.ask(#","value":2}"#).isSuccess)
         }
       }
     }

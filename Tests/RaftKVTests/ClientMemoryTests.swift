@@ -8,6 +8,7 @@ struct ClientMemoryTests {
   private final class Holder: MemoryHolder {
     var heldBytes = 0
     var isOver = false
+    var isStalled = false
     private var account: ClientMemory.Account?
     private let memory: ClientMemory
 
@@ -45,6 +46,15 @@ struct ClientMemoryTests {
     #expect(!honest.isOver)
     #expect(greedy.map(\.isOver) == [true] + Array(repeating: false, count: 8) + [true])
     #expect(memory.bytes <= 1_000)
+  }
+
+  @Test("stalled clients go first, but only if that makes enough room", arguments: [800, 1_100])
+  func stalled(bytes: Int) {
+    let memory = ClientMemory(bytesMax: 1_000)
+    let holders = (0..<3).map { _ in Holder(memory, from: 1) }
+    for holder in holders.prefix(2) { holder.isStalled = true }
+    for (holder, held) in zip(holders, [100, 200, bytes]) { holder.hold(held) }
+    #expect(holders.map(\.isOver) == [false, bytes == 800, bytes != 800])
   }
 
   @Test("memory that a client has since released does not count")

@@ -139,7 +139,7 @@ struct JSONHandlerTests {
     }
   }
 
-  @Test("an endless object, garbage, and a disconnect do not affect other clients")
+  @Test("an unfinished object, garbage, and a disconnect do not affect other clients")
   func badClients() async throws {
     var options = JSONProtocolOptions()
     options.receiveMillisecondsMax = 50
@@ -154,11 +154,12 @@ struct JSONHandlerTests {
         try leaving.send(#"{"type":"put","key":"k","value":1}"#)
       }
       #expect(try rubbish.receiveToEnd().contains(#""code":"not_an_object""#))
-      #expect(try endless.receiveToEnd().contains(#""code":"deadline""#))
       try good.send(#"{"type":"put","key":"k","value":1}"# + "\n")
       #expect(try good.receive() == #"{"type":"put","data":true}"# + "\n")
       try good.send(#"{"type":"status"}"#)
       #expect(try good.receiveToEnd().contains(#""role":"leader""#))
+      try endless.send(#""k","value":2}"#)
+      #expect(try endless.receiveToEnd() == #"{"type":"put","data":true}"# + "\n")
     }
   }
 

@@ -101,6 +101,29 @@ struct JSONPipelineTests {
     }
   }
 
+  @Test("from level 9, the rank of a logged read decides how much its value may have grown")
+  func grownValues() throws {
+    var client = TestClient()
+    _ = client.apply(.run([MachineLog.call("SETRANGE k 1048576 v")]))
+    var read = try #require(LoggedRead(.lookup(namespace: Databases.first, key: Bytes("k".utf8))))
+    for rank in [1, 64, 65, 255] as [UInt8] {
+      read.rank = rank
+      let isAnswered = client.apply(read.command) != .changed
+      #expect(isAnswered == (rank <= 64))
+      #expect(KeyValueMachine.level(of: read.command) == 9)
+    }
+  }
+
+  @Test("a long pipeline survives a packet that ends between a request and its newline")
+  func splitBeforeNewline() {
+    var client = TestClient()
+    client.send(Array(repeating: get, count: 20).joined(separator: "\n"))
+    client.send("\n" + get)
+    #expect(client.takeLines().count == 21)
+    client.wait(client.connection.options.singleUseMilliseconds)
+    #expect(client.connection.isFinished)
+  }
+
   @Test("a read in the log needs level 8, and the rights of its user")
   func levelAndRights() throws {
     let read = try #require(LoggedRead(.get(namespace: [1], key: [2])))

@@ -21,7 +21,7 @@ final class ClientContext: @unchecked Sendable {
   let outage = Outage()
   let census = ClientCensus()
   private var turn: TurnRequests?
-  private weak var replica: KeyValueReplica?
+  private(set) weak var replica: KeyValueReplica?
   /// The start time by the loop's clock, in milliseconds.
   let startedAt = SystemClock.microseconds(SystemClock.continuous) / 1_000
   /// The start time in seconds since 1970.

@@ -6,7 +6,7 @@ import RaftTransport
 /// limits the time for a request to arrive, queues writes, and ends the connection.
 ///
 /// `@unchecked Sendable`: confined to the node's loop, like the connection that it serves.
-class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
+class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   let replica: KeyValueReplica
   let connection: StreamConnection
   let context: ClientContext
@@ -69,6 +69,12 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   var heldBytes: Int { connection.pendingBytes }
   /// Whether all requests of the client are answered.
   var isIdle: Bool { true }
+  /// Whether the client gets output that it hasn't requested one by one, such as messages or changes.
+  var isListening: Bool { false }
+  /// Whether the client may pause for any time, unless the node needs its memory.
+  var mayPause: Bool { false }
+  /// Whether an incomplete request has been arriving for longer than ``timeout``.
+  var isRequestOverdue: Bool { false }
   /// The client's user, and the name that the client has given itself.
   var names: (user: Bytes, client: Bytes) { ([], []) }
   /// Handles bytes from the client.
@@ -77,7 +83,7 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
   func inputEnded(on connection: StreamConnection) { forsakeRead() }
   /// Starts all operations that can start, and sends the answers that are ready.
   func pump() {}
-  /// Handles the result of ``write(_:as:mayShare:)`` or ``read(_:as:mayShare:)``. A read may have fewer replies than calls.
+  /// Handles the result of ``write(_:as:mayShare:at:)`` or ``read(_:as:mayShare:)``. It may have fewer replies than calls.
   ///
   /// - Parameters:
   ///   - start: The position of the client's first reply, if the step also had the calls of other clients.
@@ -97,21 +103,26 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   // MARK: - Shared by all protocols
 
+  final var isStalled: Bool { isRequestOverdue || connection.isOutputStalled }
+  /// A listener must keep reading, because backpressure doesn't stop the writers that cause its output.
+  final var mayLeaveRepliesUnread: Bool { mayPause && !isListening }
+  final var awaitsOutput: Bool { !isIdle || isListening }
+
   func drained(_ connection: StreamConnection) { pump() }
 
   func giveWay(on connection: StreamConnection) {
     statistics.rejectedConnections &+= 1
-    end(.tooManyClients)
+    end(telling: text(of: .tooManyClients), .maxClients)
   }
 
-  func refusePlainText(on connection: StreamConnection) { end(.plainText) }
+  func refusePlainText(on connection: StreamConnection) { end(telling: text(of: .plainText), .tls) }
 
   func letGo() {
     statistics.evictedClients &+= 1
     replica.raise(
       rejectionOf: "memory for clients",
       advice: "Let clients send and ask for less at a time, or spread them over more nodes.")
-    end(.memory)
+    end(telling: text(of: .memory), .memory)
   }
 
   func closed(_ connection: StreamConnection, reason: String) {
@@ -123,27 +134,35 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
     memory.close(account)
   }
 
-  private func end(_ refusal: ClientRefusal) { end(telling: text(of: refusal), refusal.reason) }
-
   /// Closes the connection at once. The client receives the reason only if all of its requests are answered.
   /// The client may take the text for the answer to a request that has not arrived yet, and for that request
   /// the text is true.
-  func end(telling text: Bytes, _ reason: String) {
+  func end(telling text: Bytes, _ reason: DropReason) {
     guard !isOver else { return }
     if isIdle, connection.pendingBytes == 0 {
+      connection.noteDrop(reason)
       finish(text)
     } else {
       stop()
-      connection.close(reason)
+      connection.drop(reason)
     }
     forget()
   }
 
   /// Closes the connection once the client has received all output, which ends with `last`.
   func finish(_ last: Bytes = []) {
+    if isDismissed { connection.noteDrop(.unavailable) }
     stop()
     connection.write(last)
     connection.closeAfterFlush()
+  }
+
+  /// Returns whether the system has accepted all output. If not, stops reading, and ``pump()`` runs once it has.
+  ///
+  /// A connection that ends in order waits for this. Otherwise, a slow reader would have only two seconds for its last replies.
+  final func awaitDrain() -> Bool {
+    if connection.pendingBytes > 0 { settle(wantsReading: false, deadline: nil) }
+    return connection.pendingBytes == 0
   }
 
   private func stop() {
@@ -243,13 +262,13 @@ class ClientHandler: StreamHandler, MemoryHolder, @unchecked Sendable {
 
   /// Proposes commands, after the client's previous ones are answered. If `mayShare`, and no limit holds them back, they
   /// may be in one step with those of other clients.
-  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool) {
+  final func write(_ calls: [KeyValueCall], as login: Login, mayShare: Bool, at level: UInt8) {
     guard mayShare, let bytes = TurnRequests.sharedBytes(of: calls), !dismissesRequest(),
       limiter.admitsAll,
       writes.admit(bytes, from: quota)
-    else { return propose(login.marking(.run(calls)), for: .step) }
+    else { return propose(login.marking(.pipeline(calls, at: level)), for: .step) }
     sharedBytes = bytes
-    turn.write(calls, bytes: bytes, as: login, for: self)
+    turn.write(calls, bytes: bytes, as: login, at: level, for: self)
   }
 
   /// Handles the result of a step of ``TurnRequests``.

@@ -2,12 +2,14 @@
 protocol MemoryHolder: AnyObject {
   /// The memory that it holds, in bytes.
   var heldBytes: Int { get }
+  /// Whether the client has paused for long, in the middle of a request or with unread replies.
+  var isStalled: Bool { get }
   /// Releases all of the memory, and closes the connection.
   func letGo()
 }
 
-/// The memory used by all clients of a node. Beyond the limit, the node closes the largest connection of the
-/// origin that uses the most memory. All other connections stay open.
+/// The memory used by all clients of a node. Beyond the limit, the node closes stalled connections if that is enough, and
+/// otherwise the largest connection of the origin that uses the most memory.
 ///
 /// Counter-example to rejecting new requests at the limit: twenty clients that request a lot of data and
 /// never read it would lock out all others for as long as they like.
@@ -54,8 +56,10 @@ final class ClientMemory: @unchecked Sendable {
   }
 
   @inline(__always) private var isOverLimit: Bool {
-    bytes > bytesMax && bytes - min(largest?.bytes ?? 0, extraBytesMax) > bytesMax
+    bytes > bytesMax && excessBytes > 0
   }
+
+  private var excessBytes: Int { bytes - min(largest?.bytes ?? 0, extraBytesMax) - bytesMax }
 
   /// The holders of all open accounts.
   var holders: [any MemoryHolder] { origins.values.flatMap { $0.accounts.compactMap(\.holder) } }
@@ -108,13 +112,27 @@ final class ClientMemory: @unchecked Sendable {
         change(account, to: account.holder?.heldBytes ?? 0)
       }
     }
+    if isOverLimit { closeStalled() }
     while isOverLimit {
       guard let origin = origins.values.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
         let account = origin.accounts.max(by: { $0.bytes < $1.bytes }), account.bytes > 0
       else { return }
-      let holder = account.holder
-      change(account, to: 0)
-      holder?.letGo()
+      evict(account)
     }
+  }
+
+  /// Stalled clients go first. Otherwise, abandoned requests could fill the memory, and each active client would be the largest.
+  private func closeStalled() {
+    let stalled = origins.values.sorted { $0.id < $1.id }.flatMap {
+      $0.accounts.filter { $0.holder?.isStalled == true }
+    }
+    guard stalled.reduce(0, { $0 + $1.bytes }) >= excessBytes else { return }
+    for account in stalled.sorted(by: { $0.bytes > $1.bytes }) where isOverLimit { evict(account) }
+  }
+
+  private func evict(_ account: Account) {
+    let holder = account.holder
+    change(account, to: 0)
+    holder?.letGo()
   }
 }

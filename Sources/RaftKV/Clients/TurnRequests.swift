@@ -16,6 +16,8 @@ final class TurnRequests: @unchecked Sendable {
     var login = Login.anonymous
     var calls: [KeyValueCall] = []
     var bytes = 0
+    /// The feature level that the first writer has seen, so no member has seen a lower one.
+    var level = FeatureLevel.lowest
     /// The clients, each with the position of its first call.
     var members: [(client: ClientHandler, start: Int)] = []
 
@@ -58,11 +60,14 @@ final class TurnRequests: @unchecked Sendable {
   }
 
   /// Proposes short calls together with those of other clients.
-  func write(_ calls: [KeyValueCall], bytes: Int, as login: Login, for client: ClientHandler) {
+  func write(_ calls: [KeyValueCall], bytes: Int, as login: Login, at level: UInt8, for client: ClientHandler)
+  {
     // Submitting can fail at once, and its clients may then fill the next step.
     while !writes.takes(login) || !claimKeys(of: calls) { submitWrites() }
     writes.add(calls, bytes: bytes, of: login, for: client)
-    if writes.members.count == 1 { replica.didGather() }
+    guard writes.members.count == 1 else { return }
+    writes.level = level
+    replica.didGather()
   }
 
   /// Runs short calls that only read together with those of other clients.
@@ -113,7 +118,8 @@ final class TurnRequests: @unchecked Sendable {
   private func submitWrites() {
     let step = exchange(&writes, with: newStep())
     replica.propose(
-      step.login.marking(.run(takeCalls(of: step))), once: .none, for: step.members.count, within: nil
+      step.login.marking(.pipeline(takeCalls(of: step), at: step.level)), once: .none,
+      for: step.members.count, within: nil
     ) {
       [self] in end(step, with: $0)
     }

@@ -39,6 +39,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
   }
 
   override func deadlinePassed() {
+    connection.noteDrop(.slowRequest)
     refuse(
       HTTPResponse(
         .timeout, "the request did not arrive whole within \(timeout) milliseconds"))
@@ -61,6 +62,7 @@ final class HTTPClientHandler: ClientHandler, @unchecked Sendable {
           return finish()
         }
       } catch {
+        connection.noteDrop(.protocolError)
         return refuse(HTTPResponse(error.status, error.reason))
       }
     }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 // The metrics of keys, clients and the process.
 
@@ -16,6 +17,10 @@ extension MetricsText {
     write(
       "raftnode_connections", .gauge, "Connected clients.", by: "protocol",
       ClientProtocol.allCases.map { ($0.rawValue, clients.statistics.connectedBy[$0] ?? 0) })
+    write(
+      "raftnode_dropped_clients_total", .counter, "Connections of clients that the node has closed.",
+      by: "reason",
+      clients.replica?.droppedClients.counts ?? [])
     write(clients.statistics.requests)
     write(
       "raftnode_login_failures_total", .counter, "Logins with a wrong user or password.",

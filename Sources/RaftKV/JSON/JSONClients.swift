@@ -31,7 +31,7 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   var isFollowing: Bool { watches > 0 }
 
   func dismissClients(because reason: String) {
-    for handler in Array(followers.values) { handler.end(RequestRefusal(.notReady, reason)) }
+    for handler in Array(followers.values) { handler.end(RequestRefusal(.notReady, reason), .unavailable) }
   }
 
   var isFullOfWatches: Bool { watches >= watchesMax }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftTransport
 
 /// The JSON protocol on one connection, as a value without I/O. Bytes go in and operations come out. Answers
 /// go in and bytes come out.
@@ -28,7 +29,7 @@ import RaftCore
 /// *Invalid bytes.* Bytes that aren't a request get an error, after the answers to everything before them.
 /// The connection then closes, because the start of the next request is unknown.
 ///
-/// The shell calls ``received(_:at:)``, ``inputEnded()``, and ``advance(to:)``. After each of these calls,
+/// The shell calls ``received(_:at:)``, ``inputEnded()``, and ``advance(to:mayPause:)``. After each of these calls,
 /// and after each ``answer(_:with:)``, it runs every ``nextOperation(mayJoin:)``, sends the result of
 /// ``takeOutput(unsentBytes:at:)``, and follows ``wantsReading``, ``isFinished``, and ``nextDeadline``.
 package struct JSONConnection: Sendable {
@@ -54,6 +55,14 @@ package struct JSONConnection: Sendable {
   /// Whether the parser is inside a request.
   private var isInRequest = false
   private var deadline: UInt64?
+  /// Whether that request has missed an earlier deadline.
+  private(set) var isRequestOverdue = false
+  /// The reason why the node ignores further input, unless the client has ended it.
+  private(set) var dropReason: DropReason?
+  /// Whether the client has sent so many requests at once that the network may split them anywhere. The connection then waits
+  /// for a missing newline. Otherwise, it would close when a packet happens to end with a request's last brace.
+  private var isStreaming = false
+  private static let streamingCountMin = 16
   /// Whether any answer has been written.
   private var hasAnswered = false
   /// Whether the client has reused the connection after an answer, or has announced that it will.
@@ -122,16 +131,22 @@ package struct JSONConnection: Sendable {
     if pipeline.isEmpty { isFinished = true }
   }
 
-  /// The latest time for the next call to ``advance(to:)``; nil if nothing is due.
+  /// The latest time for the next call to ``advance(to:mayPause:)``; nil if nothing is due.
   package var nextDeadline: UInt64? { deadline ?? idleDeadline }
 
-  /// Rejects a request that has taken too long to arrive, and closes a single-use connection.
-  package mutating func advance(to now: UInt64) {
+  /// Rejects a request that has taken too long to arrive, unless the client may pause, and closes a single-use connection.
+  package mutating func advance(to now: UInt64, mayPause: Bool = false) {
     if let idleDeadline, now >= idleDeadline {
       isFinished = true
       return endInput()
     }
     guard let deadline, now >= deadline else { return }
+    guard !mayPause else {
+      isRequestOverdue = true
+      self.deadline = now &+ options.receiveMillisecondsMax
+      return
+    }
+    dropReason = .slowRequest
     refuse(
       RequestRefusal(
         .deadline, "the request did not arrive whole within \(options.receiveMillisecondsMax) milliseconds"))
@@ -191,6 +206,8 @@ package struct JSONConnection: Sendable {
   private mutating func endRequest() {
     isInRequest = false
     deadline = nil
+    isRequestOverdue = false
+    if pipeline.count >= Self.streamingCountMin { isStreaming = true }
     let document = parser.takeDocument()
     lastStaysOpen = document["keep"]?.bool == true
     if lastStaysOpen { isPersistent = true }
@@ -200,6 +217,7 @@ package struct JSONConnection: Sendable {
 
   /// Answers invalid bytes with an error, and ignores all further bytes. All watches end.
   private mutating func refuse(_ refusal: RequestRefusal) {
+    dropReason = dropReason ?? .protocolError
     pipeline.add(.failure(refusal), arrivedAt: arrivedAt)
     lastStaysOpen = false
     endInput()
@@ -284,7 +302,9 @@ package struct JSONConnection: Sendable {
     let output = pipeline.takeLines(unsentBytes: unsentBytes) { watches.note($0, mayBegin: input == .open) }
     guard !output.isEmpty else { return output }
     hasAnswered = true
-    if isOver {
+    if isOver, isStreaming, input == .open {
+      idleDeadline = now() &+ options.singleUseMilliseconds
+    } else if isOver {
       isFinished = true
       endInput()
     } else if unparsedStart < unparsed.count {

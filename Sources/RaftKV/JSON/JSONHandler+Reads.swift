@@ -48,26 +48,41 @@ extension JSONHandler {
   }
 
   private func read(outsideLog query: KeyValueQuery, isStale: Bool, _ number: UInt64) {
-    guard isStale else { return read(query) { [self] in answer(number, .read($0)) } }
+    guard isStale else {
+      return read(query) { [self] in conclude(query, isStale: false, number, with: .read($0)) }
+    }
     guard fetchesFirst else { return read(stale: query, number) }
     fetch(for: query) { [self] in read(stale: query, number) }
   }
 
   private func read(stale query: KeyValueQuery, _ number: UInt64) {
     replica.readStaleSoon(query) { [self, age = replica.ageMilliseconds] in
-      answer(number, .readStale($0, age: age))
+      conclude(query, isStale: true, number, with: .readStale($0, age: age))
     }
     clients.refreshAge(of: replica)
+  }
+
+  /// Keeps the answer to a read, or drops it and repeats the read once the client has received the earlier answers.
+  @inline(__always)
+  private func conclude(_ query: KeyValueQuery, isStale: Bool, _ number: UInt64, with result: ClientAnswer) {
+    let isOrdered = if case .read(.success) = result { true } else { false }
+    guard !isOver, client.pipeline.mustRepeat(number) || isOrdered && client.pipeline.hasOvertakenRead(number)
+    else { return answer(number, result) }
+    client.pipeline.postpone(isStale ? .readStale(query) : .read(query), number)
+    pumpSoon()
   }
 
   private func read(
     inLog query: KeyValueQuery, as author: Login,
     then handler: @escaping (Result<KeyValueAnswer, ReplicaError>) -> Void
   ) {
-    guard let read = LoggedRead(query) else {
+    guard var read = LoggedRead(query) else {
       preconditionFailure("only queries that the log can hold join it")
     }
-    propose(author.marking(read.command)) { result in
+    if replica.committedLevel >= FeatureLevel.ofBackpressure {
+      read.rank = UInt8(clamping: client.pipeline.loggedReadCount)
+    }
+    propose(author.marking(read.command)) { [read] result in
       switch result {
       // If the client tries again, the node knows that the answer is long.
       case .success(let outcome):

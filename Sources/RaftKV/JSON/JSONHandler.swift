@@ -22,6 +22,8 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
   private var isAwaitingMachine = false
   private var isPumping = false
   private var isPumpScheduled = false
+  private var backlog = InputBacklog()
+  private var isBacklogScheduled = false
 
   init(
     _ connection: StreamConnection, of replica: KeyValueReplica, in context: ClientContext,
@@ -37,26 +39,47 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     login = access.login(of: connection)
   }
 
-  override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
+  override var heldBytes: Int { client.heldBytes + backlog.bytes + connection.pendingBytes }
   override var isIdle: Bool { client.requestCount == 0 }
+  override var isListening: Bool { !client.watches.isEmpty }
+  override var mayPause: Bool { access.isLoggedIn(login) }
+  override var isRequestOverdue: Bool { client.isRequestOverdue }
   override var names: (user: Bytes, client: Bytes) { (login.user, []) }
 
   override func received(_ bytes: Bytes, on connection: StreamConnection) {
     guard !isOver else { return }
     client.arrivedAt = connection.loop.nanoseconds
-    client.received(bytes, at: client.arrivedAt / 1_000_000)
+    if backlog.isEmpty, client.wantsReading {
+      client.received(bytes, at: client.arrivedAt / 1_000_000)
+    } else {
+      backlog.append(bytes)
+    }
     pump()
   }
 
   override func inputEnded(on connection: StreamConnection) {
     guard !isOver else { return }
     super.inputEnded(on: connection)
-    client.inputEnded()
+    if backlog.isEmpty { client.inputEnded() } else { backlog.isLast = true }
     pump()
   }
 
+  /// Passes on the next chunk of the backlog, after other clients have had their turn.
+  @inline(never)
+  private func scheduleBacklog() {
+    guard !isBacklogScheduled else { return }
+    isBacklogScheduled = true
+    connection.loop.async { [self] in
+      isBacklogScheduled = false
+      guard !isOver, let chunk = backlog.takeChunk() else { return }
+      client.received(chunk, at: connection.loop.milliseconds)
+      if backlog.isEmpty, backlog.isLast { client.inputEnded() }
+      pump()
+    }
+  }
+
   override func deadlinePassed() {
-    client.advance(to: connection.loop.milliseconds)
+    client.advance(to: connection.loop.milliseconds, mayPause: mayPause)
     pump()
   }
 
@@ -66,9 +89,10 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     client.endWatches()
     noteWatches()
     client = JSONConnection(options: client.options)
+    backlog = InputBacklog()
   }
 
-  func end(_ refusal: RequestRefusal) { end(telling: refusal.line, refusal.message) }
+  func end(_ refusal: RequestRefusal, _ reason: DropReason) { end(telling: refusal.line, reason) }
 
   /// The number of the client's watches, and the origin that they count towards.
   var watchShare: (origin: UInt64, count: Int) { (connection.origin, client.watches.count) }
@@ -78,7 +102,8 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     end(
       RequestRefusal(
         .tooManyWatches,
-        "clients of this address have most watches, and others need some: \(clients.watchLimitText)"))
+        "clients of this address have most watches, and others need some: \(clients.watchLimitText)"),
+      .maxWatches)
   }
 
   private func noteWatches() {
@@ -157,7 +182,7 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
           lines = self?.client.takeChanges(answer)
         }
       }
-      if isForbidden { return end(RequestRefusal(.forbidden, RequestRefusal.forbidden)) }
+      if isForbidden { return end(RequestRefusal(.forbidden, RequestRefusal.forbidden), .permissions) }
       // A node that is restarting has no changes to send yet.
       guard let lines else { break }
       connection.write(lines)
@@ -260,7 +285,16 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     countMemory()
     guard !isOver else { return }
     noteWatches()
-    if client.isFinished || isDismissed && isIdle { return finish() }
-    settle(wantsReading: client.wantsReading, deadline: client.nextDeadline)
+    if isDismissed, isIdle { return finish() }
+    if client.isFinished {
+      if let reason = client.dropReason { connection.noteDrop(reason) }
+      return awaitDrain() ? finish() : ()
+    }
+    var wantsReading = client.wantsReading
+    if !wantsReading || !backlog.isEmpty {
+      if wantsReading { scheduleBacklog() }
+      wantsReading = connection.pendingBytes >= client.options.outputBytesMax && backlog.hasRoom
+    }
+    settle(wantsReading: wantsReading, deadline: client.nextDeadline)
   }
 }

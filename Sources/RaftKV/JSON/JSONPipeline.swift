@@ -38,6 +38,8 @@ struct JSONPipeline: Sendable {
   private static let longLineBytes = 256 << 10
   /// The memory of started requests from which no read enters the log, because they may make its answer long.
   private static let loggingBytesMax = 256 << 10
+  /// The memory that the answers to concurrent reads should take at most.
+  private static let readAheadBytes = 4 << 20
 
   private let requestsMax: Int
   private let bytesMax: Int
@@ -61,6 +63,12 @@ struct JSONPipeline: Sendable {
   private var waitingBytes = 0
   private var startedBytes = 0
   private var answeredBytes = 0
+  /// The size of the latest answer to a read, which the next ones probably have too.
+  private var latestReadBytes = 0
+  /// The number after that of the last read that has to be repeated.
+  private var repeatedEnd: UInt64 = 0
+  /// A lower bound for the number of the first read that is in its first run.
+  private var firstRunningRead: UInt64 = 0
 
   init(_ options: JSONProtocolOptions) {
     (requestsMax, bytesMax) = (options.pipelinedRequestsMax, options.pipelinedBytesMax)
@@ -68,6 +76,7 @@ struct JSONPipeline: Sendable {
   }
 
   var count: Int { slots.count }
+  var loggedReadCount: Int { running.loggedReads }
   var isEmpty: Bool { slots.isEmpty }
   var isFull: Bool { slots.count >= requestsMax || waitingBytes >= bytesMax }
   var hasUnstarted: Bool { startedCount < slots.count }
@@ -159,7 +168,9 @@ struct JSONPipeline: Sendable {
     {
       return .loggedRead
     }
-    guard running.admits(.read) else { return nil }
+    guard running.admits(.read), repeatedEnd <= firstNumber,
+      running.reads * latestReadBytes < Self.readAheadBytes
+    else { return nil }
     guard running.hasManyReads else { return .read }
     guard startedBytes < bytesMax, let query = operation.query else { return nil }
     return mayJoin(query, false) ? .read : nil
@@ -182,10 +193,29 @@ struct JSONPipeline: Sendable {
   mutating func postpone(_ operation: ClientOperation, _ number: UInt64) {
     let position = position(ofRunning: number)
     slots[position].state = .postponed(operation)
+    if slots[position].lane == .read { repeatedEnd = max(repeatedEnd, number + 1) }
     guard slots[position].lane == .loggedRead else { return }
     slots[position].lane = .retry
     running.count(.loggedRead, by: -1)
     running.count(.retry, by: 1)
+  }
+
+  /// Returns whether a read that has just ended must be postponed, because too many answers wait. Otherwise, sixteen long values
+  /// could exceed the memory for clients. The reads after it are repeated too, so that none returns older data.
+  func mustRepeat(_ number: UInt64) -> Bool {
+    number > firstNumber && (answeredBytes >= Self.readAheadBytes || repeatedEnd > firstNumber)
+  }
+
+  /// Returns whether an earlier read is still running, for example because it waits for a tick. A linearizable read that has
+  /// ended must then be repeated. Otherwise, it could return older data than the read before it.
+  mutating func hasOvertakenRead(_ number: UInt64) -> Bool {
+    firstRunningRead = max(firstRunningRead, firstNumber)
+    while firstRunningRead < number {
+      let position = Int(firstRunningRead - firstNumber)
+      if slots[position].lane == .read, case .running = slots[position].state { return true }
+      firstRunningRead += 1
+    }
+    return false
   }
 
   /// Returns whether a read that has failed in the log may run outside it.
@@ -213,6 +243,7 @@ struct JSONPipeline: Sendable {
       firstToRetry = firstNumber + UInt64(startedCount)
     }
     let bytes = answer.bytes
+    if lane == .read { latestReadBytes = bytes }
     slots[position].answerBytes = bytes
     answeredBytes += bytes
     slots[position].state =

@@ -27,7 +27,7 @@ public struct JSONProtocolOptions: Hashable, Sendable {
   /// at least 1. Default 256 MiB. Beyond the limit, the node closes the connections that use the most.
   public var clientBytesMax = ClientMemory.defaultBytesMax
   /// The maximum time for a request to arrive, from its first byte to its last, in milliseconds; at least 1.
-  /// Default 10,000.
+  /// Default 10,000. A client that may send commands can take longer, unless the node needs its memory.
   public var receiveMillisecondsMax: UInt64 = 10_000
   /// The time for which a connection stays open after an answer, in milliseconds; at least 1. Default 1,000.
   /// It applies if only a newline keeps the connection open, and the client has never sent anything after an

@@ -20,9 +20,9 @@ struct RunningRequests: Sendable {
   private static let longReadsMax = 16
 
   private var writes = 0
-  private var loggedReads = 0
+  private(set) var loggedReads = 0
   private var retries = 0
-  private var reads = 0
+  private(set) var reads = 0
   private var administrations = 0
   private var asides = 0
 

@@ -113,6 +113,7 @@ private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sen
   private var bytes: Bytes = []
 
   var heldBytes: Int { bytes.count }
+  private(set) var isStalled = false
 
   init(_ connection: StreamConnection, of replica: KeyValueReplica, at port: ClientPort) {
     (self.connection, self.replica, self.port) = (connection, replica, port)
@@ -135,7 +136,13 @@ private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sen
 
   private func limitTime() {
     let limit = port.redisClients.options.receiveMillisecondsMax
-    timer = connection.loop.schedule(after: limit) { [connection] in
+    timer = connection.loop.schedule(after: limit) { [weak self] in
+      guard let self else { return }
+      let access = port.context.access
+      access.attach(to: replica)
+      isStalled = true
+      if access.isLoggedIn(access.login(of: connection)) { return limitTime() }
+      connection.noteDrop(.slowRequest)
       let text = "ERR the request did not arrive whole within \(limit) milliseconds"
       connection.write(RESPWriter.encoded(.error(text), version: 2))
       connection.closeAfterFlush()
@@ -162,7 +169,11 @@ private final class UndecidedClient: StreamHandler, MemoryHolder, @unchecked Sen
   }
 
   func refusePlainText(on connection: StreamConnection) { turnAway(.plainText) }
-  func letGo() { turnAway(.memory) }
+
+  func letGo() {
+    connection.noteDrop(.memory)
+    turnAway(.memory)
+  }
 
   /// A client that has sent only white space gets no message, because its protocol is unknown.
   private func turnAway(_ refusal: ClientRefusal) {

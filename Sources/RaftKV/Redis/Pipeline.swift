@@ -36,6 +36,8 @@ final class Pipeline {
     var isCached = false
     /// Whether it is a transaction that needs a step of its own.
     var isAlone = false
+    /// Whether a call is PUBLISH or SPUBLISH.
+    var publishes = false
   }
 
   /// The first slots, which run together.
@@ -49,6 +51,7 @@ final class Pipeline {
     fileprivate mutating func add(_ next: Work, at place: Int) {
       (end, stopsAtWait) = (place + 1, work.mayWait)
       work.callCount += next.callCount
+      work.publishes = work.publishes || next.publishes
       work.mayWait = work.mayWait || next.mayWait
       work.mayShare = work.mayShare && next.mayShare
     }
@@ -75,6 +78,7 @@ final class Pipeline {
   private var bytes = 0
   /// The number of calls from which a step takes no more slots; nil until calls have to run again.
   private var portion: Int?
+  private var isPortionGrowing = false
   /// The number of calls that it last had, which the next requests probably have too.
   private var usualCount = 0
   /// Whether a request may wait for an element.
@@ -157,6 +161,7 @@ final class Pipeline {
   ///   - isLate: Whether requests have waited for the previous step. Their first reads then join the entry.
   ///     Counter-example: a pipeline arrives in two packets, and each half takes a query and an entry.
   func nextStep(at level: UInt8, isLate: Bool) -> Step? {
+    checkInvariants()
     var (step, throughWrite, trailingReads) = (Step(), Step(), 0)
     var isWatching = watched.count > 0
     let hasMarks = level >= FeatureLevel.ofSharedSteps
@@ -234,14 +239,23 @@ final class Pipeline {
 
   /// Notes that calls have to run again, at most `count` writes at a time. Counter-example to proposing all remaining
   /// ones each time: if each of a thousand writes uses the full budget of a log entry, the log would hold half a million.
-  func retry(inPortionsOf count: Int? = nil) { portion = count ?? portion ?? .max }
+  func retry(inPortionsOf count: Int? = nil, grows: Bool = false) {
+    portion = count ?? portion ?? .max
+    isPortionGrowing = grows
+  }
+
+  /// Doubles a growing portion after a complete step. Otherwise, one long reply would split the thousand short writes after it
+  /// into hundreds of steps.
+  func growPortion() { if isPortionGrowing, let count = portion, count < countMax { portion = 2 * count } }
 
   /// Replaces the first call by the form in which it runs again.
   func replaceFirstCall(by call: KeyValueCall) { calls[firstCall] = call }
 
   /// Removes the slots before a position, which have so many calls.
   func remove(upTo end: Int, callCount: Int) {
+    assert(end >= firstSlot, "a slot is answered once")
     (firstSlot, firstCall) = (end, firstCall + callCount)
+    checkInvariants()
     if end == slots.count { removeAll() }
   }
 
@@ -251,6 +265,45 @@ final class Pipeline {
     calls.recycle(upTo: idleSlotsMax)
     if watchingCount > 0 { (openWatches, watchingCount) = ([], 0) }
     (firstSlot, firstCall, bytes, portion, mayWait, isSealed) = (0, 0, 0, nil, false, false)
+  }
+}
+
+// MARK: - Invariants
+
+extension Pipeline {
+  /// Traps with the broken rule if the state is inconsistent. Runs before and after every step in debug builds.
+  @inline(__always)
+  private func checkInvariants() {
+    #if DEBUG
+    precondition(firstSlot <= slots.count, "only accepted requests are answered")
+    precondition(portion ?? 1 > 0, "every step makes progress")
+    precondition(
+      !isEmpty || bytes == 0 && portion == nil && !isSealed && !mayWait, "an empty pipeline has no state")
+    var call = firstCall
+    var open: [Int] = []
+    for index in firstSlot..<slots.count {
+      switch slots[index] {
+      case .call(let work):
+        precondition(work.callCount == 1, "a command has one call")
+        precondition(mayWait || !work.mayWait, "the pipeline knows of every command that may wait")
+        call += 1
+      case .transaction(let work, _):
+        precondition(calls[call].transactionCount == work.callCount - 1, "a transaction starts with its mark")
+        call += work.callCount
+      case .watch(_, let exec?):
+        guard exec > index, case .transaction = slots[exec] else {
+          preconditionFailure("a joined WATCH precedes its EXEC")
+        }
+        precondition(slots[index..<exec].allSatisfy(\.keepsWatches), "only reads follow a joined WATCH")
+      case .watch(_, nil): open.append(index)
+      case .unwatch, .reply, .replyMode: break
+      }
+    }
+    precondition(call == calls.count, "every unanswered call belongs to an unanswered slot")
+    precondition(
+      open.suffix(openWatches.count).elementsEqual(openWatches),
+      "the open watches are the latest unanswered ones")
+    #endif
   }
 }
 

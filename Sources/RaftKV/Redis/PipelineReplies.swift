@@ -64,8 +64,9 @@ final class PipelineReplies {
   ) {
     let first = min(start ?? 0, replies.count)
     let end = min(first + step.work.callCount, replies.count)
-    // Writes without a reply may have run, and must not run again.
-    guard end - first == step.work.callCount || !step.work.isWrite || step.stopsAtWait else {
+    // Unless the step may stop early, writes without a reply may have run, and must not run again.
+    let mayStop = step.stopsAtWait || level >= FeatureLevel.ofBackpressure && !replies.isEmpty
+    guard end - first == step.work.callCount || !step.work.isWrite || mayStop else {
       return fail(.unknown(.unreadable), isShared: false, &tally)
     }
     // From the first rejection on, no command has run. A rejection is final only for a request that had the whole
@@ -86,8 +87,15 @@ final class PipelineReplies {
         nanoseconds: tally.nanoseconds)
     }
     if place < step.end, !isRepeated {
-      let portion = step.stopsAtWait && done == end ? max(2 * count, Self.portionAfterWait) : count
-      pipeline.retry(inPortionsOf: step.work.isWrite && start == nil && portion > 0 ? portion : nil)
+      let isAtLongReplies = done == end && end - first < step.work.callCount && !isWaiting
+      let portion =
+        isAtLongReplies
+        ? max(2 * count, 4) : step.stopsAtWait && done == end ? max(2 * count, Self.portionAfterWait) : count
+      pipeline.retry(
+        inPortionsOf: step.work.isWrite && start == nil && portion > 0 ? portion : nil, grows: isAtLongReplies
+      )
+    } else if step.work.isWrite {
+      pipeline.growPortion()
     }
     pipeline.remove(upTo: place, callCount: count)
     if isWaiting, let call = waiting?.call { pipeline.replaceFirstCall(by: call) }

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 /// The settings of a client's connection, and the answers that wait to be sent. It checks each request, and
 /// passes those that don't access data to the type that answers them.
@@ -38,6 +39,8 @@ final class RESPClientState {
   var isCutOff = false
   /// Whether further requests are ignored.
   private(set) var isClosing = false
+  /// The reason for that, unless the client has asked for it.
+  private(set) var dropReason: DropReason?
   /// Whether an ``RDBTransfer`` takes over once all earlier requests are answered.
   private(set) var wantsFile = false
   /// The memory use of the connection's other parts while a request runs, for CLIENT LIST.
@@ -63,7 +66,10 @@ final class RESPClientState {
   }
 
   /// Ignores further requests. The connection closes once all output is sent.
-  func close() { isClosing = true }
+  func close(because reason: DropReason? = nil) {
+    if !isClosing { dropReason = reason }
+    isClosing = true
+  }
 
   /// Releases all memory and subscriptions, without an answer.
   func removeAll() {
@@ -123,7 +129,8 @@ final class RESPClientState {
     let work = Pipeline.Work(
       callCount: 1, isWrite: info.isWrite, mayWait: info.isBlocking ? info.mayWait(request) : false,
       mayShare: info.mayShareStep,
-      isCached: session.tracking.isOn && useCachingMark())
+      isCached: session.tracking.isOn && useCachingMark(),
+      publishes: !info.mayShareStep && CommandRole(info) == .publishing)
     pipeline.append(request, info, in: session.namespace, work)
   }
 
@@ -203,7 +210,7 @@ final class RESPClientState {
     // Counter-example to accepting it and closing later: libraries subscribe again and again, and report nothing.
     case .subscribing where isCutOff && !info.name.hasSuffix("unsubscribe"):
       refuse("TRYAGAIN not executed: \(Outage.reason)")
-      close()
+      close(because: .unavailable)
     case .subscribing:
       writer.pieceBytes = .max
       subscriptions.change(request, info.name, &writer)
@@ -262,7 +269,8 @@ final class RESPClientState {
 
   func refuseUnknown(_ request: Words) {
     // A browser may have been tricked into sending a request to this port.
-    ["post", "host:"].contains(request[0].lowered) ? close() : refuse(CommandTable.unknownCommand(request))
+    ["post", "host:"].contains(request[0].lowered)
+      ? close(because: .protocolError) : refuse(CommandTable.unknownCommand(request))
   }
 
   func refuse(_ text: String) {

@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftSystem
+import RaftTransport
 
 /// The Redis protocol on one connection, without I/O. Bytes go in and steps come out. Answers go in and bytes come out.
 ///
@@ -45,6 +46,7 @@ package final class RESPConnection {
   var channels: Channels { state.channels }
   /// The time when bytes last arrived, in milliseconds.
   var arrival: UInt64 { reader.arrival }
+  var isRequestOverdue: Bool { reader.isOverdue }
 
   /// Whether a step is in progress. This matches the pattern, because Swift would copy the value to compare
   /// it with nil.
@@ -56,7 +58,7 @@ package final class RESPConnection {
   var waiting: WaitingCall? { replies.waiting }
   var isWaiting: Bool { replies.isWaiting }
 
-  /// The time for the next call to ``advance(to:isReading:)`` in milliseconds; nil if nothing is due.
+  /// The time for the next call to ``advance(to:isReading:mayPause:)`` in milliseconds; nil if nothing is due.
   package var nextDeadline: UInt64? {
     // A deadline that has already passed would fire again and again until the command is answered.
     guard isWaiting, let waiting, !waiting.isOver, let deadline = waiting.deadline else {
@@ -98,19 +100,22 @@ package final class RESPConnection {
   }
 
   /// Rejects the client with a message after all other answers, and closes the connection.
-  func turnAway(_ text: String) {
+  private func turnAway(_ text: String, because reason: DropReason) {
     guard !state.isClosing else { return }
-    state.close()
+    state.close(because: reason)
     farewell = text
     reader.discard()
   }
 
-  /// Rejects a request that has taken too long to arrive. Time in which the node itself did not read doesn't
-  /// count.
-  package func advance(to now: UInt64, isReading: Bool) {
+  /// Rejects a request that has taken too long to arrive, unless the client may pause. Time in which the node itself did
+  /// not read doesn't count.
+  package func advance(to now: UInt64, isReading: Bool, mayPause: Bool = false) {
     advanceWaiting(to: now)
     guard reader.checkOverdue(at: now, isReading: isReading) else { return }
-    turnAway("ERR the request did not arrive whole within \(options.receiveMillisecondsMax) milliseconds")
+    guard !mayPause else { return reader.extendDeadline(at: now) }
+    turnAway(
+      "ERR the request did not arrive whole within \(options.receiveMillisecondsMax) milliseconds",
+      because: .slowRequest)
   }
 
   package func takeOutput() -> Bytes {
@@ -162,6 +167,8 @@ package final class RESPConnection {
 
   /// Whether ``next(_:)`` may find a request. If not, the shell needn't update the conditions of the node.
   var hasRequests: Bool { !reader.isDrained || !pipeline.isEmpty }
+  /// Whether requests have arrived that aren't in the pipeline yet.
+  var hasUnacceptedRequests: Bool { !reader.isDrained }
 
   /// Whether a step is in progress that begins with a transaction.
   var isExecuting: Bool {
@@ -298,7 +305,7 @@ package final class RESPConnection {
       statistics.countCommand()
       return request
     } catch {
-      turnAway(error.text)
+      turnAway(error.text, because: .protocolError)
       return nil
     }
   }

@@ -64,6 +64,7 @@ extension RESPHandler {
   private func details(_ status: NodeStatus) -> ServerInfo.Details {
     var details = ServerInfo.Details()
     (details.peakDataBytes, details.clientBytes) = (replica.dataSize.peakBytes, context.memory.bytes)
+    details.droppedClients = replica.droppedClients.counts
     details.awaitedKeys = clients.waiting.keyCount
     details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }
     let metrics = replica.currentMetrics

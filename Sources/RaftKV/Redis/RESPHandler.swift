@@ -33,6 +33,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   /// The published messages that are about to be sent together.
   private var messages: Bytes = []
   private static let messageBytesMax = 4 << 10
+  /// Whether the reply to a PUBLISH waits for its count. Messages then wait too, because Redis sends that reply first.
+  var isAwaitingDeliveries = false
   /// The options that ``TrackingClients`` knows.
   private(set) var tracking = TrackingOptions()
 
@@ -49,11 +51,15 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     state.session.login = login ?? access.login(of: connection)
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
-    channels.attach(to: replica, settings: clients.settings)
+    settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
+    clients.shareSubscribers(through: replica)
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
   override var isIdle: Bool { client.isIdle }
+  override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
+  override var mayPause: Bool { access.isLoggedIn(state.session.login) }
+  override var isRequestOverdue: Bool { client.isRequestOverdue }
   override var names: (user: Bytes, client: Bytes) {
     (state.session.login.user, state.session.name)
   }
@@ -83,7 +89,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     // client down, resumes, and closes the connection before it has read the rest.
     let now = connection.loop.milliseconds
     client.advance(
-      to: now, isReading: !isReadingPaused && now - readingSince >= client.options.receiveMillisecondsMax)
+      to: now, isReading: !isReadingPaused && now - readingSince >= timeout, mayPause: mayPause)
     pump()
   }
 
@@ -118,7 +124,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       if (try? rights.checkChannel(name, isPattern: pattern != nil, &meter)) == nil {
         guard SentinelChannels.admit(name, isPattern: pattern != nil, with: rights) else {
           sendMessages()
-          return end(telling: [], "its user has lost the right to a channel")
+          return end(telling: [], .permissions)
         }
         guard message.channel.name == LeaderMemory.channel else { return }
       }
@@ -143,7 +149,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Closes the connection of a client that awaits changes. A blocked client gets the error with which Redis ends a wait.
   func dismiss(because reason: String) {
-    guard waiter != nil else { return end(telling: [], reason) }
+    guard waiter != nil else { return end(telling: [], .unavailable) }
     // If its command is in progress and finds nothing, it must not wait again.
     isDismissed = true
     client.dismiss(because: reason)
@@ -152,7 +158,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Sends the queued messages.
   func sendMessages() {
-    guard hasMessages, !isOver else { return }
+    guard hasMessages, !isOver, !isAwaitingDeliveries || messages.count >= outputBytesMax else { return }
     send(exchange(&messages, with: []))
     // If a client doesn't read its messages, it loses the connection once they take too much memory.
     countMemory()
@@ -166,10 +172,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     if let users = access.users(for: login) {
       guard let info = CommandTable.command(of: request),
         users.rights(of: login).denial(of: request, info, in: state.session.namespace) == nil
-      else { return end(telling: [], "its user has lost the right to MONITOR") }
+      else { return end(telling: [], .permissions) }
     }
     guard connection.pendingBytes < Monitors.unreadBytesMax else {
-      return end(telling: [], "it doesn't keep up with MONITOR")
+      return end(telling: [], .unreadReplies)
     }
     send(lines)
     countMemory()
@@ -350,7 +356,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       }
       stepLevel = state.level
       // NOLOOP recognizes the client's changes by their revision, which all members of a step share.
-      write(calls, as: login, mayShare: client.step.work.mayShare && !tracking.isNoLoop)
+      write(calls, as: login, mayShare: client.step.work.mayShare && !tracking.isNoLoop, at: stepLevel)
     case .read(let calls):
       stepLevel = FeatureLevel.highest
       read(calls, as: login, mayShare: client.step.work.mayShare)
@@ -402,9 +408,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override func answered(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
   ) {
+    if client.step.work.publishes, !isAwaitingDeliveries, awaitsDeliveries(before: result) { return }
     var revision: UInt64?
     if trackers.isFollowing, case .success = result {
-      if tracking.isNoLoop { revision = replica.revisionOfOutcome }
+      if tracking.isNoLoop { revision = replica.revisionOfOutcome ?? channels.reported?.revision }
       trackers.catchUp(with: replica)
     }
     guard !isOver else { return }
@@ -429,6 +436,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     endAsking()
     if client.step.work.callCount > 4 { state.writer.borrow(&clients.spareOutput) }
     client.answer(result, proposedAt: stepLevel, sharedFrom: start, nanoseconds: nanoseconds)
+    if isAwaitingDeliveries { releaseMessages() }
     guard tracking.isOn || state.session.tracking.isOn else { return pump() }
     endTrackedStep(at: revision)
     pump()
@@ -458,7 +466,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     guard client.isFinished else {
       return settle(wantsReading: client.wantsReading(isBlocked: isBlocked), deadline: client.nextDeadline)
     }
-    guard state.wantsFile else { return finish(client.takeOutput()) }
+    if let reason = state.dropReason { connection.noteDrop(reason) }
+    guard state.wantsFile else { return awaitDrain() ? finish(client.takeOutput()) : () }
     clients.confirmations.release(self)
     transfer = transfer ?? RDBTransfer(for: self, as: state.session.login)
     transfer?.pump()
@@ -471,7 +480,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
       guard client.unblock(isError: isError) else { return false }
       connection.loop.async { [self] in pump() }
     } else {
-      end(telling: [], "ended by another client")
+      end(telling: [], .killed)
     }
     return true
   }

@@ -21,7 +21,7 @@ public struct RESPOptions: Hashable, Sendable {
   /// requests until the client has read some.
   public var outputBytesMax = 1 << 20
   /// The maximum time for a request to arrive, from its first byte to its last, in milliseconds. Default
-  /// 10,000.
+  /// 10,000. A client that may send commands can take longer, unless the node needs its memory.
   public var receiveMillisecondsMax: UInt64 = 10_000
 
   public init() {}

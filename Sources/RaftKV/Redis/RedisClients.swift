@@ -26,6 +26,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   var masterName = Topology.defaultMasterName
   private var leaders = LeaderMemory()
   private var isWatchingLeader = false
+  private var deliveries: OwnDeliveries?
   private var lastID: UInt64 = 0
   private var handlers: [UInt64: RESPHandler] = [:]
 
@@ -56,6 +57,16 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// Starts to notify waiting and subscribed clients of newly applied changes.
   func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
 
+  /// Starts to tell the other nodes about subscribers and deliveries, unless it has started already.
+  func shareSubscribers(through replica: KeyValueReplica) {
+    guard deliveries == nil else { return }
+    channels.attach(to: replica, settings: settings)
+    deliveries = replica.ownDeliveries
+    deliveries?.deliveredThrough = { [weak feed, weak replica] in
+      replica.flatMap { feed?.passedRevision(of: $0) } ?? .max
+    }
+  }
+
   var isFollowing: Bool { !channels.isEmpty }
   var wantsMessages: Bool { true }
 
@@ -68,7 +79,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func didMissChanges(isWhole: Bool) {
     guard isWhole || !settings.notices.isEmpty else { return }
     for client in channels.clients(ofChannelsFrom: isWhole ? [] : Bytes("__key".utf8)) {
-      handlers[client]?.end(telling: [], "it has missed messages")
+      handlers[client]?.end(telling: [], .missedMessages)
     }
   }
 
@@ -80,7 +91,8 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
     for event in events ?? [] {
       if case .published(let message) = event.content {
         guard let channel = Channel(event.key, publishedBy: event.command) else { continue }
-        deliver(message, on: channel, about: nil, &round)
+        let count = deliver(message, on: channel, about: nil, &round)
+        if count > 0 { deliveries?.note(count, on: channel.digest, at: event.index) }
       } else if !notices.isEmpty {
         for notice in sequencer.notices(after: event) {
           for (channel, message) in notices.messages(of: notice) {
@@ -98,14 +110,20 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
     var receivers: [RESPHandler] = []
   }
 
-  private func deliver(_ text: Bytes, on channel: Channel, about event: KeyEvent?, _ round: inout Round) {
+  /// Queues a message for its subscribers, and returns their number.
+  @discardableResult
+  private func deliver(_ text: Bytes, on channel: Channel, about event: KeyEvent?, _ round: inout Round)
+    -> Int
+  {
     var message = ChannelMessage(text, on: channel)
-    for (client, pattern) in channels.receivers(of: channel, &round.meter) {
+    let receivers = channels.receivers(of: channel, &round.meter)
+    for (client, pattern) in receivers {
       guard let handler = handlers[client] else { continue }
       let hadMessages = handler.hasMessages
       handler.deliver(&message, for: pattern, about: event)
       if handler.hasMessages, !hadMessages { round.receivers.append(handler) }
     }
+    return receivers.count
   }
 
   private func finish(_ round: Round) {
@@ -113,7 +131,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
     // These clients may have missed messages. Only a lost connection tells them that.
     guard round.meter.refusal != nil else { return }
     for client in channels.patternClients {
-      handlers[client]?.end(telling: [], "patterns take too long to match")
+      handlers[client]?.end(telling: [], .missedMessages)
     }
   }
 

@@ -29,6 +29,9 @@ package final class RedisSettings: @unchecked Sendable {
   /// log off.
   private(set) var slowMicroseconds: Int64 = 10_000
   private(set) var slowCountMax = 128
+  /// The time after which the node drops an idle client, in seconds; 0 for never.
+  private var idleSeconds = 0 { didSet { applyIdleSeconds?(idleSeconds) } }
+  var applyIdleSeconds: ((Int) -> Void)?
   /// The latest slow requests.
   var slow = SlowLog()
 
@@ -49,7 +52,7 @@ package final class RedisSettings: @unchecked Sendable {
   var all: [(String, String)] {
     (remembered + [
       ("notify-keyspace-events", notices.text), ("slowlog-log-slower-than", "\(slowMicroseconds)"),
-      ("slowlog-max-len", "\(slowCountMax)"),
+      ("slowlog-max-len", "\(slowCountMax)"), ("timeout", "\(idleSeconds)"),
     ]).sorted { $0.0 < $1.0 }
   }
 
@@ -72,6 +75,7 @@ package final class RedisSettings: @unchecked Sendable {
       case "notify-keyspace-events": ownNotices = KeyspaceNotices(value) ?? ownNotices
       case "slowlog-log-slower-than": slowMicroseconds = Int64(text) ?? slowMicroseconds
       case "slowlog-max-len": slowCountMax = Int(text) ?? slowCountMax
+      case "timeout": idleSeconds = Int(text) ?? idleSeconds
       default: if let place = remembered.firstIndex(where: { $0.0 == name }) { remembered[place].1 = text }
       }
     }
@@ -86,9 +90,13 @@ package final class RedisSettings: @unchecked Sendable {
       return setting == .notices ? nil : "it can be changed once the cluster is at feature level 6"
     }
     switch name {
-    case "slowlog-log-slower-than", "slowlog-max-len":
+    case "slowlog-log-slower-than", "slowlog-max-len", "timeout":
       guard let number = NumberText.integer(value) else {
         return "argument couldn't be parsed into an integer"
+      }
+      if name == "timeout" {
+        return (0...Int64(Int32.max)).contains(number)
+          ? nil : "argument must be between 0 and \(Int32.max) inclusive"
       }
       return (name.hasSuffix("len") ? 0...1_024 : -1...Int64.max).contains(number)
         ? nil : "argument must be in range"

@@ -14,6 +14,8 @@ final class RequestReader {
   private(set) var arrival: UInt64 = 0
   /// The deadline for the rest of an incomplete request, in milliseconds; nil if there is none.
   private(set) var deadline: UInt64?
+  /// Whether that request has missed an earlier deadline.
+  private(set) var isOverdue = false
   /// The latest time at which the node wasn't reading, in milliseconds.
   private var notReading: UInt64 = 0
   /// The extra time that the current request has earned by its size, in milliseconds.
@@ -61,6 +63,7 @@ final class RequestReader {
       return nil
     }
     (isDrained, deadline, allowance) = (false, nil, 0)
+    isOverdue = false
     return request
   }
 
@@ -77,6 +80,12 @@ final class RequestReader {
     guard earned > allowance else { return true }
     (self.deadline, allowance) = (now &+ earned - allowance, earned)
     return false
+  }
+
+  /// Gives an overdue request more time.
+  func extendDeadline(at now: UInt64) {
+    isOverdue = true
+    deadline = now &+ timeout
   }
 
   /// Notes that the node isn't reading. Counter-example to counting from the last arrival: the node needs ten seconds

@@ -74,7 +74,6 @@ struct ServerCommands: Sendable {
       ("maxclients", "\(facts.clientsMax)"), ("maxmemory", "\(facts.dataBytesMax ?? 0)"),
       ("maxmemory-policy", cluster.policy.name),
       ("proto-max-bulk-len", "\(min(options.valueBytesMax, cluster[.valueLimit]))"), ("save", ""),
-      ("timeout", "0"),
     ] + kind + settings.all
   }
 

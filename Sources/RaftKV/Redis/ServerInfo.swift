@@ -69,6 +69,8 @@ package struct ServerInfo: Sendable {
     var peakDataBytes = 0
     /// The memory that all clients hold.
     var clientBytes = 0
+    /// The number of dropped clients for each reason.
+    var droppedClients: [(String, UInt64)] = []
     /// The number of keys that clients wait for.
     var awaitedKeys = 0
     var leaderSilenceSeconds: UInt64?
@@ -118,18 +120,20 @@ extension ServerInfo {
       ("Errorstats", statistics.byCommand.errors.sorted { $0.key < $1.key }.map(Self.line(ofError:))),
       ("Latencystats", wants("latencystats") ? Self.latencies(statistics.byCommand) : []),
       ("Cluster", [("cluster_enabled", topology.mode == .cluster ? "1" : "0")]),
-      (
-        "Raft",
-        [
-          ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
-          ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
-        ]
-      ),
+      ("Raft", raft(details)),
       ("Keyspace", wants("keyspace") ? databases(usage) : []),
     ]
     return all.filter { wants($0.0.lowercased()) }
       .map { name, lines in "# \(name)\r\n" + lines.map { "\($0.0):\($0.1)\r\n" }.joined() }
       .joined(separator: "\r\n")
+  }
+
+  private func raft(_ details: Details) -> Lines {
+    let drops: Lines = details.droppedClients.map { ("raft_dropped_clients_\($0.0)", "\($0.1)") }
+    return [
+      ("raft_role", isLeader ? "leader" : "follower"), ("raft_leader", leaderAddress ?? ""),
+      ("raft_term", "\(term)"), ("raft_applied", "\(applied)"), ("raft_members", "\(members)"),
+    ] + drops
   }
 
   private func server(_ usage: NodeUsage, _ mode: RedisMode) -> Lines {

@@ -37,6 +37,7 @@ public final class CommandInfo: Sendable {
   package let mayShareStep: Bool
   /// Whether it only inspects keys. As in Redis, that doesn't save them from eviction.
   let isInspecting: Bool
+  let replyLength: ReplyLength
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
@@ -85,6 +86,7 @@ public final class CommandInfo: Sendable {
     mayShareStep =
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
+    replyLength = ReplyLength(of: name)
     let effects = KeyEffect.of(name, isWrite: isWrite)
     access = (effects.first.access, effects.others.access)
     formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)

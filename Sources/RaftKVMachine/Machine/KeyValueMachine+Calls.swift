@@ -45,7 +45,7 @@ extension KeyValueMachine {
         return .refused(KeyChangeRefusal(position: 0, reason: denial.changeReason, version: 0))
       }
     } else if keyspace.rules.limitsWork {
-      pipeline(&step, stopsAtWait: marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps)
+      pipeline(&step, marks)
     } else {
       pipelineByBytes(&step)
     }
@@ -61,7 +61,11 @@ extension KeyValueMachine {
     return true
   }
 
-  private mutating func pipeline(_ step: inout Step, stopsAtWait: Bool) {
+  private mutating func pipeline(_ step: inout Step, _ marks: RunMarks) {
+    let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps
+    let stopsAtLongReplies = marks.contains(.stopsAtLongReplies) && keyspace.rules.hasBackpressure
+    // The mark is at the position from which the first group of calls is prefetched.
+    if stopsAtLongReplies { keyspace.backend.store.warm(step.calls, at: 0) }
     while !step.isOver {
       if keyspace.rules.sharesSteps, let members = step.beginTransaction() {
         let denial = transact(&step, upTo: members.upperBound)
@@ -72,6 +76,9 @@ extension KeyValueMachine {
         _ = executeNext(of: &step, isInTransaction: false)
         if stopsAtWait, step.hasToWait { return }
       }
+      guard stopsAtLongReplies else { continue }
+      if keyspace.meter.answeredBytes >= AnswerLimit.pipelineBytes { return }
+      if keyspace.meter.units >= WorkMeter.pipelineUnits { return }
     }
   }
 

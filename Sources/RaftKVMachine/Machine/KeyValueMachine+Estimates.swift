@@ -8,10 +8,11 @@ extension KeyValueMachine {
     return allowance.covers(query, in: keyspace)
   }
 
-  /// Runs a read in the log, unless its data has grown a lot since the node found it short. Counter-example to trusting
-  /// that: another client makes the value huge, and every replica reads it a hundred times while all writes wait.
+  /// Runs a read in the log, within a limit, although the node has found it short. Otherwise,
+  /// another client makes the value huge, and every replica reads it a hundred times while all writes wait.
   mutating func perform(_ read: LoggedRead, with rights: Rights?) -> KeyValueOutcome {
-    var allowance = ReadAllowance(bytes: 512 << 10)
+    var allowance = ReadAllowance(
+      bytes: keyspace.rules.hasBackpressure ? read.bytesMax : LoggedRead.plainBytesMax)
     guard allowance.covers(read.query, in: keyspace) else { return .changed }
     return LoggedRead.outcome(of: answer(read.query, checking: rights))
   }

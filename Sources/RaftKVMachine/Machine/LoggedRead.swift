@@ -10,8 +10,21 @@ import RaftCore
 ///   each), and whether it has values (1 byte).
 /// - 4 page of namespaces: first name, and limit (4 bytes).
 /// - 5 position: nothing.
+///
+/// From level 9, a byte 6 and the ``rank`` (1 byte) may precede the kind.
 package struct LoggedRead: Hashable, Sendable {
   let query: KeyValueQuery
+  /// The number of its connection's logged reads in progress, including this one; 0 if unknown.
+  package var rank: UInt8 = 0
+
+  static var rankKind: UInt8 { 6 }
+  static var plainBytesMax: Int { 512 << 10 }
+
+  /// The size to which its data may have grown since the node found it short.
+  ///
+  /// A read can't run again once the writes after it have run, so the first one may return a value of the largest default size.
+  /// Later ones get less. Otherwise, a pipeline could make every replica read that value a hundred times.
+  var bytesMax: Int { rank == 0 ? Self.plainBytesMax : max((65 << 20) / Int(rank), Self.plainBytesMax) }
 
   /// The limits of a page, which bound the work of every replica.
   private static let pageKeys = 0...65_536
@@ -35,6 +48,10 @@ package struct LoggedRead: Hashable, Sendable {
       writer.write(kind)
       for name in names { writer.write(name) }
     }
+    if rank > 0 {
+      writer.write(Self.rankKind)
+      writer.write(rank)
+    }
     switch query {
     case .get(let namespace, let key): write(1, namespace, key)
     case .lookup(let namespace, let key): write(2, namespace, key)
@@ -53,7 +70,16 @@ package struct LoggedRead: Hashable, Sendable {
   }
 
   static func read(from reader: inout ByteReader) throws(MalformedBytes) -> Self? {
-    switch try reader.readUInt8() {
+    let kind = try reader.readUInt8()
+    guard kind == rankKind else { return try read(kind: kind, from: &reader) }
+    let rank = try reader.readUInt8()
+    var ranked = try read(kind: reader.readUInt8(), from: &reader)
+    ranked?.rank = rank
+    return ranked
+  }
+
+  private static func read(kind: UInt8, from reader: inout ByteReader) throws(MalformedBytes) -> Self? {
+    switch kind {
     case 1: try Self(.get(namespace: reader.readBytes(), key: reader.readBytes()))
     case 2: try Self(.lookup(namespace: reader.readBytes(), key: reader.readBytes()))
     case 3:

@@ -35,9 +35,13 @@ package enum ReservedCall: Hashable, Sendable {
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
     guard call.namespace.isEmpty, let kind = call.kind else { return FeatureLevel.lowest }
+    if kind == queryKind, call.arguments.withWord(0, { $0.count > 2 && $0[2] == LoggedRead.rankKind }) {
+      return FeatureLevel.ofBackpressure
+    }
     if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedSteps }
-    if kind == 1, case .marks(let marks) = Self(call), marks.contains(.stopsAtWait) {
-      return FeatureLevel.ofSharedSteps
+    if let marks = call.marks {
+      if marks.contains(.stopsAtLongReplies) { return FeatureLevel.ofBackpressure }
+      if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedSteps }
     }
     if kind == 2, case .set(let changes) = Self(call), changes.contains(where: { $0.setting == .redisMode }) {
       return FeatureLevel.ofRedisMode
@@ -133,6 +137,17 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   /// If a blocking command outside of a transaction finds nothing, the calls after it neither run nor get a reply. It
   /// needs feature level 8.
   package static let stopsAtWait = RunMarks(rawValue: 4)
+  /// Once the replies have ``AnswerLimit/pipelineBytes``, or the work has ``WorkMeter/pipelineUnits``, the calls after the
+  /// current command or transaction neither run nor get a reply. It needs feature level 9.
+  package static let stopsAtLongReplies = RunMarks(rawValue: 8)
+}
+
+extension KeyValueCall {
+  /// The content of a ``ReservedCall/marks(_:)``, read without an allocation; nil for any other call.
+  var marks: RunMarks? {
+    guard namespace.isEmpty, kind == 1 else { return nil }
+    return arguments.withWord(0) { $0.count > 2 ? RunMarks(rawValue: $0[2]) : nil }
+  }
 }
 
 /// A new value for a setting.
@@ -157,8 +172,8 @@ enum RunForm {
   }
 
   private static func read(_ calls: [KeyValueCall]) -> Self {
-    switch ReservedCall(calls[0]) {
-    case .marks(let marks): .commands(from: 1, marks)
+    if let marks = calls[0].marks { return .commands(from: 1, marks) }
+    return switch ReservedCall(calls[0]) {
     case nil, .set: .commands(from: 0, [])
     case .reads(let watched): .reserved(.reads(watched: watched))
     // The others aren't followed by calls.

@@ -8,6 +8,8 @@ package enum AnswerLimit {
   /// The size of answers at which a group of reads ends. The other reads run once the client has received
   /// these answers.
   static let readBytes = 4 << 20
+  /// The same for a pipeline in the log. It decides which writes run, so a new value needs a new feature level.
+  static let pipelineBytes = 1 << 20
   /// The maximum number of namespaces in the answer to NAMESPACES.
   package static let namespaces = 16_384
 

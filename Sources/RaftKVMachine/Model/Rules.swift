@@ -165,4 +165,6 @@ struct Rules: Hashable, Sendable {
 
   /// Whether replies have the details that version 0.6 left out, such as the descriptions and flags in FUNCTION LIST.
   var completesReplies: Bool { level >= 9 }
+  /// Whether a pipeline can stop once its replies are long, and a ``LoggedRead`` can have a rank.
+  var hasBackpressure: Bool { level >= 9 }
 }

@@ -25,6 +25,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   private var spareEffects: [InboundLink.Effect] = []
   private var timer: LoopTimer?
   private var arrivals = ArrivalWatch()
+  private var idleClock = IdleClock()
   private var isOver = false
   /// Whether a TLS handshake is in progress.
   private var isShakingHands = false
@@ -48,7 +49,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
         if owner.admitClient(self) { return isShakingHands ? limitHandshake() : () }
         owner.refusals.limit &+= 1
         // The client has sent nothing, so its protocol is unknown.
-        connection.close()
+        connection.drop(.maxClients)
       }
     }
     connection.start()
@@ -57,7 +58,19 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   /// Closes the connection to make room for another.
   func closeForRoom() {
     timer?.cancel()
+    connection.noteDrop(.maxClients)
     connection.handler?.giveWay(on: connection)
+  }
+
+  /// Closes a client's connection if it has been idle for too long. Call this once a second.
+  func closeIfIdle(for seconds: Int) {
+    guard share == .clients, connection.isOpen else { return }
+    let awaitsOutput =
+      connection.pendingBytes > 0 || (connection.handler as? any ClientStreamHandler)?.awaitsOutput == true
+    let isInUse = awaitsOutput && !connection.isOutputStalled
+    if idleClock.sample(lastInput: connection.lastInput, isInUse: isInUse) >= seconds {
+      connection.drop(.idleTimeout)
+    }
   }
 
   /// Closes the connection without notifying the delegate.
@@ -107,7 +120,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
     owner?.delegate?.violation(
       from: connection.remoteAddress,
       reason: "no protocol begins with the byte 0x\(String(bytes.first ?? 0, radix: 16)); closed")
-    connection.close()
+    connection.drop(.protocolError)
   }
 
   /// Encrypts the connection. The decrypted data is then classified like the first bytes of any other
@@ -131,7 +144,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
   private func limitHandshake() {
     guard let owner else { return }
     timer = loop.schedule(after: owner.options.encryptionMillisecondsMax) { [weak self] in
-      self?.connection.close("its handshake took too long")
+      self?.connection.drop(.tls, "its handshake took too long")
     }
   }
 
@@ -149,6 +162,7 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
 
   /// Reports a stranger by host only. Repeated attempts from different ports then produce a single log line.
   private func reportStranger(_ reason: String) {
+    connection.noteDrop(.tls)
     let address = connection.remoteAddress
     let host = address[..<(address.lastIndex(of: ":") ?? address.endIndex)]
     owner?.delegate?.violation(from: String(host), reason: "\(reason); closed")
@@ -168,14 +182,17 @@ final class AcceptedConnection: StreamHandler, @unchecked Sendable {
       !security.allowsPlainClient(from: connection.remoteAddress)
     {
       owner.refusals.tls &+= 1
+      connection.noteDrop(.tls)
       return handler.refusePlainText(on: connection)
     }
     if hasPlace { return handler.received(bytes, on: connection) }
     owner.refusals.limit &+= 1
+    connection.noteDrop(.maxClients)
     handler.giveWay(on: connection)
   }
 
   private func becomePeer(_ bytes: Bytes) {
+    connection.onDropped = nil
     timer?.cancel()
     guard let owner, let identity = owner.identity else { return drop() }
     guard owner.admitPeer(self) else {

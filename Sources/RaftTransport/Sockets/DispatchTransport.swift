@@ -61,6 +61,10 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   package var clientConnectionsMax: Int { shares.clients }
   /// The number of rejected connections, by reason.
   public internal(set) var refusals = ConnectionRefusals()
+  package private(set) var droppedClients = DroppedClients()
+  /// The time after which an idle client is dropped, in seconds; 0 for never.
+  package var idleSecondsMax = 0 { didSet { scheduleIdleCheck() } }
+  private var idleTimer: LoopTimer?
   private var isStopping = false
   private var stopped: (() -> Void)?
 
@@ -138,7 +142,8 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
       // has that certificate, its next handshake is reported.
       let isOutdatedLink = reason != objection && connection.certificate?.isForNodes == true
       if !isOutdatedLink { delegate?.violation(from: connection.remoteAddress, reason: "\(reason); closed") }
-      connection.close(isOutdatedLink ? "the link began under a retired authority, and is made anew" : reason)
+      connection.drop(
+        .tls, isOutdatedLink ? "the link began under a retired authority, and is made anew" : reason)
     }
     loop.async { [weak self] in self?.judgeAgain(rest[(next + 1)...]) }
   }
@@ -194,6 +199,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     loop.preconditionOnLoop()
     precondition(!isStopping, "a transport is stopped once")
     isStopping = true
+    idleTimer?.cancel()
     delegate = nil
     stopped = completion
     for link in outbound { link.stop(isFlushing: true) }
@@ -258,7 +264,24 @@ extension DispatchTransport {
     count(link)
     accepted[ObjectIdentifier(connection)] = link
     track(connection)
+    connection.onDropped = { [weak self, address = connection.remoteAddress] reason in
+      guard let self, let line = droppedClients.note(reason, of: address, at: loop.milliseconds) else {
+        return
+      }
+      (delegate as? any DropLogger)?.log(drop: line)
+    }
     link.start()
+  }
+
+  private func scheduleIdleCheck() {
+    guard idleSecondsMax > 0, idleTimer == nil, !isStopping else { return }
+    idleTimer = loop.schedule(after: 1_000) { [weak self] in
+      guard let self else { return }
+      idleTimer = nil
+      guard idleSecondsMax > 0 else { return }
+      for link in accepted.values { link.closeIfIdle(for: idleSecondsMax) }
+      scheduleIdleCheck()
+    }
   }
 
   /// Keeps a connection alive and counted until it closes.
@@ -329,7 +352,7 @@ extension DispatchTransport {
     let most = counts.values.max()
     guard let position = reserve.firstIndex(where: { counts[$0.connection.origin] == most }) else { return }
     refusals.limit &+= 1
-    reserve.remove(at: position).connection.close()
+    reserve.remove(at: position).connection.drop(.maxClients)
   }
 
   private func uncount(_ link: AcceptedConnection) {

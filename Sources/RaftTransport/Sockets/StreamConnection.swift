@@ -38,6 +38,10 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   public var handler: (any StreamHandler)?
   /// Called when the connection is closed, before the handler is notified.
   var onClosed: (() -> Void)?
+  /// Called at most once, when this side drops an accepted connection.
+  var onDropped: ((DropReason) -> Void)?
+  /// Whether the other side has accepted none of the waiting data for ``unreadMillisecondsMax``.
+  package private(set) var isOutputStalled = false
 
   private(set) var phase: Phase
   private let descriptor: Int32
@@ -170,7 +174,8 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     lingerTimer = loop.schedule(after: milliseconds) { [weak self] in
       guard let self else { return }
       let pending = output.count
-      guard phase == .flushing, pending < pendingBefore else { return end("closed here") }
+      guard phase == .flushing else { return end("closed here") }
+      guard pending < pendingBefore else { return drop(.unreadReplies, "closed here") }
       limitLinger(milliseconds, pendingBefore: pending)
     }
   }
@@ -189,6 +194,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
       case .moved(let count):
         output.removeFirst(count)
         sentBytes &+= UInt64(count)
+        isOutputStalled = false
       case .wouldBlock, .ended: return
       case .failed(let errorNumber): return end(systemReason(errorNumber))
       }
@@ -261,10 +267,11 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   // MARK: - Watching
 
   func socketIsReady(isReadable: Bool, isWritable: Bool) {
+    // The system keeps reporting a closed connection, even if no events were requested. This check comes first.
+    // Otherwise, a handler that sends the last output and pauses reading would make an open connection look closed.
+    if isReadable, isWritable, interest.isEmpty { return end(systemReason(ECONNRESET)) }
     if isWritable, isAwaitingWritability { writable() }
     if isReadable { readAvailable() }
-    // The system keeps reporting a closed connection, even if no events were requested.
-    if isReadable, isWritable, interest.isEmpty, phase != .closed { end(systemReason(ECONNRESET)) }
   }
 
   /// Watches the socket for the events that currently matter.
@@ -298,12 +305,21 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     unreadTimer = loop.schedule(after: limit) { [weak self] in
       guard let self else { return }
       unreadTimer = nil
+      // The system reports a socket as writable only once much of its buffer is free, which takes a slow reader long.
+      if phase == .open, sentBytes == sentBefore { flush() }
       guard phase == .open, !output.isEmpty else { return }
-      guard sentBytes != sentBefore else {
-        return end("it has not read its answers for \(limit) milliseconds")
+      isOutputStalled = sentBytes == sentBefore
+      guard !isOutputStalled || toleratesStall else {
+        return drop(.unreadReplies, "it has not read its answers for \(limit) milliseconds")
       }
       limitUnread()
     }
+  }
+
+  /// A stall is tolerated only while the client can finish writing. Otherwise, both sides could wait for each other forever.
+  private var toleratesStall: Bool {
+    (!isReadingPaused || hasInputEnded)
+      && (handler as? any ClientStreamHandler)?.mayLeaveRepliesUnread == true
   }
 
   private func stopAwaitingWritability() {
@@ -357,7 +373,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     handshakes.shakeHands(session, with: bytes, urgency, from: origin) { [self] isDone in
       isShakingHands = false
       guard phase == .open else { return watch() }
-      guard isDone else { return end("too many connections wait for their handshake") }
+      guard isDone else { return drop(.maxClients, "too many connections wait for their handshake") }
       didShakeHands(session)
     }
   }
@@ -390,7 +406,7 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
     send(session.takeOutput())
     if plain.isEmpty, !isClient { (handler as? AcceptedConnection)?.noteArrival() }
     received(plain)
-    if let failure = session.failure { return end(failure) }
+    if let failure = session.failure { return drop(.tls, failure) }
     if session.hasInputEnded, !hasInputEnded { inputEnded() }
   }
 
@@ -409,6 +425,15 @@ public final class StreamConnection: PollTarget, @unchecked Sendable {
   public func close(_ reason: String = "closed here") {
     loop.preconditionOnLoop()
     end(reason)
+  }
+
+  /// Logs and counts that this side is about to close a client's connection. Only the first reason counts.
+  package func noteDrop(_ reason: DropReason) { if phase != .closed { onDropped.take()?(reason) } }
+
+  /// Closes at once, and logs and counts the reason if the other side may be a client.
+  package func drop(_ reason: DropReason, _ text: String? = nil) {
+    noteDrop(reason)
+    end(text ?? reason.explanation)
   }
 
   private func end(_ reason: String) {

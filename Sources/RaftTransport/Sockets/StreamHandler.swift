@@ -27,6 +27,14 @@ public protocol StreamHandler: AnyObject {
   func closed(_ connection: StreamConnection, reason: String)
 }
 
+/// A handler that exempts its client from some timeouts.
+package protocol ClientStreamHandler: StreamHandler {
+  /// Whether the client may leave its replies unread for any time.
+  var mayLeaveRepliesUnread: Bool { get }
+  /// Whether the client waits for replies or messages, so that its silence doesn't mean that it's idle.
+  var awaitsOutput: Bool { get }
+}
+
 extension StreamHandler {
   public func inputEnded(on connection: StreamConnection) { connection.close("closed by the other side") }
   public func drained(_ connection: StreamConnection) {}

@@ -59,6 +59,13 @@ import RaftCore
   @usableFromInline @inline(never)
   mutating func grow(by size: Int) {
     let spare = min(max(3 * filled, Self.spareBytes.min), Self.spareBytes.max)
+    // Room for a long value isn't cleared first. Otherwise, a debug build would send only a few MiB per second.
+    if size > max(storage.capacity, Self.spareBytes.max) {
+      var larger = ByteBuffer(capacity: filled + size + spare)
+      larger.append(storage[..<filled])
+      self = larger
+      return
+    }
     storage.append(contentsOf: repeatElement(0, count: filled + size + spare - storage.count))
   }
 }

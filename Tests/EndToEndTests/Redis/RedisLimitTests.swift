@@ -78,21 +78,21 @@ extension EndToEnd {
       }
     }
 
-    @Test("a request that does not end is given up, also if a byte of it comes now and then")
+    @Test(
+      "before the login, a request that does not end is given up, also if a byte of it comes now and then")
     func unfinished() async throws {
       try await withNode(["--request-timeout", "1"]) { node in
-        try await Witness.watching(node) {
-          let idle = try RedisSocket(to: node.port.number)
-          #expect(try idle.ask("PING") == "+PONG\r\n")
-          let slow = try RedisSocket(to: node.port.number)
-          try slow.send(Array("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000\r\n".utf8))
-          async let answer = slow.rest()
-          while (try? slow.send([0x76])) != nil { usleep(20_000) }
-          let (bytes, isOver) = await answer
-          #expect(isOver)
-          #expect(String(decoding: bytes, as: UTF8.self).hasPrefix("-ERR the request did not arrive whole"))
-          #expect(try idle.ask("PING") == "+PONG\r\n")
-        }
+        let idle = try RedisSocket(to: node.port.number)
+        #expect(try idle.ask("ACL", "SETUSER", "default", ">secret") == "+OK\r\n")
+        #expect(try idle.ask("AUTH", "secret") == "+OK\r\n")
+        let slow = try RedisSocket(to: node.port.number)
+        try slow.send(Array("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000\r\n".utf8))
+        async let answer = slow.rest()
+        while (try? slow.send([0x76])) != nil { usleep(20_000) }
+        let (bytes, isOver) = await answer
+        #expect(isOver)
+        #expect(String(decoding: bytes, as: UTF8.self).hasPrefix("-ERR the request did not arrive whole"))
+        #expect(try idle.ask("PING") == "+PONG\r\n")
       }
     }
 

@@ -59,6 +59,20 @@ struct TransactionMarkTests {
     #expect(run(["0"], on: &log) == [.error("ERR unknown command '', with args beginning with: ")])
   }
 
+  @Test("from level 9, a marked step ends at long replies, but not inside a transaction")
+  func longReplies() {
+    var log = MachineLog()
+    let lines = ["SETRANGE k 600000 v", "3", "GET k", "GET k", "INCR n", "INCR n"]
+    #expect(run(lines, marks: .stopsAtLongReplies, on: &log).count == 5)
+    #expect(log.run("GET n") == .bulk("1"))
+    #expect(run(lines, on: &log).count == 6)
+    for level in [8, 9] as [UInt8] {
+      #expect(KeyValueMachine.level(of: .pipeline(Self.calls(lines), at: level)) == level)
+    }
+    let short = Self.calls(["SET k v EX 9", "1", "INCR n", "GET k"])
+    #expect(KeyValueCommand.pipeline(short, at: 9) == .run(short))
+  }
+
   @Test("a step can end at a command that has to wait, but not inside a transaction")
   func waiting() {
     var log = MachineLog()

@@ -49,6 +49,30 @@ struct PipelineTests {
     #expect(together.steps.count < single.steps.count)
   }
 
+  @Test(
+    "wherever long replies stop a step, each request runs once, and little output waits", arguments: 1...4)
+  func longReplies(seed: Int) {
+    let pieces =
+      Self.writes + ["GETEX k\n", "MULTI\nINCR n\nGET k\nEXEC\n", "WATCH n\nGET k\nMULTI\nINCR n\nEXEC\n"]
+    var random = RandomSource(seed: UInt64(seed))
+    let lines = (0..<24).compactMap { _ in pieces.randomElement(using: &random) }.joined()
+    let text = "SETRANGE k 600000 v\n" + lines + "GET n\n"
+    var (together, single) = (Client(), Client())
+    let expected = text.split(separator: "\n").flatMap { single.output(for: "\($0)\n") }
+    let isSame = together.output(for: text) == expected
+    #expect(isSame, "\(text)")
+    #expect(together.largestHeldBytes < 3 << 20)
+  }
+
+  @Test("steps shrink after a long reply, and grow again")
+  func portions() {
+    var client = Client()
+    _ = client.output(for: "SETRANGE k 1048575 v\nGET k\n" + String(repeating: "INCR n\n", count: 60))
+    let counts = client.steps.map { step -> Int in if case .write(let calls) = step { calls.count } else { 0 }
+    }
+    #expect(counts == [62, 4, 8, 16, 32])
+  }
+
   @Test("commands after one that waits run once, when it has its element", arguments: [7, 8] as [UInt8])
   func waiting(level: UInt8) {
     var (client, other) = (Client(), Client())

@@ -21,6 +21,7 @@ struct RESPConnectionTests {
     var facts = ServerInfo()
     /// The largest number of bytes sent at once.
     var largestPiece = 0
+    var largestHeldBytes = 0
     var knowsUsers = true
 
     /// Creates a client with small limits.
@@ -33,6 +34,10 @@ struct RESPConnectionTests {
 
     /// Sends lines, executes the resulting operations, and returns the replies.
     mutating func send(_ text: String) -> String {
+      String(decoding: output(for: text), as: UTF8.self).replacing("\r\n", with: "|")
+    }
+
+    mutating func output(for text: String) -> Bytes {
       connection.received(bytes(text.replacing("\n", with: "\r\n")), at: now)
       var output: Bytes = []
       while true {
@@ -45,8 +50,9 @@ struct RESPConnectionTests {
         if let step {
           steps.append(step)
           answer(step)
+          largestHeldBytes = max(largestHeldBytes, connection.heldBytes)
         } else if piece.isEmpty, !connection.hasMore {
-          return String(decoding: output, as: UTF8.self).replacing("\r\n", with: "|")
+          return output
         }
       }
     }
@@ -58,7 +64,7 @@ struct RESPConnectionTests {
       switch step {
       case .write(let calls):
         connection.answer(
-          .success(machine.apply(login.marking(.run(calls)), at: context)))
+          .success(machine.apply(login.marking(.pipeline(calls, at: connection.state.level)), at: context)))
       case .transaction(let calls, let watched):
         connection.answer(
           .success(

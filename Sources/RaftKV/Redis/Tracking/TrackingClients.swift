@@ -78,7 +78,7 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
   private func tellOfBrokenRedirect(_ owner: RESPHandler) {
     guard owner.client.state.session.version == 3 else {
       return owner.replica.loop.async {
-        owner.end(telling: [], "the client that gets its invalidations is gone")
+        owner.end(telling: [], .missedMessages)
       }
     }
     push([.bulk("tracking-redir-broken"), .integer(owner.tracking.redirectNumber)], to: owner)
@@ -92,8 +92,8 @@ final class TrackingClients: ChangeFollower, @unchecked Sendable {
   /// Also closes the connections that get the invalidations, because a library may watch only those.
   func dismissClients(because reason: String) {
     for handler in clients?.all ?? [] where handler.tracking.isOn {
-      if let redirect = handler.tracking.redirect { clients?[redirect]?.end(telling: [], reason) }
-      handler.end(telling: [], reason)
+      if let redirect = handler.tracking.redirect { clients?[redirect]?.end(telling: [], .unavailable) }
+      handler.end(telling: [], .unavailable)
     }
   }
 }

@@ -25,6 +25,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
     (self.connection, self.replica, self.isJSON) = (connection, replica, isJSON)
     timer = connection.loop.schedule(after: Self.millisecondsMax) { [weak self] in
       let reason = "the request did not arrive whole within \(Self.millisecondsMax) milliseconds"
+      self?.connection.noteDrop(.slowRequest)
       self?.refuse(RequestRefusal(.deadline, reason), or: HTTPResponse(.timeout, reason))
     }
   }
@@ -40,7 +41,10 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
   }
 
   private func receive(json bytes: Bytes) {
-    do throws(JSONError) { _ = try json.parse(bytes) } catch { return finish(RequestRefusal(error).line) }
+    do throws(JSONError) { _ = try json.parse(bytes) } catch {
+      connection.noteDrop(.protocolError)
+      return finish(RequestRefusal(error).line)
+    }
     guard json.isComplete else { return }
     endReceiving()
     do throws(RequestRefusal) {
@@ -68,6 +72,7 @@ final class OperatorConnection: StreamHandler, @unchecked Sendable {
       }
       send(replica.page(at: request.path, withNames: rights == .managing))
     } catch {
+      connection.noteDrop(.protocolError)
       finish(HTTPResponse(error.status, error.reason).encoded(isLast: true))
     }
   }

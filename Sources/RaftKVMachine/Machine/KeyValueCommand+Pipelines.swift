@@ -1,0 +1,44 @@
+import RaftCore
+import RaftServer
+
+extension KeyValueCommand {
+  private static let stoppingMark = ReservedCall.marks(.stopsAtLongReplies).call
+
+  /// Returns the command for the pipelined calls of connections, which propose the unanswered calls again.
+  ///
+  /// The command stops once its replies are long. Otherwise, 200 short requests could produce more replies at once than the
+  /// node may hold, and their client would lose the replies to committed writes.
+  ///
+  /// - Parameter level: The committed feature level.
+  @inline(__always)
+  package static func pipeline(_ calls: consuming [KeyValueCall], at level: UInt8) -> Self {
+    if calls.count > 1, level >= FeatureLevel.ofBackpressure { markIfNeeded(&calls) }
+    return .run(calls)
+  }
+
+  /// Leaves out the mark where it can have no effect, because every replica has to decode it.
+  private static func markIfNeeded(_ calls: inout [KeyValueCall]) {
+    let last = calls.count - 1
+    guard calls[0].transactionCount != last, (0..<last).contains(where: { calls[$0].mayHaveLongReply }) else {
+      return
+    }
+    if let marks = calls[0].marks {
+      calls[0] = ReservedCall.marks(marks.union(.stopsAtLongReplies)).call
+    } else {
+      calls.insert(stoppingMark, at: 0)
+    }
+  }
+}
+
+extension KeyValueCall {
+  @inline(__always)
+  fileprivate var mayHaveLongReply: Bool {
+    switch info?.replyLength {
+    case .short: false
+    case .shortWithoutGet:
+      arguments.count > 3 && (3..<arguments.count).contains { arguments.has("GET", at: $0) }
+    case .unbounded: true
+    case nil: transactionCount == nil
+    }
+  }
+}
