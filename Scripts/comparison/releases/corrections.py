@@ -95,6 +95,7 @@ CORRECTIONS = [
     Correction((0, 5), CONSUMERS, "XINFO (GROUPS|STREAM)", only_in("consumers"), cause=CLAIM),
     Correction((0, 5), CONSUMERS, "XINFO CONSUMERS", has_more_consumers, cause=CLAIM),
     Correction((0, 5), CONSUMERS, "XGROUP CREATECONSUMER", replies(b":1", b":0"), cause=CLAIM),
+    Correction((0, 5), CONSUMERS, "listening", replies(b"", b".*:xgroup-createconsumer"), cause=CLAIM, diverges=True),
     Correction((0, 5), DELIVERIES, "XINFO STREAM", only_in("consumers", "pending"), cause=REDELIVERY),
     Correction((0, 5), DELIVERIES, "XPENDING", SAME_ENTRIES, cause=REDELIVERY),
 ]
