@@ -43,7 +43,7 @@ BUGS = {
         2,
         "Sources/RaftTransport/Sockets/LoopThread.swift",
         "if mustWake, isForeign {",
-        "if isStandingIn || mustWake && isForeign {",
+        "if state == .standingIn || mustWake && isForeign {",
         "ThreadSanitizer: data race",
     ),
 }

@@ -13,6 +13,7 @@ package struct NodeSimulation {
   private let workers: [SimulatedClient]
   private let listeners: [SimulatedClient]
   private let caches: [ClientCache]
+  private let expiries: ExpiryProbe
 
   /// The time in which a cluster without faults must finish any step of the run, in milliseconds.
   private static let patience = 20_000
@@ -44,12 +45,16 @@ package struct NodeSimulation {
     listeners = (2...3).map { client($0, isJSON: $0 == 3, user: "app") }
     workers = (4...9).map { client($0, isJSON: $0 >= 8, user: $0 % 4 == 0 ? nil : "app") }
     caches = (10...11).map { ClientCache(of: client($0, isJSON: false, user: "app")) }
+    expiries = ExpiryProbe(numberingClientsFrom: 12, on: stage, random: random.split())
   }
 
-  private var clients: [SimulatedClient] { [admin, guest] + workers + listeners + caches.map(\.client) }
+  private var clients: [SimulatedClient] {
+    [admin, guest] + workers + listeners + caches.map(\.client) + expiries.clients
+  }
 
   private func live() {
-    guard wait("the cluster doesn't form", until: { hosts.isWhole }), perform("the setup", admin.prepare)
+    guard wait("the cluster doesn't form", until: { hosts.isWhole }), perform("the setup", admin.prepare),
+      perform("the writes of a single client", admin.writeInSequence)
     else { return }
     stage.isWorking = true
     for worker in workers { worker.work() }
@@ -57,6 +62,7 @@ package struct NodeSimulation {
     for cache in caches { cache.start() }
     admin.operate()
     guest.visit()
+    expiries.start()
     hosts.beginFaults()
     guard pass(plan.milliseconds) else { return }
     timeline.note("the faults end")
@@ -76,7 +82,16 @@ package struct NodeSimulation {
     for host in 0..<plan.hosts {
       guard perform("the last reads", { admin.readBack(at: host, then: $0) }) else { return }
     }
-    if perform("emptying the queue", admin.emptyQueue) { stage.history.judge() }
+    if perform("emptying the queue", admin.emptyQueue), expireDuringOutage() { stage.history.judge() }
+  }
+
+  /// Lets a key age in an idle cluster, and expire during an outage. Beside other clients, the next write would bring the
+  /// log's time up to date, and hide a read that relies on it.
+  private func expireDuringOutage() -> Bool {
+    expiries.probeKey(lifetime: 550, reads: 6)
+    guard pass(450) else { return false }
+    hosts.beginLastOutage()
+    return wait("a request gets no reply") { !expiries.isBusy }
   }
 
   private var hasFailed: Bool { !timeline.report.violations.isEmpty }

@@ -30,6 +30,17 @@ extension Replica {
     host.stopGracefully(within: milliseconds, then: done)
   }
 
+  /// Whether committed entries wait for the end of an inline disk write.
+  package var hasPostponedEntries: Bool {
+    guard host.isApplyingPutOff, let running = host.running else { return false }
+    return running.driver.appliedIndex < running.driver.node.commitIndex
+  }
+
+  /// Calls the handler on the loop with each notice about checks from now on.
+  package func observeChecks(_ handler: @escaping @Sendable (CheckNotice) -> Void) {
+    host.observers.checks.observe(handler)
+  }
+
   /// Calls the handler on the loop with each command that the replica applies from now on.
   package func observeChanges(
     _ handler: @escaping @Sendable (AppliedCommand<Machine.Command, Machine.Outcome>) -> Void

@@ -86,13 +86,12 @@ public final class EventLoop: @unchecked Sendable {
   ///   milliseconds after all, another thread takes the loop over.
   package func offload(to worker: SerialWorker, isBrief: Bool = false, _ body: @escaping @Sendable () -> Void)
   {
-    if let world { return world.offload(to: worker.label, body) }
     guard worker.add(body) else { return }
-    if isCurrent { thread.start(worker, isBrief: isBrief) } else { worker.wake() }
+    if isCurrent { thread.start(worker, isBrief: isBrief) } else { worker.wake(in: world) }
   }
 
   /// Whether such a brief job waits for the end of this turn.
-  package var hasBriefJob: Bool { thread.helped != nil }
+  package var hasBriefJob: Bool { thread.inlineWorker != nil }
 
   var demand: LoopDemand {
     get { thread.demand }
@@ -123,12 +122,6 @@ public final class EventLoop: @unchecked Sendable {
 
   /// The same time in whole milliseconds.
   public var milliseconds: UInt64 { nanoseconds / 1_000_000 }
-
-  /// A source of ``milliseconds`` that doesn't keep the loop alive. A weak reference to a real loop would slow all others.
-  package var detachedClock: @Sendable () -> UInt64? {
-    guard world == nil else { return { [weak self] in self?.milliseconds } }
-    return { SystemClock.nanoseconds(SystemClock.continuous) / 1_000_000 }
-  }
 
   /// The time since 1970, in milliseconds.
   package var wallMilliseconds: UInt64 {

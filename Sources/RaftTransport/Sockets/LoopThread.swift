@@ -36,16 +36,12 @@ final class LoopThread: @unchecked Sendable {
   private var taken: [@Sendable () -> Void] = []
   private var takenPosition = 0
   private var standIn: StandIn?
-  private var isStandingIn = false
-  /// Whether another thread could continue the current turn. It can't while the events of sockets are handled.
-  private var mayStepAside = false
+  private var state = LoopState.unowned
   /// The action with which the stand-in begins.
   var whenStandingIn: (() -> Void)?
   var demand = LoopDemand()
   /// The worker whose first job waits for the end of this turn.
-  private(set) var helped: SerialWorker?
-  /// Whether the own thread runs such a job.
-  private var isHelping = false
+  private(set) var inlineWorker: SerialWorker?
   /// The semaphore on which the first thread waits to get the loop back.
   private var returning: DispatchSemaphore?
 
@@ -100,28 +96,53 @@ final class LoopThread: @unchecked Sendable {
     }
   }
 
+  /// Gives the loop to the calling thread.
+  private func acquire(as next: LoopState) {
+    state.move(to: next)
+    name.store(SystemThread.current, ordering: .relaxed)
+  }
+
+  /// Takes the loop from the calling thread.
+  private func release(as next: LoopState) {
+    assert(isCurrent, "only the thread that has the loop releases it")
+    state.move(to: next)
+    name.store(0, ordering: .relaxed)
+  }
+
   /// Runs the loop until it ends, or another thread has it.
   private func run() {
-    name.store(SystemThread.current, ordering: .relaxed)
+    acquire(as: .betweenTurns)
     SystemThread.name(label)
     SystemThread.surviveFileSizeLimit()
-    while turn(), returning == nil {
-      if let worker = helped.take(), !help(worker) { return }
+    while ownTurn(), returning == nil {
+      if let worker = beginInlineJob(), !runInlineJob(of: worker) { return }
     }
-    helped.take()?.wake()
+    declineInlineJob()
     if let first = returning.take() {
-      name.store(0, ordering: .relaxed)
+      release(as: .unowned)
       first.signal()
     } else {
+      state.move(to: .ended)
       standIn?.end()
     }
   }
 
-  /// Handles sockets, timers and posted work once. Returns false if the loop has ended.
-  private func turn() -> Bool {
-    mayStepAside = false
+  /// Handles sockets, timers and posted work once, on the loop's own thread. Returns false if the loop has ended.
+  private func ownTurn() -> Bool {
+    state.move(to: .polling)
     poller.poll(milliseconds: prepareToWait())
-    mayStepAside = !isStandingIn
+    state.move(to: .working)
+    defer { state.move(to: .betweenTurns) }
+    return finishTurn()
+  }
+
+  /// Does the same on the stand-in's thread.
+  private func standInTurn() -> Bool {
+    poller.poll(milliseconds: prepareToWait())
+    return finishTurn()
+  }
+
+  private func finishTurn() -> Bool {
     runTimers()
     let hasEnded = mailbox.withLock { mailbox in
       mailbox.isAwake = true
@@ -136,9 +157,19 @@ final class LoopThread: @unchecked Sendable {
 
   /// Runs one turn on the caller's thread; see ``EventLoop/turn()``.
   func turnInWorld() -> UInt64 {
-    name.store(SystemThread.current, ordering: .relaxed)
-    defer { name.store(0, ordering: .relaxed) }
-    _ = turn()
+    if state == .standingIn {
+      name.store(SystemThread.current, ordering: .relaxed)
+      _ = standInTurn()
+      name.store(0, ordering: .relaxed)
+      return prepareToWait()
+    }
+    acquire(as: .betweenTurns)
+    _ = ownTurn()
+    if let worker = beginInlineJob() {
+      world?.runInline(for: worker.label, worker.firstJob(in: world))
+    } else {
+      release(as: .unowned)
+    }
     return prepareToWait()
   }
 
@@ -157,30 +188,37 @@ final class LoopThread: @unchecked Sendable {
   /// Chooses the thread for the job of an idle worker; see ``EventLoop/offload(to:isBrief:_:)``.
   func start(_ worker: SerialWorker, isBrief: Bool) {
     let isSingle = exchange(&demand, with: LoopDemand()).isSingle
-    if isBrief, isSingle, !isStandingIn, helped == nil { helped = worker } else { worker.wake() }
+    guard isBrief, isSingle, state != .standingIn, inlineWorker == nil else { return worker.wake(in: world) }
+    inlineWorker = worker
   }
 
-  /// Runs a worker's job between two turns, unless the next one has work already. Returns false if the calling thread
-  /// has lost the loop.
-  private func help(_ worker: SerialWorker) -> Bool {
+  /// Leaves the job that waits for the end of this turn to its worker's thread.
+  private func declineInlineJob() { inlineWorker.take()?.wake(in: world) }
+
+  /// Releases the loop for the waiting job, and returns its worker. Returns nil if there is no such job, or if the next
+  /// turn has work already.
+  private func beginInlineJob() -> SerialWorker? {
+    guard let worker = inlineWorker.take() else { return nil }
     guard mailbox.withLock({ $0.posted.isEmpty }) else {
-      worker.wake()
-      return true
+      worker.wake(in: world)
+      return nil
     }
-    isHelping = true
-    name.store(0, ordering: .relaxed)
+    release(as: .inlineJob)
+    return worker
+  }
+
+  /// Runs that job. Returns false if the calling thread has lost the loop.
+  private func runInlineJob(of worker: SerialWorker) -> Bool {
     let standIn = offerLoop()
-    worker.runFirst()
+    worker.runFirst(in: nil)
     guard standIn.endWorkUnlessTaken() else { return false }
-    name.store(SystemThread.current, ordering: .relaxed)
-    isHelping = false
+    acquire(as: .betweenTurns)
     return true
   }
 
   /// Makes the stand-in's thread the loop's own, which is possible because no turn is under way. Counter-example
   /// to only standing in: the disk hangs, a command is slow as well, and no third thread sends the heartbeats.
   private func succeed() {
-    isHelping = false
     standIn.take()?.end()
     run()
   }
@@ -189,16 +227,16 @@ final class LoopThread: @unchecked Sendable {
 
   /// Runs `work` off the loop, but on the calling thread; see ``EventLoop/stepAside(for:)``.
   func stepAside(for work: () -> Void) {
-    guard mayStepAside else { return work() }
-    let own = name.load(ordering: .relaxed)
-    name.store(0, ordering: .relaxed)
-    defer { name.store(own, ordering: .relaxed) }
+    guard state == .working else { return work() }
+    release(as: .steppedAside)
+    defer { acquire(as: .working) }
     if let world {
       world.stepAside(for: work) {
         beginStandingIn()
         name.store(0, ordering: .relaxed)
       }
-      return endStandingIn()
+      if state == .standingIn { state.move(to: .steppedAside) }
+      return
     }
     let standIn = offerLoop()
     work()
@@ -214,30 +252,24 @@ final class LoopThread: @unchecked Sendable {
 
   /// Waits until the work for which the loop's own thread has stepped aside has ended.
   func awaitWorkAside() {
-    guard isStandingIn else { return }
+    guard state == .standingIn else { return }
     if let world { world.awaitWorkAside() } else { standIn?.awaitWork() }
   }
 
   /// Runs the loop on the stand-in's thread. It begins with the rest of the interrupted turn. Counter-example to
   /// beginning a new one: work that was posted earlier waits for the long work, and runs out of order.
   private func serve(as standIn: StandIn) {
-    guard !isHelping else { return succeed() }
-    helped.take()?.wake()
+    guard state != .inlineJob else { return succeed() }
     beginStandingIn()
-    while !standIn.isWanted, turn() {}
-    endStandingIn()
+    while !standIn.isWanted, standInTurn() {}
+    release(as: .steppedAside)
   }
 
   private func beginStandingIn() {
-    name.store(SystemThread.current, ordering: .relaxed)
-    (isStandingIn, mayStepAside) = (true, false)
+    acquire(as: .standingIn)
+    declineInlineJob()
     whenStandingIn?()
     runTaken()
-  }
-
-  private func endStandingIn() {
-    (isStandingIn, mayStepAside) = (false, true)
-    name.store(0, ordering: .relaxed)
   }
 
   /// Returns the time to wait for sockets, in milliseconds.

@@ -5,7 +5,7 @@ import RaftSystem
 /// Such a loop has no thread. The world calls ``EventLoop/turn()`` when the loop was woken, a socket is ready or a timer
 /// is due, so its `wait` never waits. Its descriptors are negative, so a system call that only sets an option of a
 /// socket fails without effect.
-package protocol LoopWorld: ReadinessQueue {
+package protocol LoopWorld: ReadinessQueue, Sendable {
   /// The time of the monotonic clock.
   var nanoseconds: UInt64 { get }
   /// The time since 1970.
@@ -15,6 +15,9 @@ package protocol LoopWorld: ReadinessQueue {
   func makeLoop(label: String) -> EventLoop
   /// Runs `body` later, after all work that was passed with the same label.
   func offload(to label: String, _ body: @escaping @Sendable () -> Void)
+  /// Runs a job like ``offload(to:_:)``, but on the loop's thread. No turn follows until the job has ended, or has taken so
+  /// long that the stand-in takes the loop over.
+  func runInline(for label: String, _ job: @escaping @Sendable () -> Void)
   /// Runs `work`. If that takes long, it calls `standIn` before or after it, and may then run turns of the loop.
   func stepAside(for work: () -> Void, standIn: () -> Void)
   /// Runs the work of ``stepAside(for:standIn:)`` now, unless it has ended.

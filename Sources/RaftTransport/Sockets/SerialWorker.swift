@@ -29,12 +29,12 @@ package final class SerialWorker: Sendable {
   /// Runs `body` after all earlier jobs, and waits for its result.
   package func run<Value>(_ body: @escaping () -> Value) -> Value {
     let errand = Errand<Value, Never>(body)
-    if add({ errand.run() }) { runFirst() }
+    if add({ errand.run() }) { runFirst(in: nil) }
     return errand.wait()
   }
 
   /// Adds a job, which keeps the worker alive. If that was idle, this returns true, and the caller must then call
-  /// ``wake()`` or ``runFirst()``.
+  /// ``wake(in:)`` or ``runFirst(in:)``.
   func add(_ job: @escaping Job) -> Bool {
     jobs.withLock { jobs in
       jobs.waiting.append { withExtendedLifetime(self, job) }
@@ -43,12 +43,13 @@ package final class SerialWorker: Sendable {
   }
 
   /// Runs the first job on the calling thread, and leaves any others to the worker's.
-  func runFirst() {
-    if runNext() { wake() }
+  func runFirst(in world: (any LoopWorld)?) {
+    if runNext() { wake(in: world) }
   }
 
-  /// Leaves the jobs to the worker's thread.
-  func wake() {
+  /// Leaves the jobs to the worker's thread, or to the world that simulates it.
+  func wake(in world: (any LoopWorld)?) {
+    if let world { return world.offload(to: label, firstJob(in: world)) }
     alarm.signal()
     if jobs.withLock({ exchange(&$0.hasThread, with: true) }) { return }
     SystemThread.startOrBorrow(label: label) { [weak self, alarm, label, givesWay] in
@@ -70,6 +71,30 @@ package final class SerialWorker: Sendable {
     return jobs.withLock { jobs in
       jobs.isClaimed = !jobs.waiting.isEmpty
       return jobs.isClaimed
+    }
+  }
+}
+
+extension SerialWorker {
+  /// The duty to run the first job. If a simulation ends and drops it, the jobs are dropped too. Otherwise, they would keep
+  /// their worker and its owner alive for good.
+  private final class Claim: Sendable {
+    let worker: SerialWorker
+    let isUsed = Atomic(false)
+
+    init(_ worker: SerialWorker) { self.worker = worker }
+
+    deinit {
+      if !isUsed.load(ordering: .relaxed) { _ = worker.jobs.withLock { exchange(&$0, with: Jobs()) } }
+    }
+  }
+
+  /// Returns a call of ``runFirst(in:)`` that a world makes later, or never.
+  func firstJob(in world: (any LoopWorld)?) -> Job {
+    let claim = Claim(self)
+    return {
+      claim.isUsed.store(true, ordering: .relaxed)
+      claim.worker.runFirst(in: world)
     }
   }
 }

@@ -29,6 +29,8 @@ final class SentValue {
   /// The time of the reply, if the write has succeeded.
   var acknowledgedAt: UInt64?
   var isRejected = false
+  /// The time of its expiry; nil if it has none.
+  var expiry: ExpiryWindow?
   /// The times of the request and the reply that took it from a list.
   var taken: (from: UInt64, until: UInt64)?
 
@@ -76,6 +78,21 @@ final class ClientHistory {
       values.indices.contains(number - 1), Bytes(values[number - 1].text.utf8) == bytes
     else { return nil }
     return values[number - 1]
+  }
+
+  /// Checks the expiry of a value that a read has just found.
+  ///
+  /// - Parameter remaining: The lifetime in the reply, in milliseconds.
+  func checkExpiry(of value: SentValue, readFrom begin: UInt64, remaining: Int? = nil) {
+    value.expiry?.confirm(at: timeline.now)
+    guard let expiry = value.expiry else { return }
+    var read: String { "value \(value.number) of \(value.key), read from \(begin / 1_000) µs" }
+    guard !expiry.hasPassed(at: begin) else { return timeline.fail("a read finds an expired key: \(read)") }
+    guard let remaining else { return }
+    timeline.count(.remainingLifetime)
+    if !expiry.allows(remaining: .milliseconds(remaining), during: begin...timeline.now) {
+      timeline.fail("a remaining lifetime is not current: \(remaining) ms for \(read)")
+    }
   }
 
   /// Checks a run whose clients have all their replies, and have emptied the queue.

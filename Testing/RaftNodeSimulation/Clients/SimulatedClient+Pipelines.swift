@@ -38,10 +38,10 @@ extension SimulatedClient {
   }
 
   /// Returns a request for one key as it is, as a transaction, or as a script.
-  private func disguise(_ request: Request) -> [Request] {
+  func disguise(_ request: Request) -> [Request] {
     guard case .redis(let words) = request.form, !random.oneIn(3) else { return [request] }
     guard random.oneIn(3) else { return transaction(endingWith: request) }
-    let name = words[0] == "GET" && random.oneIn(2) ? "EVAL_RO" : "EVAL"
+    let name = ["GET", "PTTL"].contains(words[0]) && random.oneIn(2) ? "EVAL_RO" : "EVAL"
     let script = [name, "return redis.call('\(words[0])', KEYS[1], unpack(ARGV))", "1"]
     return [Request(form: .redis(script + words.dropFirst()), take: request.take)]
   }

@@ -36,6 +36,7 @@ extension SimulatedClient {
     value.isRejected = answer == .notExecuted
     guard answer.isReply else { return }
     value.acknowledgedAt = timeline.now
+    value.expiry?.confirm(at: timeline.now)
     pipelineWrites.append(value)
     if value.text.utf8.count > SimulatedProcess.commandBytesMax { timeline.count(.largeCommand) }
   }
@@ -53,7 +54,14 @@ extension SimulatedClient {
 
   /// Returns a write that expires after `lifetime` milliseconds. A JSON request has `ignoredBytes` in a further field.
   func set(_ key: String, padding: Int = 0, lifetime: Int? = nil, ignoredBytes: Int = 0) -> Request {
-    let value = history.makeValue(for: key, by: number, padding: padding)
+    set(
+      history.makeValue(for: key, by: number, padding: padding), lifetime: lifetime,
+      ignoredBytes: ignoredBytes)
+  }
+
+  func set(_ value: SentValue, lifetime: Int?, ignoredBytes: Int = 0) -> Request {
+    let key = value.key
+    value.expiry = lifetime.map { ExpiryWindow(lifetime: .milliseconds($0), sentAt: timeline.now) }
     var state = KeyModel.State(value: value.number)
     // The log's time may run a tenth fast.
     if let lifetime { state.vanishesFrom = timeline.now + .milliseconds(lifetime) / 10 * 9 }
@@ -78,8 +86,30 @@ extension SimulatedClient {
     let sentBefore = history.values.count
     let form: Request.Form =
       isJSON ? .json("get", fields: #""key":"\#(key)""#, convert) : .redis(["GET", key])
-    return operation(form, key, .get) { [self] reply in
-      self.value(in: reply, of: key, sentBefore: sentBefore).flatMap { inspect($0) ? $0 : nil }
+    return operation(form, key, .get) { [self, begin = timeline.now] reply in
+      guard let found = self.value(in: reply, of: key, sentBefore: sentBefore) else { return nil }
+      if found > 0, key != Keys.counter {
+        history.checkExpiry(of: history.values[found - 1], readFrom: begin)
+      }
+      return inspect(found) ? found : nil
+    }
+  }
+
+  /// Returns a read of the remaining lifetime of a value, which must be the only one that its key ever has.
+  func lifetime(of value: SentValue) -> Request {
+    let convert = { (object: JSONValue) -> Reply? in
+      guard let data = object["data"], let seconds = data["ttl"] else { return nil }
+      guard data["value"] != .null else { return .integer(-2) }
+      return Double(String(decoding: seconds.text, as: UTF8.self)).map { .integer(Int64($0 * 1_000)) }
+    }
+    let form: Request.Form =
+      isJSON
+      ? .json("get", fields: #""key":"\#(value.key)","ttl":true"#, convert) : .redis(["PTTL", value.key])
+    return operation(form, value.key, .get) { [history, begin = timeline.now] reply in
+      guard reply != .integer(-2) else { return 0 }
+      guard let remaining = Answer.reply(reply).integer, remaining >= 0 else { return nil }
+      history.checkExpiry(of: value, readFrom: begin, remaining: remaining)
+      return value.number
     }
   }
 

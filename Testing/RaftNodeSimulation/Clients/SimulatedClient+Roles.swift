@@ -25,6 +25,12 @@ extension SimulatedClient {
     }
   }
 
+  /// Sends some writes, each after the reply to the last. If no other client works, the nodes write them inline.
+  func writeInSequence(then next: @escaping () -> Void) {
+    let write = { self.set(self.random.pick(Keys.registers)) }
+    insist(onEach: ArraySlice(repeating: write, count: 30), then: next)
+  }
+
   private func pipeline() -> [Request] {
     if !stage.plan.evictsAnyKey, random.oneIn(7) { return orderedPipeline() }
     let count = random.oneIn(2) ? 1 : random.draw(2...(random.oneIn(12) ? 24 : 4))

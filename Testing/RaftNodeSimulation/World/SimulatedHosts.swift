@@ -30,6 +30,7 @@ final class SimulatedHosts {
 
   private func start(_ host: Int) -> SimulatedProcess {
     let system = SimulatedSystem(host: host, in: network, random: random.split())
+    system.whenWritingInline = { [weak self] in self?.noteInlineWrite(on: host, until: $0) }
     return SimulatedProcess(system, plan: plan, audit: audit)
   }
 
@@ -72,12 +73,45 @@ final class SimulatedHosts {
       guard hasFaults else { return }
       let leader = processes.firstIndex { $0.status?.role == .leader }
       let host = (random.oneIn(2) ? leader : nil) ?? random.draw(0...plan.hosts - 1)
-      switch random.draw(1...4) {
-      case 1: partition(host)
-      case 2: restart(host)
+      switch random.draw(1...9) {
+      case 1, 2: partition(host)
+      case 3, 4: restart(host)
+      case 5: beginOutage(sparing: host)
       default: resetConnection(of: host)
       }
       strikeLater()
+    }
+  }
+
+  /// Ends a node during a few of its inline writes, which are too short for a fault at a random time to hit.
+  private func noteInlineWrite(on host: Int, until end: UInt64) {
+    if processes[host].hasPostponedEntries { timeline.count(.postponedApplying) }
+    guard hasFaults, random.oneIn(100) else { return }
+    timeline.at(.random(in: timeline.now...end, using: &random)) { [self] in
+      if hasFaults { restart(host) }
+    }
+  }
+
+  /// Begins an outage of a cluster that has no other faults. From now on, a sync takes longer than a round trip, so a new
+  /// leader can answer reads before its first tick is committed.
+  func beginLastOutage() {
+    for machine in network.machines { machine.syncMilliseconds = 10 }
+    beginOutage(sparing: random.draw(0...plan.hosts - 1))
+  }
+
+  /// Leaves no majority for a while, so that the log's last timestamp grows old. Only nodes with disks crash for that.
+  private func beginOutage(sparing survivor: Int) {
+    guard network.cuts.isEmpty, isWhole else { return }
+    timeline.count(.outage)
+    let hosts = processes.indices
+    guard plan.hasDisks, random.oneIn(2) else {
+      let pairs = hosts.flatMap { one in hosts.filter { $0 != one }.map { (from: one, to: $0) } }
+      return cut(pairs, forMilliseconds: 400...1_200)
+    }
+    for host in hosts where host != survivor || random.oneIn(4) {
+      timeline.note("node \(host) crashes")
+      processes[host].kill(isSilent: random.oneIn(2))
+      timeline.after(.milliseconds(300)) { self.startAgain(host) }
     }
   }
 
@@ -95,10 +129,14 @@ final class SimulatedHosts {
     guard network.cuts.isEmpty else { return }
     let others = (0..<plan.hosts).filter { $0 != host }.prefix(random.oneIn(4) ? 1 : 2)
     let (outward, inward) = (others.map { (from: host, to: $0) }, others.map { (from: $0, to: host) })
-    network.cuts = random.pick([outward, inward, outward + inward, outward + inward])
     timeline.count(.partition)
+    cut(random.pick([outward, inward, outward + inward, outward + inward]), forMilliseconds: 100...2_000)
+  }
+
+  private func cut(_ directions: [(from: Int, to: Int)], forMilliseconds range: ClosedRange<Int>) {
+    network.cuts = directions
     timeline.note("partition \(network.cuts)")
-    timeline.after(random.duration(milliseconds: 100...2_000)) { [self] in
+    timeline.after(random.duration(milliseconds: range)) { [self] in
       timeline.note("the partition ends")
       network.cuts = []
     }

@@ -42,6 +42,8 @@ final class SimulatedProcess: @unchecked Sendable {
     (options.commandBytesMax, options.largeCommandBytesMax) = (commandBytesMax, 1 << 20)
     (options.retainedEntries, options.logEntriesMax, options.snapshotEntries) = (20, 100, 150)
     (options.stateBytes, options.requestMilliseconds) = (32 << 10, 1_500)
+    options.checks = StateCheckOptions()
+    options.checks?.intervalMilliseconds = 1_000
     return options
   }
 
@@ -61,6 +63,14 @@ final class SimulatedProcess: @unchecked Sendable {
     node = (replica, ExpiryClock(of: replica), system.machine.equip?(replica, system))
     replica.observeEvents { [weak self] in self?.note($0) }
     if let audit { replica.observeChanges { audit.check($0) } }
+    if !plan.isCalm { replica.observeChecks { [weak self] in self?.note(check: $0) } }
+  }
+
+  private func note(check notice: CheckNotice) {
+    guard system.hasPower else { return }
+    timeline.note("node \(system.host): \(notice)")
+    if notice.kind == .passed { timeline.count(.passedCheck) }
+    if notice.isError { timeline.fail("a check of the states fails: \(notice)") }
   }
 
   private func note(_ event: ReplicaEvent) {
@@ -78,6 +88,8 @@ final class SimulatedProcess: @unchecked Sendable {
     default: break
     }
   }
+
+  var hasPostponedEntries: Bool { node?.replica.hasPostponedEntries == true }
 
   func askForStatus() { loop?.async { [self] in status = node?.replica.currentStatus } }
 

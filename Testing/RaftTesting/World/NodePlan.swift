@@ -12,6 +12,8 @@ package struct NodePlan: Sendable {
   package var longReads: Int
   package var largeRequests = 0
   package private(set) var hasDisks: Bool
+  /// Whether syncs take well below a millisecond, so that an idle loop writes inline. Other disks are near that limit.
+  package private(set) var hasFastDisks = false
   package private(set) var usesLeases: Bool
   /// The policy that an operator switches on and off; nil if the data has no limit.
   package let policy: EvictionPolicy?
@@ -40,6 +42,7 @@ package struct NodePlan: Sendable {
     standInRarity = random.pick([15, 60, 400])
     (hasPassword, longReads) = (random.oneIn(50), random.pick([0, 0, 1, 4]))
     if allowsLargeRequests, random.oneIn(16) { largeRequests = 1 }
+    hasFastDisks = hasDisks && !random.oneIn(4)
   }
 
   /// Creates a calm plan, in which time goes almost only to the distance. Any four seeds in a row have both stores, with

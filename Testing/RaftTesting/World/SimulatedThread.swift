@@ -22,6 +22,8 @@ package final class SimulatedThread: BackupWorld, @unchecked Sendable {
   private var workAside: (() -> Void)?
   private var isStandingIn = false
   private var isWorkAwaited = false
+  /// The time until which an inline job keeps the loop from its next turn.
+  private var blockedUntil: UInt64 = 0
 
   private init(_ system: SimulatedSystem, _ feature: NodeFeature?) {
     (self.system, timeline, self.feature) = (system, system.network.timeline, feature)
@@ -55,7 +57,7 @@ package final class SimulatedThread: BackupWorld, @unchecked Sendable {
   }
 
   private func turn(after delay: UInt64) {
-    let time = timeline.now + delay
+    let time = max(timeline.now + delay, blockedUntil)
     guard time < nextTurn || timeline.hasDroppedEvents else { return }
     nextTurn = time
     timeline.at(time) { if self.nextTurn == time { self.turn() } }
@@ -80,7 +82,12 @@ package final class SimulatedThread: BackupWorld, @unchecked Sendable {
   /// The scheduler, if the caller isn't on its thread.
   private var remoteScheduler: TaskScheduler? { system.network.scheduler.flatMap { $0.isCurrent ? nil : $0 } }
 
-  package func turnForCaller() { if remoteScheduler == nil { turn() } }
+  /// Runs a turn even during an inline job, as after a takeover, because no time can pass while the caller waits.
+  package func turnForCaller() {
+    guard remoteScheduler == nil else { return }
+    blockedUntil = 0
+    turn()
+  }
 
   package func after(milliseconds: UInt64, _ body: @escaping @Sendable () -> Void) {
     if let remoteScheduler { return remoteScheduler.perform { self.after(milliseconds: milliseconds, body) } }
@@ -96,20 +103,39 @@ package final class SimulatedThread: BackupWorld, @unchecked Sendable {
   package var backups: (any BackupSystem)? { system.backups }
 
   package func makeLoop(label: String) -> EventLoop {
-    Self.makeLoop(in: system, for: label == "raftnode.json" ? .largeJSON : .longRead)
+    let features: [String: NodeFeature] = ["raftnode.json": .largeJSON, "raftnode.check": .checkThread]
+    return Self.makeLoop(in: system, for: features[label] ?? .longRead)
   }
 
   package func offload(to label: String, _ body: @escaping @Sendable () -> Void) {
     if let remoteScheduler { return remoteScheduler.perform { self.offload(to: label, body) } }
     if label.hasPrefix("raftnode.fetch") { timeline.count(.fetch) }
     if label == "raftnode.replies" { timeline.count(.longReply) }
-    let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
-    let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : 100...2_000)
+    enqueue(body, on: label)
+  }
+
+  package func runInline(for label: String, _ job: @escaping @Sendable () -> Void) {
+    let end = enqueue(job, on: label)
+    // The stand-in looks every 5 ms, and takes the loop when it finds the same job twice.
+    let takeover = timeline.now + system.random.duration(milliseconds: 5...10)
+    blockedUntil = min(end, takeover)
+    timeline.count(takeover < end ? .slowInlineWrite : .inlineWrite)
+    timeline.note("node \(system.host) writes inline for \((end - timeline.now) / 1_000) µs")
+    system.whenWritingInline?(end)
+  }
+
+  /// Schedules a job after all others of its queue, and returns the time of its end.
+  @discardableResult
+  private func enqueue(_ body: @escaping () -> Void, on label: String) -> UInt64 {
     let isOfDisk = system.hasPower && (label == "raftnode.disk" || label == "raftnode.state")
+    let isHeldUp = !system.network.plan.isCalm && system.random.oneIn(60)
+    let usual = isOfDisk && system.network.plan.hasFastDisks ? 50...600 : 100...2_000
+    let delay = system.random.duration(microseconds: isHeldUp ? 5_000...80_000 : usual)
     let sync = isOfDisk ? UInt64.milliseconds(system.machine.syncMilliseconds) : 0
     let time = max(timeline.now, system.queueEnds[label] ?? 0) + delay + sync
     system.queueEnds[label] = time
     timeline.at(time) { [system] in system.run(body, afterSyncOf: sync) }
+    return time
   }
 
   /// Lets the world go on inside this call. The work itself takes no time, and runs at the beginning or at the end.
@@ -238,6 +264,8 @@ package final class SimulatedSystem {
   package var isGone = false
   /// The destinations of backups, and the threads that wait for them.
   package var backups: (any BackupSystem)?
+  /// Called when a loop begins to write on its own thread, with the time at which the write will end.
+  package var whenWritingInline: ((UInt64) -> Void)?
   /// The duration of the running job's sync, and the disk's count of syncs before that job.
   private var sync: (nanoseconds: UInt64, count: Int?)?
 
