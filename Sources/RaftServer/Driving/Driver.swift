@@ -231,7 +231,12 @@ package struct Driver: Sendable {
 
   /// Runs the last step of ``flush(until:)``. A shell that runs jobs itself does so before this step; see
   /// ``lend(to:)``.
-  package mutating func endFlush() { core.endFlush() }
+  package mutating func endFlush() {
+    core.endFlush()
+    #if DEBUG
+    checkInvariants()
+    #endif
+  }
 
   /// Removes and returns the completed requests.
   package mutating func takeCompletions<Machine>(of type: Machine.Type) -> [Completion<Machine>] {

@@ -4,6 +4,8 @@ import DequeModule
 struct TicketTable<Element> {
   private var slots: Deque<(ticket: UInt64, element: Element?)> = []
 
+  var isEmpty: Bool { slots.isEmpty }
+
   /// Adds an element under a ticket that is higher than all previous ones.
   mutating func add(_ element: Element, under ticket: UInt64) { slots.append((ticket, element)) }
 

@@ -177,6 +177,7 @@ extension ReplicaHost {
       guard let self else { return Self.abandon(result) }
       tasksUnderWay -= 1
       didPerform(result)
+      checkInvariants()
     }
     return true
   }

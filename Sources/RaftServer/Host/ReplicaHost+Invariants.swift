@@ -1,0 +1,31 @@
+import RaftCore
+import RaftTransport
+
+extension ReplicaHost {
+  /// Traps with the broken rule if the state is inconsistent, in debug builds.
+  ///
+  /// Call this only just before control returns to the loop. A flush inside another call may see a change half done.
+  func checkInvariants() {
+    #if DEBUG
+    assert(loop.isCurrent, "a replica is used on its event loop only")
+    assert(tasksUnderWay == 0 || tasksUnderWay == 1, "the store has one task at a time")
+    assert(tasksUnderWay == 0 || disk.isDetached, "a store on the loop ends its tasks at once")
+    assert(measurements.metrics.pendingWrites >= 0, "each write ends once")
+    assert(measurements.metrics.pendingWrites == 0 || !writers.isEmpty, "a pending write has a caller")
+    guard let running else {
+      return assert(writers.isEmpty && readers.isEmpty, "every request ends with its driver")
+    }
+    assert(!isStopped, "a stopped replica has no driver")
+    assert(first == nil, "only the driver has the applier")
+    assert(
+      isMachineBusy || !running.driver.isMachineBusy, "the applier is lent only while the state machine works"
+    )
+    assert(
+      running.driver.core.disk.writingSince == nil || tasksUnderWay > 0, "the store has the driver's write")
+    assert(running.driver.core.readQueue.views <= longReads.count, "each frozen view has a running query")
+    assert(
+      !isApplyingPutOff || tasksUnderWay > 0 || isMachineBusy || isFlushScheduled,
+      "a flush will follow that applies the postponed entries")
+    #endif
+  }
+}
