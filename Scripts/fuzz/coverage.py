@@ -33,11 +33,11 @@ def generate(count: int, seed: int) -> Path:
     return profile
 
 
-def read_lines(profile: Path) -> Lines:
+def read_lines(profile: Path, program: Path = PROGRAM) -> Lines:
     merged = profile.with_suffix(".profdata")
     subprocess.run([tool("llvm-profdata"), "merge", profile, "-o", merged], check=True)
     report = subprocess.check_output(
-        [tool("llvm-cov"), "export", "--format=lcov", f"--instr-profile={merged}", PROGRAM], text=True
+        [tool("llvm-cov"), "export", "--format=lcov", f"--instr-profile={merged}", program], text=True
     )
     lines: Lines = {}
     for record in report.splitlines():

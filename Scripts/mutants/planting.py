@@ -23,7 +23,7 @@ SWIFTC = ["swiftc", "-O", "-wmo", "-swift-version", "6", "-suppress-warnings", f
 SWITCH = "nonisolated(unsafe) public var plantedBug = 0\n"
 ENVIRONMENT_SWITCH = """import RaftSystem
 
-let plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0
+@usableFromInline let plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0
 """
 # A function, initializer, computed property or getter, up to the brace that opens its body.
 DECLARATION = re.compile(
