@@ -276,16 +276,20 @@ struct RESPConnectionTests {
   }
 
   @Test(
-    "a pipeline of writes with large replies or much work runs in steps, and loses nothing", .long)
-  func largePipelines() {
+    "a pipeline of writes with large replies or much work runs in steps, and loses nothing", .long,
+    arguments: [8, 9] as [UInt8])
+  func largePipelines(level: UInt8) {
     var client = Client()
+    client.connection.state.level = level
     let value = String(repeating: "v", count: 1 << 20)
     let keys = (10..<40).map { "k\($0)" }
     for key in keys { _ = client.send("*3\n$3\nSET\n$3\n\(key)\n$\(value.count)\n\(value)\n") }
     client.steps = []
     let answer = client.send(keys.map { "GETDEL \($0)\n" }.joined() + "SET k10 1\nGETDEL k10\n")
     #expect(answer == String(repeating: "$\(value.count)|\(value)|", count: keys.count) + "+OK|$1|1|")
-    #expect(client.steps.count < 8)
+    // From level 9, each MiB of replies ends a step. Before, only the reply limit did.
+    let expected = level == 8 ? 1...7 : 31...31
+    #expect(expected.contains(client.steps.count))
     #expect(client.send("DBSIZE\n") == ":0|")
     // Repeated copies of a long value, of which an entry fits only a few.
     for _ in 0..<16 { _ = client.send("*3\n$6\nAPPEND\n$1\na\n$\(value.count)\n\(value)\n") }
