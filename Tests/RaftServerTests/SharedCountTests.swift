@@ -28,7 +28,7 @@ struct SharedCountTests {
         }
       }
     }
-    #expect(keys.map(copies.total) == wanted)
+    #expect(keys.map { copies.total(of: $0) } == wanted)
     #expect(own.isSettled && frames.isEmpty)
   }
 

@@ -71,6 +71,13 @@ final class ChangeFeed: @unchecked Sendable {
     pass(from: replica)
   }
 
+  /// Returns the revision up to which no follower will get further changes.
+  func passedRevision(of replica: KeyValueReplica) -> UInt64 {
+    if let next { return next - 1 }
+    guard case .position(let revision)? = replica.shortcuts?.recall(.position) else { return 0 }
+    return revision
+  }
+
   private func pass(from replica: KeyValueReplica) {
     guard followers.contains(where: \.isFollowing) else {
       next = nil

@@ -28,6 +28,9 @@ struct Channel: Hashable, Sendable {
     self.init(name, command == "publish" ? .plain : .shard)
   }
 
+  /// The number that stands for the channel in reports of deliveries.
+  var digest: UInt64 { XXH3.hash(name) ^ (kind == .plain ? 0 : 1) }
+
   /// Returns whether a pattern matches within a budget.
   func matches(_ pattern: GlobPattern, _ meter: inout WorkMeter) -> Bool {
     // Most patterns differ from the channel in their first bytes, which costs little.
@@ -45,10 +48,12 @@ package final class Channels: @unchecked Sendable {
   private var clients: [Channel: [UInt64]] = [:]
   private var patterns = DenseTable<Pattern>()
   private var others: OtherSubscribers?
-  /// Whether any node has a subscriber. It is stored, because every step asks.
+  /// Whether any node has a subscriber, or may have had one a moment ago. It is stored, because every step asks.
   private(set) var hasSubscribers = false
   /// The number of this node's clients that have subscriptions.
   var clientCount = 0
+  /// The step whose replies are being written, and its reported deliveries.
+  private(set) var reported: (revision: UInt64, tally: DeliveryTally)?
 
   private final class Pattern {
     let glob: GlobPattern
@@ -142,11 +147,31 @@ package final class Channels: @unchecked Sendable {
     }.sorted { $0.lexicographicallyPrecedes($1) }
   }
 
-  /// Returns the number of times that all nodes deliver a message on a channel.
+  /// Returns the other nodes that may deliver a message on one of some channels.
+  func audience(of channels: [Channel]) -> Audience {
+    noteChange()
+    var meter = WorkMeter()
+    return counted?.audience(of: channels, &meter) ?? Audience()
+  }
+
+  /// Runs `body`, in which ``receiverCount(of:)`` goes by the deliveries of a step.
+  func counting(by tally: DeliveryTally, at revision: UInt64, _ body: () -> Void) {
+    reported = (revision, tally)
+    hasSubscribers = true
+    body()
+    reported = nil
+    noteChange()
+  }
+
+  /// Returns the number of times that all nodes deliver a message on a channel. For a node without a report, that is the
+  /// number of its current subscribers.
   func receiverCount(of channel: Channel) -> Int {
     isBudgetUsed = true
-    let own = matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.value.clients.count }
-    return own + (counted?.receiverCount(of: channel, &budget) ?? 0)
+    var total = reported?.tally.count(on: channel.digest) ?? 0
+    if reported?.tally.includesOwn != true {
+      total += matching(channel, &budget).reduce(count(of: channel)) { $0 + $1.value.clients.count }
+    }
+    return total + (counted?.receiverCount(of: channel, except: reported?.tally.peers ?? [], &budget) ?? 0)
   }
 
   /// Returns the patterns that match a channel. They share one budget, and the ones beyond it don't match.

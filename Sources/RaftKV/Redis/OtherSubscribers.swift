@@ -4,27 +4,28 @@ import RaftServer
 /// The numbers of subscribers at the other nodes, which in turn learn those of this node.
 final class OtherSubscribers {
   let own: OwnCounts
-  private let peers: PeerCounts
+  private let counts: PeerCounts
   private let settings: RedisSettings
   /// The patterns of the other nodes, by their keys.
   private var patterns = DenseTable<GlobPattern>()
 
   init(of replica: KeyValueReplica, settings: RedisSettings) {
-    (own, peers, self.settings) = (replica.ownCounts, replica.peerCounts, settings)
+    (own, counts, self.settings) = (replica.ownCounts, replica.peerCounts, settings)
   }
 
   /// Starts to follow the other nodes, and calls the handler after each change.
   func follow(_ handler: @escaping () -> Void) {
-    peers.observe { [weak self] key in
+    counts.observe { [weak self] key in
       guard let self else { return }
       if key.first == Subscriptions.Kind.pattern.tag {
-        patterns[key] = peers.contains(key) ? patterns[key] ?? GlobPattern(Bytes(key.dropFirst())) : nil
+        patterns[key] = counts.contains(key) ? patterns[key] ?? GlobPattern(Bytes(key.dropFirst())) : nil
       }
       handler()
     }
   }
 
-  var isEmpty: Bool { peers.isEmpty }
+  /// Whether the other nodes have no subscribers, and have had none recently.
+  var isEmpty: Bool { counts.isEmpty && !counts.hasRecentChanges }
   /// Whether replies include these subscribers. Cluster clients ask each node, and add the replies up.
   var areCounted: Bool { settings.cluster().redisMode != .cluster }
 
@@ -33,21 +34,28 @@ final class OtherSubscribers {
     own.set(count, for: [kind.tag] + name, weight: kind.weight)
   }
 
-  func count(of channel: Channel) -> Int { peers.total(of: [channel.kind.subscription.tag] + channel.name) }
+  func count(of channel: Channel) -> Int { counts.total(of: [channel.kind.subscription.tag] + channel.name) }
 
   /// Returns the names with subscribers, with repetitions.
   func names(_ kind: Subscriptions.Kind) -> [Bytes] {
-    peers.keys.filter { $0.first == kind.tag }.map { Bytes($0.dropFirst()) }
+    counts.keys.filter { $0.first == kind.tag }.map { Bytes($0.dropFirst()) }
   }
 
-  /// Returns the number of times that the other nodes deliver a message on a channel.
-  func receiverCount(of channel: Channel, _ meter: inout WorkMeter) -> Int {
-    var total = count(of: channel)
-    guard meter.refusal == nil, channel.kind == .plain else { return total }
-    for (key, pattern) in patterns.entries where channel.matches(pattern, &meter) {
-      total += peers.total(of: key)
-    }
-    return total
+  /// Returns the number of subscriptions to a channel, by name or pattern, at all other nodes except some.
+  func receiverCount(of channel: Channel, except peers: [NodeID], _ meter: inout WorkMeter) -> Int {
+    keys(matching: channel, &meter).reduce(0) { $0 + counts.total(of: $1, except: peers) }
+  }
+
+  /// Returns the nodes that may deliver a message on one of some channels.
+  func audience(of channels: [Channel], _ meter: inout WorkMeter) -> Audience {
+    counts.audience(of: channels.flatMap { keys(matching: $0, &meter) })
+  }
+
+  private func keys(matching channel: Channel, _ meter: inout WorkMeter) -> [Bytes] {
+    var keys = [[channel.kind.subscription.tag] + channel.name]
+    guard meter.refusal == nil, channel.kind == .plain else { return keys }
+    for (key, pattern) in patterns.entries where channel.matches(pattern, &meter) { keys.append(key) }
+    return keys
   }
 }
 

@@ -92,6 +92,7 @@ final class Transaction {
     mayGrowData = mayGrowData || info.addsData(with: request)
     work.isWrite = work.isWrite || info.isWrite
     work.mayShare = work.mayShare && (info.isConnection || info.mayShareStep)
+    if role == .publishing { work.publishes = true }
     encodedBytes += request.bytes.count + 15
     guard usesBundles, role == .data, info.mayBeBundled, CallBundle.Packer.takes(request) else {
       closeBundle()

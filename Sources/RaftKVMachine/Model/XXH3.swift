@@ -1,7 +1,7 @@
 import RaftCore
 
 /// The hash XXH3 with 64 bits, no seed and the default secret, by which clients of Redis compare strings.
-enum XXH3 {
+package enum XXH3 {
   /// The constants of the algorithm.
   private static let secret =
     ([
@@ -18,7 +18,7 @@ enum XXH3 {
   ]
   private static let smallPrimes: [UInt64] = [0x9E37_79B1, 0x85EB_CA77, 0xC2B2_AE3D]
 
-  static func hash(_ bytes: Bytes) -> UInt64 {
+  package static func hash(_ bytes: Bytes) -> UInt64 {
     secret.lend { secret in
       bytes.lend {
         $0.count <= 16 ? short($0, secret) : $0.count <= 240 ? medium($0, secret) : long($0, secret)

@@ -24,6 +24,8 @@ package enum PeerFrames {
       _ = try CheckNote(from: &reader)
     case .counts: try read(CountUpdate.self, frame)
     case .countReceipt: try read(CountReceipt.self, frame)
+    case .deliveryQuery: try read(DeliveryQuery.self, frame)
+    case .deliveryReport: try read(DeliveryReport.self, frame)
     case .history: try read(HistoryNote.self, frame)
     case .repair: try read(RepairMessage.self, frame)
     default: break

@@ -1,12 +1,24 @@
 import RaftCore
 import RaftTransport
 
-// The links and the timer of `OwnCounts` and `PeerCounts`. While no count changes, no frame is sent.
+// The links and the timer of `OwnCounts`, `PeerCounts`, `OwnDeliveries` and `PeerDeliveries`. An idle node sends no frames.
 
 extension ReplicaHost {
   func startSharingCounts() {
     ownCounts.send = { [weak self] in self?.send(.counts, $0, to: $1) }
     ownCounts.scheduleFlush = { [weak self] in self?.loop.async { [weak self] in self?.flushCounts() } }
+    ownDeliveries.send = { [weak self] in self?.send(.deliveryReport, $0, to: $1) }
+    peerDeliveries.send = { [weak self] in self?.send(.deliveryQuery, $0, to: $1) }
+    peerDeliveries.scheduleFlush = { [weak self] in
+      self?.loop.async { [weak self] in
+        if let self { peerDeliveries.flush(at: loop.milliseconds) }
+      }
+    }
+  }
+
+  func dropCounts(of peer: NodeID) {
+    peerCounts.drop(peer)
+    peerDeliveries.drop(peer)
   }
 
   func shareCounts(with peer: RemotePeer) {
@@ -22,6 +34,7 @@ extension ReplicaHost {
 
   func checkCounts() {
     peerCounts.beat(isReachable: isHeard)
+    peerDeliveries.beat(at: latestTime / 1_000_000)
     if !ownCounts.isSettled { ownCounts.beat(at: loop.milliseconds, isReachable: isHeard) }
   }
 
@@ -33,10 +46,13 @@ extension ReplicaHost {
   func receiveCounts(_ frame: Frame, from peer: NodeID) {
     var reader = frame.bodyReader()
     do throws(MalformedBytes) {
-      if frame.header.kind == .counts {
-        send(.countReceipt, peerCounts.take(try CountUpdate(from: &reader), from: peer), to: peer)
-      } else {
-        ownCounts.take(try CountReceipt(from: &reader), from: peer)
+      switch frame.header.kind {
+      case .counts: send(.countReceipt, peerCounts.take(try CountUpdate(from: &reader), from: peer), to: peer)
+      case .countReceipt: ownCounts.take(try CountReceipt(from: &reader), from: peer)
+      case .deliveryQuery:
+        ownDeliveries.take(try DeliveryQuery(from: &reader), from: peer)
+        scheduleFlush()
+      default: peerDeliveries.take(try DeliveryReport(from: &reader), from: peer, at: loop.milliseconds)
       }
     } catch {
       report(.violation(from: "\(peer)", reason: error.description))

@@ -36,6 +36,8 @@ final class ReplicaHost: @unchecked Sendable {
   let activity = RecentActivity()
   let ownCounts = OwnCounts()
   let peerCounts = PeerCounts()
+  let ownDeliveries = OwnDeliveries()
+  let peerDeliveries = PeerDeliveries()
   /// The number of tasks that the store is performing or has queued.
   var tasksUnderWay = 0
   /// The file that records the other members; nil if none was configured.
@@ -80,7 +82,7 @@ final class ReplicaHost: @unchecked Sendable {
   var awaitingMachine: [() -> Void] = []
   /// The tickets whose callers were cancelled since the last flush.
   private var cancelled: Set<UInt64> = []
-  private var isFlushScheduled = false
+  private(set) var isFlushScheduled = false
   /// Whether the driver has got the time since that flush was scheduled.
   private var hasTurnBegun = false
   /// The latest reading of the loop's clock, in nanoseconds.
@@ -194,7 +196,7 @@ final class ReplicaHost: @unchecked Sendable {
     scheduleFlush()
   }
 
-  /// Calls the handler when a membership change has ended.
+  /// Calls the handler when a membership change or a tick has ended.
   func whenEnded(_ ticket: UInt64, then handler: @escaping (Result<Void, ReplicaError>) -> Void) {
     writers.add(WriteWaiter { handler($0.map { _ in }) }, under: ticket)
   }
@@ -253,6 +255,7 @@ final class ReplicaHost: @unchecked Sendable {
     for submit in gatherers { submit() }
     (isFlushScheduled, hasTurnBegun) = (false, false)
     flushAtKnownTime(mayUseMachine: true)
+    checkInvariants()
   }
 
   /// Does the work that the latest inputs have made possible.
@@ -382,6 +385,7 @@ final class ReplicaHost: @unchecked Sendable {
     (cancelled, driversEnded) = ([], driversEnded + 1)
     progress.didObserve(through: nil)
     if let ended { finishWrites(ended) }
+    peerDeliveries.endAll()
     while case .fail(let ticket, let error)? = ended?.driver.takeReadAction(after: .max) {
       fail(read: ticket, error)
     }
@@ -394,7 +398,7 @@ final class ReplicaHost: @unchecked Sendable {
 extension ReplicaHost: TransportDelegate {
   func inboundUp(_ peer: RemotePeer, class trafficClass: TrafficClass) {
     guard trafficClass == .consensus else { return }
-    peerCounts.drop(peer.node)
+    dropCounts(of: peer.node)
     noteCall(from: peer)
     withCluster { $0.called(by: peer) }
   }
@@ -427,7 +431,7 @@ extension ReplicaHost: TransportDelegate {
 
   func inboundDown(node: NodeID, class trafficClass: TrafficClass, reason: String) {
     if trafficClass == .consensus {
-      peerCounts.drop(node)
+      dropCounts(of: node)
       withCluster { $0.hungUp(node) }
     }
     _ = withDriver { $0.inboundDown(node, trafficClass) }
@@ -444,7 +448,7 @@ extension ReplicaHost: TransportDelegate {
     case .problems: receiveProblems(frame, from: peer)
     case .processLoad, .author: receiveActivity(frame, from: peer)
     case .placement: receivePlacement(frame, from: peer)
-    case .counts, .countReceipt: receiveCounts(frame, from: peer)
+    case .counts, .countReceipt, .deliveryQuery, .deliveryReport: receiveCounts(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }

@@ -13,7 +13,7 @@ public enum FeatureLevel {
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
   /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 shared steps and
-  /// corrected replies, and level 9 the descriptions of functions.
+  /// corrected replies, and level 9 backpressure, exact counts of deliveries, and the descriptions of functions.
   public static let highest: UInt8 = 9
 }
 
@@ -47,4 +47,6 @@ extension FeatureLevel {
   static var ofTimeOffsets: UInt8 { 8 }
   /// The level at which a new member accepts a term that counts milliseconds.
   static var ofDatedTerms: UInt8 { 8 }
+  /// The level from which all members report their deliveries of published messages.
+  package static var ofDeliveryReports: UInt8 { 9 }
 }

@@ -2,6 +2,8 @@ extension Replica {
   package var recentActivity: RecentActivity { host.activity }
   package var ownCounts: OwnCounts { host.ownCounts }
   package var peerCounts: PeerCounts { host.peerCounts }
+  package var ownDeliveries: OwnDeliveries { host.ownDeliveries }
+  package var peerDeliveries: PeerDeliveries { host.peerDeliveries }
 
   /// The lines for a log that name flushes, and changes of settings, users and members.
   package var notableLines: AsyncStream<String> {

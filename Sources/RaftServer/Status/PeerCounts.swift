@@ -9,9 +9,14 @@ package final class PeerCounts {
     var number: UInt64 = 0
     /// A silent peer doesn't count. Its copy stays, because it sends no new one if its link survives.
     var isReachable = true
+    /// The number of further beats for which the latest update counts as recent.
+    var recentBeats = 0
 
     init(of peer: NodeID) { self.peer = peer }
   }
+
+  /// The number of beats for which an update counts as recent.
+  static let recentBeats = 10
 
   private var copies: [Copy] = []
   private var observers: [(Bytes) -> Void] = []
@@ -26,8 +31,26 @@ package final class PeerCounts {
   package var keys: [Bytes] { copies.flatMap { $0.isReachable ? $0.table.counts.entries.map(\.key) : [] } }
 
   /// Returns the sum of a key's counts at the reachable peers.
-  package func total(of key: Bytes) -> Int {
-    copies.reduce(0) { $1.isReachable ? $0 + Int($1.table.counts[key] ?? 0) : $0 }
+  package func total(of key: Bytes, except others: [NodeID] = []) -> Int {
+    copies.reduce(0) {
+      $1.isReachable && !others.contains($1.peer) ? $0 + Int($1.table.counts[key] ?? 0) : $0
+    }
+  }
+
+  /// Whether the counts of any peer have changed recently.
+  package var hasRecentChanges: Bool { copies.contains { $0.recentBeats > 0 } }
+
+  /// Returns the reachable peers that have one of the keys, or whose counts have changed recently.
+  package func audience(of keys: [Bytes]) -> Audience {
+    var audience = Audience()
+    for copy in copies where copy.isReachable {
+      if keys.contains(where: { copy.table.counts[$0] != nil }) {
+        audience.subscribed.append(copy.peer)
+      } else if copy.recentBeats > 0 {
+        audience.changing.append(copy.peer)
+      }
+    }
+    return audience
   }
 
   /// Passes all keys to an observer, and from then on each key whose count has changed.
@@ -49,6 +72,7 @@ package final class PeerCounts {
       return CountReceipt(number: update.number, isAccepted: false)
     }
     (copy.number, copy.isReachable) = (update.number, true)
+    copy.recentBeats = Self.recentBeats
     for (key, count) in update.counts where copy.table.set(count, for: key) { report(key) }
     return CountReceipt(number: update.number, isAccepted: true)
   }
@@ -59,7 +83,10 @@ package final class PeerCounts {
   }
 
   func beat(isReachable: (NodeID) -> Bool) {
-    for copy in copies { copy.isReachable = isReachable(copy.peer) }
+    for copy in copies {
+      copy.isReachable = isReachable(copy.peer)
+      copy.recentBeats = max(copy.recentBeats - 1, 0)
+    }
   }
 
   private func report(_ key: Bytes) { for observer in observers { observer(key) } }

@@ -1,0 +1,47 @@
+import RaftCore
+import RaftServer
+import RaftTransport
+
+extension RESPHandler {
+  /// Returns whether the replies of a step must wait until its messages are delivered. If so, it answers the step then.
+  @inline(never)
+  func awaitsDeliveries(before result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
+    guard !isOver, case .success = result, let revision = replica.revisionOfOutcome else { return false }
+    var audience = Audience()
+    if clients.channels.hasSubscribers, replica.committedLevel >= FeatureLevel.ofDeliveryReports {
+      var published: [Channel] = []
+      for call in client.calls ?? [] {
+        if let channel = call.publishedChannel, channel != published.last { published.append(channel) }
+      }
+      audience = clients.channels.audience(of: published)
+    }
+    // This node delivers at the end of the turn. Without a wait, a SUBSCRIBE later in the pipeline would get the message.
+    audience.includesOwn = client.hasUnacceptedRequests && replica.ownDeliveries.deliveredThrough() < revision
+    guard !audience.isEmpty else { return false }
+    isAwaitingDeliveries = replica.peerDeliveries.ask(
+      audience, about: revision, begunAt: client.arrival, now: connection.loop.milliseconds
+    ) { [self] in answer(result, at: revision, by: $0) }
+    return isAwaitingDeliveries
+  }
+
+  /// Sends the replies that have waited for deliveries, and then the messages that have waited for those replies.
+  @inline(never)
+  func releaseMessages() {
+    isAwaitingDeliveries = false
+    guard hasMessages else { return }
+    sendPushes()
+    sendMessages()
+  }
+
+  private func answer(
+    _ result: Result<KeyValueOutcome, ReplicaError>, at revision: UInt64, by peers: DeliveryTally
+  ) {
+    var tally = peers
+    tally.add(replica.ownDeliveries, at: revision)
+    clients.channels.counting(by: tally, at: revision) { answered(result) }
+    // A blocking command in the step must look again. Otherwise, it would miss an element that arrived during the wait.
+    guard !isOver, client.isWaiting else { return }
+    client.wake()
+    pump()
+  }
+}
