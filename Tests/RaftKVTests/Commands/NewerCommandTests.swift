@@ -33,6 +33,14 @@ struct NewerCommandTests {
     }
   }
 
+  @Test("from level 9 on, FUNCTION LIST has the descriptions of libraries that were loaded earlier")
+  func descriptions() {
+    let bench = CommandBench()
+    let code = "redis.register_function{function_name='f', callback=function() end, description='Counts'}"
+    check("FUNCTION LOAD \"#!lua name=a\\n\(code)\"; FUNCTION LIST => description nil", on: bench, level: 8)
+    check("FUNCTION LIST => description Counts", on: bench, level: 9)
+  }
+
   @Test(
     "a score keeps its short text",
     arguments: [

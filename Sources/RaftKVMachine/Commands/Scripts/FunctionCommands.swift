@@ -8,9 +8,12 @@ import struct RaftSystem.ByteFiller
 struct ScriptFunction {
   let name: Bytes
   let body: LuaValue
-  let isReadOnly: Bool
+  let flags: [Bytes]
+  var description: Bytes?
+
+  var isReadOnly: Bool { flags.contains(ScriptHeader.readOnlyFlag) }
   /// Whether it may add data on a full node.
-  let mayExceedLimit: Bool
+  var mayExceedLimit: Bool { flags.contains(ScriptHeader.exceedingFlag) }
 }
 
 /// The name and source text of a library.
@@ -301,12 +304,7 @@ enum FunctionCommands {
     var libraries: [Reply] = []
     for name in try names(in: StoredTable.libraries, &store)
     where try pattern?.matches(folded(name), charging: &store.meter) ?? true {
-      let functions = try functions(of: name, &store).map { function in
-        Reply.map([
-          .init(.bulk("name"), .bulk(function.name)), .init(.bulk("description"), .null),
-          .init(.bulk("flags"), .set(function.flag == 1 ? [.status("no-writes")] : [])),
-        ])
-      }
+      let functions = try describeFunctions(of: name, call, &store)
       var facts: [Reply.Pair] = [
         .init(.bulk("library_name"), .bulk(name)), .init(.bulk("engine"), .bulk("LUA")),
         .init(.bulk("functions"), .array(functions)),
@@ -318,6 +316,45 @@ enum FunctionCommands {
       libraries.append(.map(facts))
     }
     return .array(libraries)
+  }
+
+  private static func describeFunctions(of library: Bytes, _ call: CommandCall, _ store: inout Keyspace)
+    throws(CommandError) -> [Reply]
+  {
+    let registered = call.rules.completesReplies ? try registrations(of: library, call, &store) : []
+    let byName = Dictionary(registered.map { ($0.name, $0) }) { first, _ in first }
+    return try functions(of: library, &store).map { name, flag in
+      let flags = byName[name]?.flags ?? (flag == 1 ? [ScriptHeader.readOnlyFlag] : [])
+      let texts = ScriptHeader.flags.filter { flags.contains($0) }.map { String(decoding: $0, as: UTF8.self) }
+      let description = byName[name]?.description.map { Reply.bulk($0) }
+      return .map([
+        .init(.bulk("name"), .bulk(name)), .init(.bulk("description"), description ?? .null),
+        .init(.bulk("flags"), .set(texts.map { .status($0) })),
+      ])
+    }
+  }
+
+  /// Runs a stored library as FCALL does, because only its text has the descriptions and all flags.
+  private static func registrations(of library: Bytes, _ call: CommandCall, _ store: inout Keyspace)
+    throws(CommandError) -> [ScriptFunction]
+  {
+    try store.meter.charge(WorkMeter.lookupUnits)
+    let text = store.backend.get(StoredTable.libraries.prefix + library) ?? []
+    do throws(CommandError) {
+      let body = try FunctionLibrary(text, by: call.rules).body
+      let compiled = try ScriptCommands.compile(body, isKnown: true, call, &store)
+      let registered = try ScriptHost.lend(&store, for: call, isReadOnly: true) { host throws(CommandError) in
+        host.keepsDescriptions = true
+        _ = try host.load(compiled)
+        return host.registered
+      }
+      try store.meter.hold(registered.reduce(0) { $0 + ($1.description?.count ?? 0) })
+      return registered
+    } catch {
+      if store.meter.hasRefused { throw error }
+      // A library that no longer compiles must still be listed, so that an operator can find and replace it.
+      return []
+    }
   }
 }
 

@@ -23,6 +23,8 @@ final class ScriptHost {
   var mayAddData: Bool
   /// The number of times that the script has called `os.clock`.
   var clockReadings = 0
+  /// Whether registered functions get their descriptions. Each FCALL registers all functions, and needs none.
+  var keepsDescriptions = false
 
   var rules: Rules { keyspace.rules }
 

@@ -198,9 +198,12 @@ enum ScriptLibrary {
       throw run.failure("unknown flag given")
     }
     guard let host = run.host as? ScriptHost else { return [] }
-    let function = ScriptFunction(
-      name: text, body: body, isReadOnly: flags.contains(ScriptHeader.readOnlyFlag),
-      mayExceedLimit: flags.contains(ScriptHeader.exceedingFlag))
+    // A script can repeat a flag any number of times.
+    if flags.count > ScriptHeader.flags.count { flags = ScriptHeader.flags.filter { flags.contains($0) } }
+    var function = ScriptFunction(name: text, body: body, flags: flags)
+    if host.keepsDescriptions, case .table(let table) = arguments[0] {
+      function.description = table[.text("description")].bytes
+    }
     guard host.register(function) else { throw run.failure("Function already exists in the library") }
     return []
   }
