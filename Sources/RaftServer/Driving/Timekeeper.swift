@@ -229,7 +229,8 @@ struct Timekeeper: Sendable {
     let ahead = clocks.note(
       difference, sent: reading.wallMilliseconds, of: peer, among: node.configuration, isUrgent: isUrgent)
     guard reading.logTime > 0, !node.isLeader else { return ahead }
-    guard isUrgent || (peer == leader && clocks.isPrompt(difference, of: peer)) else { return ahead }
+    // A delayed reading never sets the time. Otherwise, the time would go back, and reads would return expired keys.
+    guard isUrgent || peer == leader, clocks.isPrompt(difference, of: peer) else { return ahead }
     let known = clock.time(at: agreedMoment)
     let distance = known > reading.logTime ? known - reading.logTime : reading.logTime - known
     if isUrgent || distance > LogClock.slackMilliseconds { clock.set(to: reading.logTime, at: agreedMoment) }
