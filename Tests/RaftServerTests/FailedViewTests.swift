@@ -60,9 +60,10 @@ struct FailedViewTests {
     func summarize(_ machine: borrowing Lookup) {}
     func summarizeRarely(_ machine: borrowing Lookup) {}
     func recall(_ query: Bytes) -> Bool? { nil }
-    func readBriefly(_ machine: inout Lookup, _ query: Bytes, into result: inout Result<Bool, ReplicaError>)
-      -> Bool
-    { false }
+    func readBriefly(
+      _ machine: inout Lookup, _ query: Bytes, at moment: ReadMoment,
+      into result: inout Result<Bool, ReplicaError>
+    ) -> ReadAttempt { .tooLong }
     func detach(_ machine: Lookup, in view: MachineStateView?, for long: LongQuery)
       -> Lookup
     {

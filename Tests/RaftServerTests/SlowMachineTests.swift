@@ -85,12 +85,13 @@ private final class SumShortcuts: MachineShortcuts {
   func summarize(_ machine: borrowing GatedSum) { value = machine.value }
   func summarizeRarely(_ machine: borrowing GatedSum) {}
   func recall(_ query: SumQuery) -> Int? { query == .summarized ? value : nil }
-  func readBriefly(_ machine: inout GatedSum, _ query: SumQuery, into result: inout Result<Int, ReplicaError>)
-    -> Bool
-  {
-    guard query != .long else { return false }
+  func readBriefly(
+    _ machine: inout GatedSum, _ query: SumQuery, at moment: ReadMoment,
+    into result: inout Result<Int, ReplicaError>
+  ) -> ReadAttempt {
+    guard query != .long else { return .tooLong }
     result = .success(machine.read(query))
-    return true
+    return .answered
   }
   func detach(_ machine: GatedSum, in view: MachineStateView?, for long: LongQuery)
     -> GatedSum

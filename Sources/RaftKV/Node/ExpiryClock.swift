@@ -3,11 +3,11 @@ import RaftServer
 import RaftTransport
 
 /// Advances the log's time in an otherwise idle cluster. The leader proposes a tick when a key is about to
-/// expire. While any key has an expiry, it also proposes one from time to time, so that clients see the
-/// correct remaining time.
+/// expire. While any key has an expiry, it also proposes one from time to time, which keeps the time in snapshots and
+/// backups current.
 ///
 /// The log's time never goes back, stalls, or jumps, whichever node leads. If there is a leader, a key
-/// disappears within some tens of milliseconds of its expiry, and never comes back.
+/// is removed within some tens of milliseconds of its expiry. A linearizable read that comes sooner proposes its own tick.
 ///
 /// On every node, it also evicts keys while the data is too large, if the cluster's `maxmemory-policy` allows it.
 ///
@@ -24,9 +24,6 @@ public final class ExpiryClock: @unchecked Sendable {
   private var isBusy = false
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
-  /// The clock for reads that was set last, and the time at which to set it again.
-  private var setting: (clock: ReadClock?, due: UInt64) = (nil, 0)
-  private var shortcuts: KeyValueShortcuts?
   private let evictor = Evictor()
   private let reporter: ReadReporter
 
@@ -39,28 +36,13 @@ public final class ExpiryClock: @unchecked Sendable {
     evictor.attach(to: replica)
     replica.loop.async { [weak self] in
       guard let self, let replica = self.replica else { return }
-      shortcuts = replica.shortcuts as? KeyValueShortcuts
       task = PacedTask(following: replica, period: period) { [weak self] in self?.look() }
       reporter.task = task
     }
   }
 
-  /// Sets the clock for reads every five seconds. In between, it runs by the loop's clock.
-  private func setReadClock(of replica: KeyValueReplica) {
-    let (loop, start) = (replica.loop, replica.loop.milliseconds)
-    guard let clock = shortcuts?.clock,
-      clock !== setting.clock || start >= setting.due
-    else { return }
-    let time = replica.proposalTime
-    guard time > 0 else { return }
-    let lead = time &- loop.milliseconds
-    clock.follow { [now = loop.detachedClock] in now().map { $0 &+ lead } ?? 0 }
-    setting = (clock, start + 5_000)
-  }
-
   private func look() {
     guard let replica else { return }
-    setReadClock(of: replica)
     evictor.refresh()
     if evictor.settings.policy.followsUse { reporter.report(to: replica) }
     evictor.start(on: replica)

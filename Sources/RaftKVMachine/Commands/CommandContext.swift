@@ -8,15 +8,12 @@ final class CommandContext: Sendable {
   let walk: RandomWalk?
   /// The saved positions of scans; nil for commands in the log.
   let bookmarks: ScanBookmarks?
-  /// The clock for idle times; nil for commands in the log.
-  let clock: ReadClock?
 
   init(
     scripts: CompiledScripts = CompiledScripts(), rights: Rights? = nil, walk: RandomWalk? = nil,
-    bookmarks: ScanBookmarks? = nil, clock: ReadClock? = nil
+    bookmarks: ScanBookmarks? = nil
   ) {
     (self.scripts, self.rights, self.walk, self.bookmarks) = (scripts, rights, walk, bookmarks)
-    self.clock = clock
   }
 
   /// The context outside of a machine, such as for reading the arguments of a command.
@@ -25,12 +22,12 @@ final class CommandContext: Sendable {
   /// Returns a context for reads that only this node runs, whose replies may depend on earlier reads.
   func forReads() -> CommandContext {
     CommandContext(
-      scripts: scripts, rights: rights, walk: RandomWalk(), bookmarks: ScanBookmarks(), clock: ReadClock())
+      scripts: scripts, rights: rights, walk: RandomWalk(), bookmarks: ScanBookmarks())
   }
 
   /// Returns the context with a user's rights, or with all rights for nil.
   func limited(to rights: Rights?) -> CommandContext {
     guard rights !== self.rights else { return self }
-    return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks, clock: clock)
+    return CommandContext(scripts: scripts, rights: rights, walk: walk, bookmarks: bookmarks)
   }
 }

@@ -135,6 +135,7 @@ extension Keyspace {
     try meter.charge(WorkMeter.lookupUnits)
     let range = KeyLayout.range(of: namespace)
     var (meter, failure) = (exchange(&meter, with: WorkMeter()), CommandError?.none)
+    var reading = reading
     let isWanted = backend.scanWhileWanted(
       from: range.lower + lower, to: upper.map { range.lower + $0 } ?? range.upper,
       upTo: StoredValue.headRange.count
@@ -143,6 +144,7 @@ extension Keyspace {
         try meter.charge(WorkMeter.visitUnits + stored.count)
         try meter.note(loaded: value.total, at: stored)
         guard let header = live(value.bytes) else { return true }
+        reading.note(header, of: value.bytes)
         return try visit(Bytes(stored[range.lower.count...]), header, &meter)
       } catch {
         failure = error
@@ -150,6 +152,7 @@ extension Keyspace {
       }
     }
     self.meter = meter
+    self.reading = reading
     if let failure { throw failure }
     if !isWanted { try self.meter.charge(.max) }
   }

@@ -51,6 +51,7 @@ extension Keyspace {
       return nil
     }
     let header = live(bytes)
+    if let header { reading.note(header, of: bytes) }
     try noteReading(bytes.count, of: bytes.count, namespace, key, isLive: header != nil)
     return header.map { ($0, bytes) }
   }
@@ -76,13 +77,16 @@ extension Keyspace {
     let end = length < .max - StoredValue.headRange.count ? length + StoredValue.headRange.count : .max
     // A closure that used `self` would get a copy of the whole keyspace.
     let time = time
+    var reading = reading
     var (size, live): (Int?, StoredValue.Header?) = (nil, nil)
     seek(namespace, key, upTo: end) { record, total in
       size = total
       guard let header = StoredValue.Header(borrowed: record), !header.isExpired(at: time) else { return }
       live = header
+      reading.note(header, of: record)
       if !header.isPaged { read(header, record.part(from: header.length, upTo: length)) }
     }
+    if reading.hasSeenOverdue { self.reading = reading }
     guard let size else { return nil }
     try noteReading(min(size, end), of: size, namespace, key, isLive: live != nil)
     guard let live else { return nil }

@@ -13,7 +13,7 @@ extension Keyspace {
   static var timeOffsetKey: Bytes { StoredTable.time.prefix + [1] }
 
   /// The time of day, in milliseconds since 1970.
-  var date: UInt64 { timeOffset.date(of: time) }
+  var date: UInt64 { timeOffset.date(of: currentTime) }
 
   mutating func loadTime() {
     time = storedTime

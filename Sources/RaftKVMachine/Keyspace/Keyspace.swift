@@ -24,6 +24,7 @@ package struct Keyspace: Sendable {
   package var revision: UInt64
   /// The rules of the current log entry.
   var rules = Rules.latest
+  var reading = CurrentRead()
   /// The keys that expire.
   var expiries = ExpiryIndex()
   /// The latest changes.
@@ -108,7 +109,7 @@ package struct Keyspace: Sendable {
   /// Returns the seed of a script's random numbers. Counter-example to one seed for a step: two scripts of a pipeline
   /// share it, and draw the same token.
   mutating func nextScriptSeed() -> UInt64 {
-    revision ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
+    randomSeed ^ time ^ (rules.sharesSteps ? (nextDraw() &- 1) &* 0xD6E8_FEB8_6659_FD93 : 0)
   }
 
   /// Returns a number that differs for each random choice in a log entry.

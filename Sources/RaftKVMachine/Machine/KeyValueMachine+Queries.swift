@@ -55,8 +55,12 @@ extension KeyValueMachine {
       // Ticks also remove the remains of deleted collections.
       return .clock(now: keyspace.time, nextExpiry: keyspace.hasGarbage ? keyspace.time : keyspace.nextExpiry)
     case .lookup(let namespace, let key):
-      return .found(KeyFinding(value: JSONView.value(of: key, in: namespace, &keyspace), time: keyspace.time))
-    case .page(let query): return .page(.read(query, from: keyspace))
+      let value = JSONView.value(of: key, in: namespace, &keyspace)
+      return .found(KeyFinding(value: value, time: keyspace.currentTime(before: value?.expiry ?? .max)))
+    case .page(let query):
+      var noted = keyspace.reading
+      defer { keyspace.reading = noted }
+      return .page(.read(query, from: keyspace, noting: &noted))
     case .namespacePage(let lower, let limit):
       return .namespacePage(.read(from: lower, limit: limit, in: keyspace.backend))
     case .changes(let query): return changes(for: query)
@@ -137,6 +141,8 @@ extension KeyValueMachine {
         break
       }
       wasDenied = isDenied
+      // Only connections take flat replies. A program's own query isn't a pipeline, and has one time.
+      if keyspace.meter.units >= WorkMeter.pipelineUnits, calls[step.position - 1].takesFlatReply { break }
     }
     return step.replies
   }

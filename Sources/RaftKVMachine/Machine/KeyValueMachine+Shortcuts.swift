@@ -16,8 +16,6 @@ package final class KeyValueShortcuts: MachineShortcuts {
   private var notable: [NotableChange] = []
   /// The use of keys, as the current machine knows it.
   package private(set) var use: KeyUse?
-  /// The clock for the reads of the current machine.
-  package private(set) var clock: ReadClock?
   /// Whether ticks may free the members of removed collections.
   package private(set) var hasGarbage = false
 
@@ -38,7 +36,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
     }
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
     hasGarbage = machine.keyspace.garbage.isPending
-    if use !== machine.use { (use, clock) = (machine.use, machine.readContext.clock) }
+    if use !== machine.use { use = machine.use }
   }
 
   package func takeNotableChanges() -> [NotableChange] { exchange(&notable, with: []) }
@@ -75,13 +73,30 @@ package final class KeyValueShortcuts: MachineShortcuts {
   }
 
   package func readBriefly(
-    _ machine: inout KeyValueMachine, _ query: KeyValueQuery,
+    _ machine: inout KeyValueMachine, _ query: KeyValueQuery, at moment: ReadMoment,
     into result: inout Result<KeyValueAnswer, ReplicaError>
-  ) -> Bool {
-    guard let answer = machine.readBriefly(query) else { return false }
+  ) -> ReadAttempt {
+    machine.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+    defer { machine.keyspace.reading = CurrentRead() }
+    guard let answer = machine.readBriefly(query) else {
+      // A long query waits for a tick if any key is overdue. Otherwise, it might have to run twice.
+      if moment.mayAwaitTick { machine.keyspace.noteNextExpiry() }
+      return machine.keyspace.reading.hasSeenOverdue ? .needsTick : .tooLong
+    }
+    guard !machine.keyspace.reading.hasSeenOverdue else { return .needsTick }
     result = .success(answer)
-    return true
+    return .answered
   }
+
+  package func read(_ machine: KeyValueMachine, _ query: KeyValueQuery, at moment: ReadMoment)
+    -> KeyValueAnswer
+  {
+    var copy = machine
+    copy.keyspace.reading = CurrentRead(moment, after: machine.keyspace.time)
+    return copy.ask(query, isBrief: false)
+  }
+
+  package var tick: KeyValueCommand? { .tick }
 
   package func detach(
     _ machine: KeyValueMachine, in view: MachineStateView?, for long: LongQuery

@@ -72,7 +72,7 @@ extension KeyPage {
   /// Reads the keys that a query asks for.
   ///
   /// - Complexity: O(log n + keys in the page).
-  static func read(_ query: PageQuery, from store: Keyspace) -> KeyPage {
+  static func read(_ query: PageQuery, from store: Keyspace, noting reading: inout CurrentRead) -> KeyPage {
     var page = KeyPage(index: store.revision)
     if let upper = query.upper, !query.lower.lexicographicallyPrecedes(upper) { return page }
     let range = KeyLayout.range(of: query.namespace)
@@ -92,6 +92,7 @@ extension KeyPage {
         expired += 1
         return true
       }
+      reading.note(header, of: record.bytes)
       var value = StoredValue(
         kind: header.kind, payload: query.hasValues ? Bytes(record.bytes[header.length...]) : [],
         expiry: header.expiry, version: header.version)

@@ -13,6 +13,9 @@ package struct WorkMeter: Hashable, Sendable {
   /// The units of about 50 ms on a slow processor. That is the budget of an entry below feature level 6, and of
   /// work outside the state machine.
   static let unitsMax = 128 << 20
+  /// The work after which the rest of a pipeline runs as a new entry or query, with a new time. Otherwise, a GET after a slow
+  /// script would return a key that has expired meanwhile. A new value needs a new feature level.
+  static let pipelineUnits = 64 << 20
   /// The memory that a changed record takes beyond its key and value, until its command ends.
   static let recordBytes = 96
 

@@ -157,7 +157,7 @@ struct MemberTable {
   /// Returns a source of random numbers, which is different for each command.
   private static func draws(_ walk: RandomWalk?, _ store: inout Keyspace) -> Draws {
     var seed: Bytes = []
-    for number in [store.revision, store.time, walk?.draw() ?? store.nextDraw()] {
+    for number in [store.randomSeed, store.time, walk?.draw() ?? store.nextDraw()] {
       seed.append(littleEndian: number)
     }
     return Draws(state: ByteHash.hash(seed, seed: 1))

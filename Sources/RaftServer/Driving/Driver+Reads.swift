@@ -60,6 +60,42 @@ extension DriverCore {
     }
   }
 
+  /// Returns the inputs of a query that starts now.
+  mutating func readMoment() -> ReadMoment {
+    ReadMoment(time: time.proposalTime, seed: reads.nextSeed())
+  }
+
+  /// Makes the read whose query has just run wait for a tick. Call this before ``Driver/takeBack(_:hasAnswer:)``.
+  mutating func postponeQueryUntilTick() {
+    if let read = readQueue.takeQuerying() { reads.awaitTick(read) }
+  }
+
+  /// Proposes a tick for the reads that need one, and returns its ticket; nil if none is needed, or one is under way.
+  ///
+  /// The limits on pending writes don't apply. Otherwise, a backlog of writes would make reads fail.
+  mutating func submitTick(_ command: Bytes) -> UInt64? {
+    guard reads.beginTick() else { return nil }
+    let ticket = takeTicket()
+    let deadline = requestDeadline(in: nil)
+    _ = writes.add(
+      .command, .none, ticket: ticket, deadline: deadline,
+      bytesMax: max(options.commandBytesMax, command.count),
+      isReadable: { _ in true }, { $0.writeRaw(command) })
+    return ticket
+  }
+
+  /// Handles the end of that tick.
+  mutating func didEndTick(failure: ReplicaError.Reason?) {
+    for read in reads.endTick() {
+      switch failure {
+      case nil: readQueue.add(read)
+      // The read has a deadline of its own, and the next tick may succeed.
+      case .deadline?, .noLeader?, .snapshot?: reads.awaitTick(read)
+      case let reason?: readQueue.fail(read.ticket, reason)
+      }
+    }
+  }
+
   var hasReadActions: Bool { mutating get { readQueue.hasFailures || readQueue.canStart && !machine.isBusy } }
 
   /// Counter-example to starting reads until none is left: 24 clients each ask for 30 MB. For seconds, the node

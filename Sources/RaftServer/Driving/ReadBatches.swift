@@ -28,6 +28,11 @@ struct ReadBatches: Sendable {
   private var notBefore = Ticks.zero
   private var asked: [Batch] = []
   private var confirmed: [(readIndex: LogIndex, reads: [WaitingRead], askedAt: Ticks)] = []
+  /// The reads that wait for the tick under way, and those that need a later one; see ``ReadAttempt/needsTick``.
+  private var awaitingTick: [WaitingRead] = []
+  private var awaitingNextTick: [WaitingRead] = []
+  private var isTickUnderWay = false
+  private var seedCount: UInt64 = 0
   /// The number of pending reads.
   private(set) var count = 0
   /// The latest known time at which the current state included every acknowledged write. It is the time when
@@ -96,6 +101,8 @@ struct ReadBatches: Sendable {
       for place in reads.indices { reads[place].deadline.pause(for: ticks) }
     }
     pause(&gathering)
+    pause(&awaitingTick)
+    pause(&awaitingNextTick)
     for position in asked.indices { pause(&asked[position].reads) }
     for position in confirmed.indices { pause(&confirmed[position].reads) }
   }
@@ -108,11 +115,14 @@ struct ReadBatches: Sendable {
 
   private mutating func take(_ isDue: (WaitingRead) -> Bool) -> [UInt64] {
     guard count > 0 else { return [] }
-    let all = gathering + asked.flatMap(\.reads) + confirmed.flatMap(\.reads)
+    var all = gathering + asked.flatMap(\.reads) + confirmed.flatMap(\.reads)
+    all += awaitingTick + awaitingNextTick
     let due = all.filter(isDue).map(\.ticket)
     guard !due.isEmpty else { return [] }
     count -= due.count
     gathering.removeAll(where: isDue)
+    awaitingTick.removeAll(where: isDue)
+    awaitingNextTick.removeAll(where: isDue)
     for position in asked.indices { asked[position].reads.removeAll(where: isDue) }
     asked.removeAll { $0.reads.isEmpty }
     for position in confirmed.indices { confirmed[position].reads.removeAll(where: isDue) }
@@ -135,5 +145,36 @@ struct ReadBatches: Sendable {
     let again = asked.first.map { $0.askedAt + Self.answerTicks }
     guard !gathering.isEmpty else { return again }
     return again.map { min($0, notBefore) } ?? notBefore
+  }
+
+  /// Returns a number that differs between reads, nodes and restarts.
+  mutating func nextSeed() -> UInt64 {
+    seedCount &+= 1
+    return RandomSource.mix(boot &+ seedCount)
+  }
+
+  // MARK: - Waiting for the log's time
+
+  var needsTick: Bool { !awaitingNextTick.isEmpty }
+
+  /// Adds a read that needs a new tick. A tick under way won't do, because its time may precede the read.
+  mutating func awaitTick(_ read: WaitingRead) {
+    count += 1
+    awaitingNextTick.append(read)
+  }
+
+  /// Returns whether the caller must propose a tick now, and call ``endTick()`` when it has ended.
+  mutating func beginTick() -> Bool {
+    guard needsTick, !isTickUnderWay else { return false }
+    isTickUnderWay = true
+    awaitingTick = exchange(&awaitingNextTick, with: [])
+    return true
+  }
+
+  /// Removes and returns the reads that waited for the tick.
+  mutating func endTick() -> [WaitingRead] {
+    isTickUnderWay = false
+    count -= awaitingTick.count
+    return exchange(&awaitingTick, with: [])
   }
 }

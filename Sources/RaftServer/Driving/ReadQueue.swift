@@ -82,9 +82,12 @@ struct ReadQueue: Sendable {
     return isLong ? .answerOnView(read.ticket) : .answer(read.ticket)
   }
 
+  /// Removes the read whose query has run on the machine. Returns nil if the read has ended meanwhile.
+  mutating func takeQuerying() -> WaitingRead? { takeRunning(querying) }
+
   /// Handles the end of a query on the machine. Returns whether the caller gets its answer.
   mutating func endQuery(hasAnswer: Bool, isSound: Bool) -> Bool {
-    guard let read = takeRunning(querying) else { return false }
+    guard let read = takeQuerying() else { return false }
     if !isSound {
       fail(read.ticket, .stopping)
     } else if hasAnswer {

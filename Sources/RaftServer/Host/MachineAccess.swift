@@ -8,6 +8,8 @@ protocol HostedMachine: AnyObject, Sendable {
   var hasOwnBackups: Bool { get }
   /// Whether anyone follows the applied commands.
   var isObserved: Bool { get }
+  /// The encoded command that only advances the machine's time; nil if it has none.
+  var tick: Bytes? { get }
 
   /// Says whether the summary may be used.
   func setAvailable(_ isAvailable: Bool)
@@ -46,6 +48,7 @@ final class MachineAccess<Machine: StateMachine>: HostedMachine, @unchecked Send
   var hasShortcuts: Bool { shortcuts != nil }
   var hasOwnBackups: Bool { ownBackups != nil }
   var isObserved: Bool { changes.isObserved }
+  var tick: Bytes? { shortcuts?.tick?.encoded() }
 
   func setAvailable(_ isAvailable: Bool) { shortcuts?.isAvailable = isAvailable }
 

@@ -10,16 +10,19 @@ class PendingRead: @unchecked Sendable {
   final var begin: UInt64 = 0
   /// The number of linearizable reads that it counts as.
   final var clients = 0
+  /// Whether it is linearizable, and hasn't waited for a tick yet. One tick is enough, because the leader stamps it after
+  /// the read has begun.
+  final var mayAwaitTick = false
 
   @usableFromInline
   init() {}
 
-  /// Runs the query, and keeps the answer. Returns false if the query exceeds the small budget.
-  func run(on applier: inout any DrivenApplier) -> Bool { true }
+  /// Runs the query within the small budget, and keeps the answer.
+  func run(on applier: inout any DrivenApplier, at moment: ReadMoment) -> ReadAttempt { .answered }
 
   /// Returns a function that does the same on a frozen copy, without that budget; nil if the machine has no such copies.
   func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery
+    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadMoment
   ) -> (@Sendable () -> Void)? { nil }
 
   /// Passes the answer to the caller.
@@ -69,25 +72,25 @@ final class ReadWaiter<Machine: StateMachine>: ResultWaiter<Result<Machine.Answe
     super.init(result: .failure(.notExecuted(.stopping)), handler: handler)
   }
 
-  override func run(on applier: inout any DrivenApplier) -> Bool {
-    var hasAnswer = true
+  override func run(on applier: inout any DrivenApplier, at moment: ReadMoment) -> ReadAttempt {
+    var attempt = ReadAttempt.answered
     if let shortcuts {
       applier.lendMachine(as: Machine.self) { machine, _ in
-        hasAnswer = shortcuts.readBriefly(&machine, query, into: &result)
+        attempt = shortcuts.readBriefly(&machine, query, at: moment, into: &result)
       }
     } else {
       applier.lendMachine(as: Machine.self) { result = .success($0.read(query, at: $1)) }
     }
-    return hasAnswer
+    return attempt
   }
 
   override func detach(
-    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery
+    from applier: any DrivenApplier, in view: MachineStateView?, for long: LongQuery, at moment: ReadMoment
   ) -> (@Sendable () -> Void)? {
     guard let copy = shortcuts?.detach(applier.typed(as: Machine.self).machine, in: view, for: long) else {
       return nil
     }
-    return { [self] in result = .success(copy.read(query)) }
+    return { [self] in if let shortcuts { result = .success(shortcuts.read(copy, query, at: moment)) } }
   }
 
   override func fail(_ error: ReplicaError) { handler(.failure(error)) }
@@ -102,9 +105,9 @@ final class InspectionWaiter<Machine: StateMachine, Value>: ResultWaiter<Value?>
     super.init(result: nil, handler: handler)
   }
 
-  override func run(on applier: inout any DrivenApplier) -> Bool {
+  override func run(on applier: inout any DrivenApplier, at moment: ReadMoment) -> ReadAttempt {
     applier.lendMachine(as: Machine.self) { machine, _ in result = look(&machine) }
-    return true
+    return .answered
   }
 
   override func fail(_ error: ReplicaError) { handler(nil) }

@@ -34,6 +34,7 @@ extension ReplicaHost {
       deadline: deadline, isLinearizable: isLinearizable, isShared: clients > 1)
     waiter.begin = latestTime
     if isLinearizable { waiter.clients = clients }
+    waiter.mayAwaitTick = isLinearizable
     readers.add(waiter, under: ticket)
     return ticket
   }
@@ -52,8 +53,15 @@ extension ReplicaHost {
       loop.awaitWorkAside()
     }
     var result = Result<Machine.Answer, ReplicaError>.failure(.notExecuted(.stopping))
+    let moment = running.driver.core.readMoment()
     func ask(_ applier: inout any DrivenApplier) -> StoreError? {
-      applier.lendMachine(as: Machine.self) { result = .success($0.read(query, at: $1)) }
+      if let shortcuts = machine.shortcuts {
+        applier.lendMachine(as: Machine.self) { state, _ in
+          result = .success(shortcuts.read(state, query, at: moment))
+        }
+      } else {
+        applier.lendMachine(as: Machine.self) { result = .success($0.read(query, at: $1)) }
+      }
       return applier.failure
     }
     let failure = isLent ? ask(&running.job.applier) : ask(&running.driver.ownApplier)
@@ -86,6 +94,7 @@ extension ReplicaHost {
       readClock()
       now = latestTime
     }
+    if running.driver.core.reads.needsTick { proposeTick(running) }
     if now - begin >= 1_000_000 { noticeDiskSpeed(running) }
     // During a slow query, the stand-in may have received entries that it couldn't apply.
     if usesMachine, running.driver.hasReadActions || now - begin >= 1_000_000 { scheduleFlush() }
@@ -116,27 +125,47 @@ extension ReplicaHost {
 
   private func answer(_ ticket: UInt64, in running: Running, at now: UInt64) {
     let waiter = waiter(for: ticket)
-    if waiter.clients > 0 {
+    summarizeRarely(running, at: now / 1_000_000)
+    var moment = running.driver.core.readMoment()
+    moment.mayAwaitTick = waiter.mayAwaitTick
+    var attempt = ReadAttempt.tooLong
+    running.driver.lend(forQuery: &running.job)
+    useMachine { attempt = waiter.run(on: &running.job.applier, at: moment) }
+    if attempt == .needsTick {
+      waiter.mayAwaitTick = false
+      running.driver.core.postponeQueryUntilTick()
+    } else if waiter.clients > 0 {
       measurements.metrics.readDurations.record(now &- min(now, waiter.begin), times: UInt64(waiter.clients))
     }
-    summarizeRarely(running, at: now / 1_000_000)
-    var hasAnswer = false
-    running.driver.lend(forQuery: &running.job)
-    useMachine { hasAnswer = waiter.run(on: &running.job.applier) }
-    let isWanted = running.driver.takeBack(&running.job, hasAnswer: hasAnswer)
+    let isWanted = running.driver.takeBack(&running.job, hasAnswer: attempt == .answered)
     guard self.running === running else { return }
     summarize(running)
     if isWanted { readers.remove(ticket)?.succeed() }
+  }
+
+  /// Proposes one tick for all reads that need one, unless a tick is under way.
+  @inline(never)
+  private func proposeTick(_ running: Running) {
+    guard let tick = machine.tick, let ticket = running.driver.core.submitTick(tick) else { return }
+    scheduleFlush()
+    whenEnded(ticket) { [weak self, driver = driversEnded] result in
+      guard let self, driver == driversEnded, let running = self.running else { return }
+      let failure: ReplicaError.Reason? = if case .failure(let error) = result { error.reason } else { nil }
+      running.driver.core.didEndTick(failure: failure)
+      scheduleFlush()
+      proposeTick(running)
+    }
   }
 
   private func answerOnView(_ ticket: UInt64, in running: Running) {
     let state = running.driver.freeApplier.state
     let view = state?.view()
     let long = LongQuery { [budget = YieldBudget()] in budget.yield() }
+    let moment = running.driver.core.readMoment()
     // The replica is about to stop if there is no view.
     guard state == nil || view != nil,
       let query = waiter(for: ticket).detach(
-        from: running.driver.freeApplier, in: view, for: long)
+        from: running.driver.freeApplier, in: view, for: long, at: moment)
     else {
       if running.driver.didReadOnView(ticket) { readers.remove(ticket)?.fail(.notExecuted(.stopping)) }
       return

@@ -2,7 +2,7 @@ import RaftStore
 
 /// The ways in which a state machine of this package keeps its long commands and queries from delaying others.
 ///
-/// Each replica has one such object, which is used only on its loop, except by ``readBriefly(_:_:into:)``. It holds the
+/// Each replica has one such object, which is used only on its loop, except to run queries. It holds the
 /// summary: the parts of the state that the loop needs for every request, or while the machine is busy.
 package protocol MachineShortcuts<Machine>: AnyObject {
   associatedtype Machine: StateMachine
@@ -16,10 +16,15 @@ package protocol MachineShortcuts<Machine>: AnyObject {
   func summarizeRarely(_ machine: borrowing Machine)
   /// Answers a query from the summary. Returns nil if the answer isn't in it.
   func recall(_ query: Machine.Query) -> Machine.Answer?
-  /// Answers a query within a small budget. Returns false if that isn't enough. The machine's state must stay the same.
+  /// Answers a query within a small budget. The machine's state must stay the same.
   func readBriefly(
-    _ machine: inout Machine, _ query: Machine.Query, into result: inout Result<Machine.Answer, ReplicaError>
-  ) -> Bool
+    _ machine: inout Machine, _ query: Machine.Query, at moment: ReadMoment,
+    into result: inout Result<Machine.Answer, ReplicaError>
+  ) -> ReadAttempt
+  /// Answers a query without that budget.
+  func read(_ machine: Machine, _ query: Machine.Query, at moment: ReadMoment) -> Machine.Answer
+  /// The command that only advances the machine's time; nil if no read ends as ``ReadAttempt/needsTick``.
+  var tick: Machine.Command? { get }
   /// Returns true only if the command's encoding is certain to be decodable. The node then spares itself the trial.
   func isSurelyReadable(_ command: Machine.Command) -> Bool
   /// Returns a copy that another thread can query while the machine changes. If the machine's state is stored, the copy
@@ -39,6 +44,10 @@ package protocol MachineShortcuts<Machine>: AnyObject {
 }
 
 extension MachineShortcuts {
+  package var tick: Machine.Command? { nil }
+  package func read(_ machine: Machine, _ query: Machine.Query, at moment: ReadMoment) -> Machine.Answer {
+    machine.read(query)
+  }
   package func correctTime(of machine: inout Machine, to offset: TimeOffset) {}
   package func wantedRecords(of command: Machine.Command) -> [WantedRecord] { [] }
   package func wantedRecords(ofQuery query: Machine.Query) -> [WantedRecord] { [] }

@@ -29,11 +29,11 @@ enum FieldExpiryCommands {
     CommandInfo(
       name, -5, "readonly fast @hash", keys: .one,
       run: { call, store throws(CommandError) in
-        let (now, offset) = (store.time, store.timeOffset)
         let hash = try StoredHash.find(call.key, in: call.namespace, &store)
-        return try answer(try fields(call, at: 2), call, hash, &store) { _, expiry, _, _ in
+        return try answer(try fields(call, at: 2), call, hash, &store) { _, expiry, _, store in
           guard let expiry else { return noExpiry }
-          let milliseconds = isRelative ? expiry - now : offset.date(of: expiry)
+          let milliseconds =
+            isRelative ? expiry - store.currentTime(before: expiry) : store.timeOffset.date(of: expiry)
           return Int64((milliseconds + unit - 1) / unit)
         }
       })

@@ -38,7 +38,8 @@ enum ExpiryCommands {
   ) throws(CommandError) -> Reply {
     guard let header = try store.header(namespace: call.namespace, key: call.key) else { return .integer(-2) }
     guard let expiry = header.expiry else { return .integer(-1) }
-    let left = Int64(clamping: isRelative ? expiry - store.time : store.timeOffset.date(of: expiry))
+    let left = Int64(
+      clamping: isRelative ? expiry - store.currentTime(before: expiry) : store.timeOffset.date(of: expiry))
     guard unit == .seconds else { return .integer(left) }
     // Rounds to the nearest second, without a sum that could overflow.
     return .integer(left / 1000 + (left % 1000 >= 500 ? 1 : 0))

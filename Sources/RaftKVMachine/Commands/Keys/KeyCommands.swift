@@ -165,7 +165,7 @@ enum KeyCommands {
     guard stepsMax > 0 else { return .null }
     let (start, draw) = call.context.walk?.begin(in: call.namespace) ?? ([], store.nextDraw())
     var seed: Bytes = []
-    for number in [store.revision, store.time, draw] { seed.append(littleEndian: number) }
+    for number in [store.randomSeed, store.time, draw] { seed.append(littleEndian: number) }
     var steps = Int(ByteHash.hash(seed, seed: 0) % UInt64(stepsMax))
     var chosen: Bytes?
     // After the last key, continue with the first one.

@@ -29,7 +29,7 @@ enum StreamInfoCommands {
       return .array(groups)
     case "CONSUMERS":
       guard let group = try stream.group(call[3], &store) else { throw .noGroup(call[3], call[2]) }
-      return .array(try consumers(of: group, stream, at: call.present(in: store), &store))
+      return .array(try consumers(of: group, stream, at: store.currentTime, &store))
     default:
       guard call.count > 3 else { return .map(try facts(of: stream, &store)) }
       guard call.option(3) == "FULL", call.count == 4 || call.count == 6 && call.option(4) == "COUNT" else {

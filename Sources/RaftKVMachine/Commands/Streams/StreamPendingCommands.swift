@@ -23,7 +23,7 @@ enum StreamPendingCommands {
     let limit = try call.integer(index + 2)
     let places = try StreamCommands.places(call.arguments.slice(index), call.arguments.slice(index + 1))
     let (stream, group) = try StreamGroupCommands.group(call[2], call[1], call, &store)
-    let (now, consumer) = (call.present(in: store), call.count - index == 4 ? call[index + 3] : nil)
+    let (now, consumer) = (store.currentTime, call.count - index == 4 ? call[index + 3] : nil)
     let pending = PendingList(of: group, in: stream)
     let entries = try pending.entries(of: consumer, at: places, limit: Int(max(limit, 0)), &store) { entry in
       Int64(clamping: now - min(entry.time, now)) >= idle
