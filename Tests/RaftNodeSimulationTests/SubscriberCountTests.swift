@@ -46,7 +46,7 @@ struct SubscriberCountTests {
     let lost = (leader + 1) % 3
     everywhere("SUBSCRIBE c")
     cluster.isolate([lost])
-    // Only the first confirmation waits, and PUBLISH never does.
+    // Only the first confirmation waits, and PUBLISH only briefly if the node has no subscriber to its channel.
     for (line, limit) in [("PUBLISH x m", 100), ("SUBSCRIBE c", 650), ("SUBSCRIBE c", 100)] {
       let begin = cluster.now
       #expect(cluster.connect(to: leader).call(line) != nil && cluster.now - begin < limit)

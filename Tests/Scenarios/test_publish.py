@@ -8,7 +8,7 @@ import pytest
 from harness.cluster import Cluster, eventually
 
 # A node waits at least this long for a peer. A slower round proves nothing, because the cluster wasn't healthy in it.
-TIMEOUT = 0.3
+TIMEOUT = 0.049
 
 
 @pytest.fixture(scope="module")

@@ -9,6 +9,11 @@ extension ReplicaHost {
     ownCounts.scheduleFlush = { [weak self] in self?.loop.async { [weak self] in self?.flushCounts() } }
     ownDeliveries.send = { [weak self] in self?.send(.deliveryReport, $0, to: $1) }
     peerDeliveries.send = { [weak self] in self?.send(.deliveryQuery, $0, to: $1) }
+    let alarm = Alarm()
+    alarm.action = { [weak self] _ in
+      if let self { peerDeliveries.beat(at: loop.milliseconds) }
+    }
+    peerDeliveries.scheduleBeat = { [loop] in alarm.fire(by: $0, on: loop) }
     peerDeliveries.scheduleFlush = { [weak self] in
       self?.loop.async { [weak self] in
         if let self { peerDeliveries.flush(at: loop.milliseconds) }

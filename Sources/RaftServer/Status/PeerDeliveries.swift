@@ -50,11 +50,16 @@ package struct DeliveryTally {
 package final class PeerDeliveries {
   /// The time after which the next beat ends a wait, in milliseconds.
   static let timeout: UInt64 = 300
+  /// The time to wait for a peer without a known subscriber, in addition to twice the time that the command has taken.
+  static let briefTimeout: UInt64 = 50
 
   private struct Waiter {
     let revision: UInt64
     let since: UInt64
     var missing: [NodeID]
+    /// The peers without a known subscriber, and the end of the wait for them.
+    let changing: [NodeID]
+    let briefDeadline: UInt64
     var tally = DeliveryTally()
     let handler: (DeliveryTally) -> Void
   }
@@ -62,6 +67,8 @@ package final class PeerDeliveries {
   var send: (DeliveryQuery, NodeID) -> Void = { _, _ in }
   /// Has ``flush(at:)`` called after the current turn, so that its publishers share a query.
   var scheduleFlush: () -> Void = {}
+  /// Has ``beat(at:)`` called no later than at a time.
+  var scheduleBeat: (UInt64) -> Void = { _ in }
 
   private var waiters: [Waiter] = []
   private var unsent: [(peer: NodeID, revisions: [UInt64])] = []
@@ -84,12 +91,17 @@ package final class PeerDeliveries {
         unsent.append((peer, [revision]))
       }
     }
-    // A peer without a known subscriber is awaited only if it is about as near as the majority. Otherwise, the clients of one
-    // distant member would slow down the publishers on all channels.
-    let near = audience.changing.filter { fastest[$0, default: 0] <= 2 * (now - min(begin, now)) + 10 }
+    // A peer without a known subscriber is awaited only briefly, and only if it can answer in that time. Otherwise, one distant
+    // or silent member would slow down the publishers on all channels.
+    let brief = Self.briefTimeout + 2 * (now - min(begin, now))
+    let near = audience.changing.filter { fastest[$0, default: 0] < brief }
     let awaited = (audience.subscribed + near).filter { !late.contains($0) }
     guard !awaited.isEmpty || audience.includesOwn else { return false }
-    waiters.append(Waiter(revision: revision, since: now, missing: awaited, handler: handler))
+    waiters.append(
+      Waiter(
+        revision: revision, since: now, missing: awaited, changing: near, briefDeadline: now + brief,
+        handler: handler))
+    if !near.isEmpty { scheduleBeat(now + brief) }
     return true
   }
 
@@ -123,6 +135,13 @@ package final class PeerDeliveries {
   /// Stops waiting for slow peers.
   func beat(at now: UInt64) {
     guard !waiters.isEmpty else { return }
+    for (index, waiter) in waiters.enumerated() where !waiter.changing.isEmpty {
+      if now >= waiter.briefDeadline {
+        waiters[index].missing.removeAll(where: waiter.changing.contains)
+      } else {
+        scheduleBeat(waiter.briefDeadline)
+      }
+    }
     for waiter in waiters where now >= waiter.since + Self.timeout {
       for peer in waiter.missing where !late.contains(peer) { late.append(peer) }
     }
