@@ -121,6 +121,8 @@ extension KeyValueMachine {
   private mutating func replies(to calls: [KeyValueCall], leaving reserve: Int) -> [Reply] {
     var step = Step(calls, from: 0, in: readContext)
     var wasDenied = false
+    // A brief read starts with most of its budget counted as used.
+    let lastUnit = keyspace.meter.units + WorkMeter.pipelineUnits
     keyspace.replyArrays.rewind()
     while !step.isOver, keyspace.meter.answeredBytes < AnswerLimit.readBytes {
       let start = step.position
@@ -142,7 +144,7 @@ extension KeyValueMachine {
       }
       wasDenied = isDenied
       // Only connections take flat replies. A program's own query isn't a pipeline, and has one time.
-      if keyspace.meter.units >= WorkMeter.pipelineUnits, calls[step.position - 1].takesFlatReply { break }
+      if keyspace.meter.units >= lastUnit, calls[step.position - 1].takesFlatReply { break }
     }
     return step.replies
   }
