@@ -30,6 +30,8 @@ package enum RuleTarget {
   static func level(of rule: String) -> UInt8 {
     let name = String(rule.dropFirst())
     if name.hasPrefix("@") { return FeatureLevel.lowest }
+    // Version 0.6 knows these names, although no list of commands has them.
+    if absentNames.contains(String(name.prefix { $0 != "|" })) { return FeatureLevel.ofKeyEffects }
     let level = FeatureLevel.ofCommand(name)
     return CommandTable.commands(named: name) == nil ? max(level, FeatureLevel.ofKeyEffects) : level
   }
