@@ -29,6 +29,8 @@ for nodes in 1 3 5 7; do
   $raftsim 1001..1150 --ticks 10000 --nodes $nodes
 done
 $raftsim nodes --from 1 --seeds 20 --until-failure
+# A follower takes its first time from a delayed reading, and is then elected.
+$raftsim nodes --from 700489 --seeds 1 --until-failure
 $raftsim backups --from 1 --seeds 30 --until-failure
 
 [ "$duration" != 0 ] || exit 0

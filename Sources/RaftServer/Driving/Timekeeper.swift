@@ -229,11 +229,18 @@ struct Timekeeper: Sendable {
     let ahead = clocks.note(
       difference, sent: reading.wallMilliseconds, of: peer, among: node.configuration, isUrgent: isUrgent)
     guard reading.logTime > 0, !node.isLeader else { return ahead }
-    // A delayed reading never sets the time. Otherwise, the time would go back, and reads would return expired keys.
-    guard isUrgent || peer == leader, clocks.isPrompt(difference, of: peer) else { return ahead }
+    if isUrgent {
+      // The time that the reading has waited counts too. Otherwise, a partition would set this node's time back, and keys would
+      // expire late here, or early under the next leader. A gap that no connection survives means that a clock was set.
+      let gap = (clocks.difference(of: peer) ?? difference) &- difference
+      let delay = (0...15_000).contains(gap) ? gap.magnitude : 0
+      clock.set(to: min(reading.logTime, UInt64.max - delay) + delay, at: agreedMoment)
+      return ahead
+    }
+    guard peer == leader, clocks.isPrompt(difference, of: peer) else { return ahead }
     let known = clock.time(at: agreedMoment)
     let distance = known > reading.logTime ? known - reading.logTime : reading.logTime - known
-    if isUrgent || distance > LogClock.slackMilliseconds { clock.set(to: reading.logTime, at: agreedMoment) }
+    if distance > LogClock.slackMilliseconds { clock.set(to: reading.logTime, at: agreedMoment) }
     return ahead
   }
 }
