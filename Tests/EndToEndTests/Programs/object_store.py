@@ -130,7 +130,7 @@ class Proxy(BaseHTTPRequestHandler):
             return self.list_objects()
         length = int(self.headers.get("Content-Length") or 0)
         kind = self.fault(f"{self.command} {self.path} ")
-        print(self.command, self.path, kind or "", flush=True)
+        print(f"{self.command} {self.path} {kind or ''}\n", end="", flush=True)
         if kind == "cut":
             self.rfile.read(length // 2)
             self.close_connection = True
@@ -174,5 +174,5 @@ class Proxy(BaseHTTPRequestHandler):
 
 backend, access_key, secret_key = start_moto() if sys.argv[1] == "moto" else start_pys3local()
 front = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Proxy)
-print("ready", access_key, secret_key, flush=True)
+print(" ".join(["ready", access_key, secret_key]) + "\n", end="", flush=True)
 front.serve_forever()
