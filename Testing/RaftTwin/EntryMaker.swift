@@ -144,7 +144,7 @@ struct EntryMaker {
       if level >= FeatureLevel.ofSharedSteps {
         if random.isOne(in: 3) { calls = withTransactions(calls) }
         if random.isOne(in: 10) { marks.insert(.stopsAtWait) }
-        if level >= FeatureLevel.ofBackpressure, calls.count > 2 { marks.insert(.stopsAtLongReplies) }
+        if level >= FeatureLevel.ofBackpressure, calls.count > 2 { marks.insert(.resumable) }
       }
     } else if level == 5, random.isOne(in: 10) {
       // The budget is fixed. These calls take no time, and leave about a sixtieth of it.

@@ -150,8 +150,8 @@ package final class Channels: @unchecked Sendable {
   /// Returns the other nodes that may deliver a message on one of some channels.
   func audience(of channels: [Channel]) -> Audience {
     noteChange()
-    var meter = WorkMeter()
-    return counted?.audience(of: channels, &meter) ?? Audience()
+    isBudgetUsed = true
+    return counted?.audience(of: channels, &budget) ?? Audience()
   }
 
   /// Runs `body`, in which ``receiverCount(of:)`` goes by the deliveries of a step.

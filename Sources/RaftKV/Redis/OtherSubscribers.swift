@@ -34,7 +34,7 @@ final class OtherSubscribers {
     own.set(count, for: [kind.tag] + name, weight: kind.weight)
   }
 
-  func count(of channel: Channel) -> Int { counts.total(of: [channel.kind.subscription.tag] + channel.name) }
+  func count(of channel: Channel) -> Int { counts.total(of: Self.key(of: channel)) }
 
   /// Returns the names with subscribers, with repetitions.
   func names(_ kind: Subscriptions.Kind) -> [Bytes] {
@@ -43,20 +43,26 @@ final class OtherSubscribers {
 
   /// Returns the number of subscriptions to a channel, by name or pattern, at all other nodes except some.
   func receiverCount(of channel: Channel, except peers: [NodeID], _ meter: inout WorkMeter) -> Int {
-    keys(matching: channel, &meter).reduce(0) { $0 + counts.total(of: $1, except: peers) }
+    var total = counts.total(of: Self.key(of: channel), except: peers)
+    guard meter.refusal == nil, channel.kind == .plain else { return total }
+    for (key, pattern) in patterns.entries where channel.matches(pattern, &meter) {
+      total += counts.total(of: key, except: peers)
+    }
+    return total
   }
 
-  /// Returns the nodes that may deliver a message on one of some channels.
+  /// Returns the nodes that may deliver a message on one of some channels. Beyond the budget, that includes all nodes.
   func audience(of channels: [Channel], _ meter: inout WorkMeter) -> Audience {
-    counts.audience(of: channels.flatMap { keys(matching: $0, &meter) })
+    counts.audience { has in
+      channels.contains { channel in
+        if meter.refusal != nil || has(Self.key(of: channel)) { return true }
+        return channel.kind == .plain
+          && patterns.entries.contains { channel.matches($0.value, &meter) && has($0.key) }
+      }
+    }
   }
 
-  private func keys(matching channel: Channel, _ meter: inout WorkMeter) -> [Bytes] {
-    var keys = [[channel.kind.subscription.tag] + channel.name]
-    guard meter.refusal == nil, channel.kind == .plain else { return keys }
-    for (key, pattern) in patterns.entries where channel.matches(pattern, &meter) { keys.append(key) }
-    return keys
-  }
+  private static func key(of channel: Channel) -> Bytes { [channel.kind.subscription.tag] + channel.name }
 }
 
 extension Subscriptions.Kind {

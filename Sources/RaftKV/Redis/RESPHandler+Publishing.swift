@@ -21,13 +21,17 @@ extension RESPHandler {
     isAwaitingDeliveries = replica.peerDeliveries.ask(
       audience, about: revision, begunAt: client.arrival, now: connection.loop.milliseconds
     ) { [self] in answer(result, at: revision, by: $0) }
-    return isAwaitingDeliveries
+    guard isAwaitingDeliveries else { return false }
+    if case .success(.replies(let replies)) = result { awaitingBytes = replies.reduce(0) { $0 + $1.bytes } }
+    clients.channels.renewBudget()
+    countMemory()
+    return true
   }
 
   /// Sends the replies that have waited for deliveries, and then the messages that have waited for those replies.
   @inline(never)
   func releaseMessages() {
-    isAwaitingDeliveries = false
+    (isAwaitingDeliveries, awaitingBytes) = (false, 0)
     guard hasMessages else { return }
     sendPushes()
     sendMessages()

@@ -35,6 +35,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private static let messageBytesMax = 4 << 10
   /// Whether the reply to a PUBLISH waits for its count. Messages then wait too, because Redis sends that reply first.
   var isAwaitingDeliveries = false
+  /// The size of the replies that wait for that count.
+  var awaitingBytes = 0
   /// The options that ``TrackingClients`` knows.
   private(set) var tracking = TrackingOptions()
 
@@ -51,11 +53,10 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     state.session.login = login ?? access.login(of: connection)
     clients.add(self, client.id)
     clients.watchLeader(of: replica)
-    settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
-    clients.shareSubscribers(through: replica)
+    clients.attach(to: replica)
   }
 
-  override var heldBytes: Int { client.heldBytes + connection.pendingBytes }
+  override var heldBytes: Int { client.heldBytes + connection.pendingBytes + awaitingBytes + messages.count }
   override var isIdle: Bool { client.isIdle }
   override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
   override var mayPause: Bool { access.isLoggedIn(state.session.login) }
@@ -100,6 +101,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override func forget() {
     clients.confirmations.take(of: state)
     client.removeAll()
+    (awaitingBytes, messages) = (0, [])
     endAsking()
     isServed = false
     noteWaiting()
@@ -158,8 +160,8 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   /// Sends the queued messages.
   func sendMessages() {
-    guard hasMessages, !isOver, !isAwaitingDeliveries || messages.count >= outputBytesMax else { return }
-    send(exchange(&messages, with: []))
+    guard hasMessages, !isOver else { return }
+    if !isAwaitingDeliveries || messages.count >= outputBytesMax { send(exchange(&messages, with: [])) }
     // If a client doesn't read its messages, it loses the connection once they take too much memory.
     countMemory()
   }

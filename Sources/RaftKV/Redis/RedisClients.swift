@@ -58,8 +58,9 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
 
   /// Starts to tell the other nodes about subscribers and deliveries, unless it has started already.
-  func shareSubscribers(through replica: KeyValueReplica) {
+  func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
+    settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }
     channels.attach(to: replica, settings: settings)
     deliveries = replica.ownDeliveries
     deliveries?.deliveredThrough = { [weak feed, weak replica] in

@@ -2,7 +2,7 @@ import RaftCore
 import RaftServer
 
 extension KeyValueCommand {
-  private static let stoppingMark = ReservedCall.marks(.stopsAtLongReplies).call
+  private static let stoppingMark = ReservedCall.marks(.resumable).call
 
   /// Returns the command for the pipelined calls of connections, which propose the unanswered calls again.
   ///
@@ -23,7 +23,7 @@ extension KeyValueCommand {
       return
     }
     if let marks = calls[0].marks {
-      calls[0] = ReservedCall.marks(marks.union(.stopsAtLongReplies)).call
+      calls[0] = ReservedCall.marks(marks.union(.resumable)).call
     } else {
       calls.insert(stoppingMark, at: 0)
     }

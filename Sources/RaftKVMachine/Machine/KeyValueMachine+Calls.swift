@@ -63,9 +63,9 @@ extension KeyValueMachine {
 
   private mutating func pipeline(_ step: inout Step, _ marks: RunMarks) {
     let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps
-    let stopsAtLongReplies = marks.contains(.stopsAtLongReplies) && keyspace.rules.hasBackpressure
+    let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
     // The mark is at the position from which the first group of calls is prefetched.
-    if stopsAtLongReplies { keyspace.backend.store.warm(step.calls, at: 0) }
+    if isResumable { keyspace.backend.store.warm(step.calls, at: 0) }
     while !step.isOver {
       if keyspace.rules.sharesSteps, let members = step.beginTransaction() {
         let denial = transact(&step, upTo: members.upperBound)
@@ -76,7 +76,7 @@ extension KeyValueMachine {
         _ = executeNext(of: &step, isInTransaction: false)
         if stopsAtWait, step.hasToWait { return }
       }
-      guard stopsAtLongReplies else { continue }
+      guard isResumable else { continue }
       if keyspace.meter.answeredBytes >= AnswerLimit.pipelineBytes { return }
       if keyspace.meter.units >= WorkMeter.pipelineUnits { return }
     }

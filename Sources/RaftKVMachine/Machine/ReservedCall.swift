@@ -40,7 +40,7 @@ package enum ReservedCall: Hashable, Sendable {
     }
     if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedSteps }
     if let marks = call.marks {
-      if marks.contains(.stopsAtLongReplies) { return FeatureLevel.ofBackpressure }
+      if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
       if marks.contains(.stopsAtWait) { return FeatureLevel.ofSharedSteps }
     }
     if kind == 2, case .set(let changes) = Self(call), changes.contains(where: { $0.setting == .redisMode }) {
@@ -139,7 +139,7 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   package static let stopsAtWait = RunMarks(rawValue: 4)
   /// Once the replies have ``AnswerLimit/pipelineBytes``, or the work has ``WorkMeter/pipelineUnits``, the calls after the
   /// current command or transaction neither run nor get a reply. It needs feature level 9.
-  package static let stopsAtLongReplies = RunMarks(rawValue: 8)
+  package static let resumable = RunMarks(rawValue: 8)
 }
 
 extension KeyValueCall {

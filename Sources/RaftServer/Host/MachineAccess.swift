@@ -48,7 +48,7 @@ final class MachineAccess<Machine: StateMachine>: HostedMachine, @unchecked Send
   var hasShortcuts: Bool { shortcuts != nil }
   var hasOwnBackups: Bool { ownBackups != nil }
   var isObserved: Bool { changes.isObserved }
-  var tick: Bytes? { shortcuts?.tick?.encoded() }
+  private(set) lazy var tick: Bytes? = shortcuts?.tick?.encoded()
 
   func setAvailable(_ isAvailable: Bool) { shortcuts?.isAvailable = isAvailable }
 

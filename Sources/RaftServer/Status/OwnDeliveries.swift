@@ -5,8 +5,8 @@ import RaftCore
 package final class OwnDeliveries {
   /// The number of deliveries to keep. It also bounds the size of a report.
   static let deliveriesMax = 8_192
-  /// The number of queries to keep while this node lags. Their senders stop waiting by themselves.
-  private static let queriesMax = 4_096
+  /// The memory for queries while this node lags, in bytes. The senders of dropped ones stop waiting by themselves.
+  static let queryBytesMax = 512 << 10
 
   var send: (DeliveryReport, NodeID) -> Void = { _, _ in }
   /// Returns the revision up to which this node has delivered all messages.
@@ -16,6 +16,9 @@ package final class OwnDeliveries {
   private var deliveries: Deque<Delivery> = []
   private var forgottenThrough: UInt64 = 0
   private var queries: Deque<(query: DeliveryQuery, last: UInt64, peer: NodeID)> = []
+  private(set) var queryBytes = 0
+  /// No query can be answered before this revision is delivered.
+  private var nextDue = UInt64.max
 
   var hasQueries: Bool { !queries.isEmpty }
 
@@ -30,29 +33,37 @@ package final class OwnDeliveries {
   /// Returns the deliveries of a command; nil if they are forgotten.
   func deliveries(at revision: UInt64) -> [Delivery]? {
     guard revision > forgottenThrough else { return nil }
-    // Nearly all queries are about the latest commands.
-    let start = deliveries.lastIndex { $0.revision < revision }.map { $0 + 1 } ?? 0
-    return Array(deliveries[start...].prefix { $0.revision == revision })
+    return Array(deliveries(from: revision).prefix { $0.revision == revision })
   }
 
+  private func deliveries(from revision: UInt64) -> Slice<Deque<Delivery>> {
+    // Nearly all queries are about the latest commands.
+    deliveries[(deliveries.lastIndex { $0.revision < revision }.map { $0 + 1 } ?? 0)...]
+  }
+
+  private static func bytes(of query: DeliveryQuery) -> Int { 128 + 8 * query.revisions.count }
+
   func take(_ query: DeliveryQuery, from peer: NodeID) {
-    if queries.count == Self.queriesMax { queries.removeFirst() }
-    queries.append((query, query.revisions.max() ?? 0, peer))
+    guard Self.bytes(of: query) <= Self.queryBytesMax else { return }
+    let last = query.revisions.max() ?? 0
+    queries.append((query, last, peer))
+    queryBytes += Self.bytes(of: query)
+    nextDue = min(nextDue, last)
+    while queryBytes > Self.queryBytesMax { queryBytes -= Self.bytes(of: queries.removeFirst().query) }
   }
 
   /// Answers the queries whose commands this node has applied.
   func answerQueries() {
     let delivered = deliveredThrough()
+    guard nextDue <= delivered else { return }
     let due = queries.filter { $0.last <= delivered }
     queries.removeAll { $0.last <= delivered }
+    nextDue = queries.reduce(.max) { min($0, $1.last) }
     for (query, _, peer) in due {
+      queryBytes -= Self.bytes(of: query)
       let wanted = Set(query.revisions)
-      let first = query.revisions.min() ?? .max
-      let found = deliveries.reversed().prefix { $0.revision >= first }.filter {
-        wanted.contains($0.revision)
-      }
-      send(
-        DeliveryReport(query: query, forgottenThrough: forgottenThrough, deliveries: found.reversed()), peer)
+      let found = deliveries(from: query.revisions.min() ?? .max).filter { wanted.contains($0.revision) }
+      send(DeliveryReport(query: query, forgottenThrough: forgottenThrough, deliveries: Array(found)), peer)
     }
   }
 }

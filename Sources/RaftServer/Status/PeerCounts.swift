@@ -40,11 +40,13 @@ package final class PeerCounts {
   /// Whether the counts of any peer have changed recently.
   package var hasRecentChanges: Bool { copies.contains { $0.recentBeats > 0 } }
 
-  /// Returns the reachable peers that have one of the keys, or whose counts have changed recently.
-  package func audience(of keys: [Bytes]) -> Audience {
+  /// Returns the reachable peers that have a wanted key, or whose counts have changed recently.
+  ///
+  /// - Parameter hasWantedKey: Is called for each peer, with a function that says whether that peer has a key.
+  package func audience(where hasWantedKey: ((Bytes) -> Bool) -> Bool) -> Audience {
     var audience = Audience()
     for copy in copies where copy.isReachable {
-      if keys.contains(where: { copy.table.counts[$0] != nil }) {
+      if hasWantedKey({ copy.table.counts[$0] != nil }) {
         audience.subscribed.append(copy.peer)
       } else if copy.recentBeats > 0 {
         audience.changing.append(copy.peer)

@@ -20,7 +20,7 @@ package enum DropReason: String, CaseIterable, Sendable {
     case .memory: "the node has reached its limit of memory for clients"
     case .unreadReplies: "it doesn't read its replies"
     case .slowRequest: "its request did not arrive in time"
-    case .idleTimeout: "it was idle for longer than the setting 'timeout' allows"
+    case .idleTimeout: "it was idle for longer than 'CONFIG SET timeout' allows"
     case .protocolError: "it sent bytes that aren't a valid request"
     case .tls: "its encryption is missing, has failed, or is no longer trusted"
     case .permissions: "its user has lost a permission that it was using"

@@ -63,7 +63,7 @@ struct TransactionMarkTests {
   func longReplies() {
     var log = MachineLog()
     let lines = ["SETRANGE k 600000 v", "3", "GET k", "GET k", "INCR n", "INCR n"]
-    #expect(run(lines, marks: .stopsAtLongReplies, on: &log).count == 5)
+    #expect(run(lines, marks: .resumable, on: &log).count == 5)
     #expect(log.run("GET n") == .bulk("1"))
     #expect(run(lines, on: &log).count == 6)
     for level in [8, 9] as [UInt8] {
