@@ -60,17 +60,17 @@ struct NodeSettings: Settings, Hashable {
     volume.cacheBytes = max(volume.cacheBytes, min(Self.spare(of: memory) / 8, 1 << 40))
   }
 
-  /// Doubles the write buffer as often as the memory, the disk and the log have room for, because larger files need fewer
+  /// Grows the write buffer as far as the memory, the disk and the log have room for, because larger files need fewer
   /// compactions. The log can't be cut between flushes.
   ///
   /// The node sets no more disk space aside for the larger files. Counter-example to going by the size of the disk: other
   /// programs fill most of it, and the new files take the rest.
   fileprivate mutating func growWriteBuffer(memory: Int, freeDisk: UInt64) {
     let room = min(Self.spare(of: memory) / 96, Int(min(freeDisk / 256, replica.logBytesMax / 8)), 64 << 20)
-    guard 2 * writeBufferBytes <= room else { return }
-    (replica.flushes.earlyBytes, volume.hasLargeFlushes) = (writeBufferBytes, true)
+    guard writeBufferBytes < room else { return }
+    replica.flushes.earlyBytes = writeBufferBytes
     // Large flushes bypass the library's own buffers, so those stay small.
-    while 2 * replica.stateBytes <= room { replica.stateBytes *= 2 }
+    (replica.stateBytes, volume.flushBytes) = (room, room)
   }
 
   /// Derives the settings that depend on others.

@@ -127,6 +127,9 @@ struct Launcher {
   }
 
   private func tellOfStore() {
+    if settings.store == .durable, let warning = RocksVersion(inVolume: settings.volume.path)?.warning {
+      logger.warning("\(warning)")
+    }
     switch (settings.store, settings.volume.isSynced) {
     case (.memory, _):
       logger.notice(

@@ -25,7 +25,9 @@ struct TwinReplica {
       })
     else { throw FuzzFailure(reason: "no folder can be created in \(parent)") }
     do throws(StoreError) {
-      let options = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20)
+      var options = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20)
+      // The filter of keys and the early merges of a large node run too.
+      (options.flushBytes, options.eagerFilterBytes) = (64 << 20, 64 << 10)
       let database = try RocksDatabase(at: folder, options)
       database.leave()
       open(database)

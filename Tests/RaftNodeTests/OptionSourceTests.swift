@@ -180,16 +180,19 @@ struct OptionSourceTests {
     for (memory, cache, buffer) in [(1, 32, 16), (2, 128, 16), (4, 384, 32), (8, 896, 64), (64, 8_064, 64)] {
       let chosen = try settings(memory)
       #expect(chosen.volume.cacheBytes == cache << 20 && chosen.writeBufferBytes == buffer << 20)
-      #expect(chosen.volume.writeBufferBytes == 16 << 20 && chosen.volume.hasLargeFlushes == (buffer > 16))
+      #expect(
+        chosen.volume.writeBufferBytes == 16 << 20 && max(chosen.volume.flushBytes, 16 << 20) == buffer << 20)
       #expect(chosen.volume.cacheBytes + 6 * chosen.replica.stateBytes < (memory << 30) / 5)
       #expect(chosen.replica.snapshotBytes >= chosen.replica.stateBytes)
       #expect(min(chosen.replica.flushes.earlyBytes, chosen.replica.stateBytes) == 16 << 20)
     }
-    #expect(try settings(64, free: 7 << 30).writeBufferBytes == 16 << 20)
+    #expect(try settings(3).writeBufferBytes == (2 << 30) / 96)
+    #expect(try settings(64, free: 7 << 30).writeBufferBytes == 28 << 20)
+    #expect(try settings(64, free: 3 << 30).writeBufferBytes == 16 << 20)
     #expect(try settings(64, "--log-bytes-max=64MB").writeBufferBytes == 16 << 20)
     let given = try settings(64, "--cache-bytes=2MB", "--write-buffer-bytes=32MB")
     #expect(given.volume.cacheBytes == 2 << 20 && given.writeBufferBytes == 32 << 20)
-    #expect(given.replica.flushes.earlyBytes == .max && !given.volume.hasLargeFlushes)
+    #expect(given.replica.flushes.earlyBytes == .max)
   }
 
   @Test("memory is returned after deletions and when the node is idle, but not while the data grows")

@@ -23,7 +23,7 @@ struct CompactorTests {
   init() throws {
     let disk = Disk()
     var settings = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 256 << 10)
-    settings.hasLargeFlushes = true
+    settings.bufferBytesPerFile = 32 << 10
     settings.space = { _ in (free: disk.free.withLock { $0() }, total: 200 << 20) }
     self.disk = disk
     folder = try TestFolder()
@@ -37,7 +37,7 @@ struct CompactorTests {
     state.didFlush()
   }
 
-  private static func setCompactions(of database: RocksDatabase, paused: Bool) {
+  static func setCompactions(of database: RocksDatabase, paused: Bool) {
     var fault: UnsafeMutablePointer<CChar>?
     "disable_auto_compactions".withCString { name in
       "\(paused)".withCString { rocksdb_set_options(database.handle, 1, [name], [$0], &fault) }

@@ -7,7 +7,6 @@ package final class RocksDatabase {
   let path = ""
   let place = DatabasePlace("", holding: nil)
   let writeBufferBytes = 0
-  let groupMicroseconds: UInt64? = nil
   let copies: CopyFolders? = nil
 
   init(
@@ -21,9 +20,6 @@ package final class RocksDatabase {
   func withValue(
     of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(StoreError) -> Bool { false }
-  func withValues(
-    of keys: [UnsafeRawBufferPointer], shorterThan limit: Int, _ body: (Int, UnsafeRawBufferPointer) -> Void
-  ) -> Bool { false }
   func checkpoint(to folder: String) throws(StoreError) {}
   func readAllBlocks(unless isBroken: () -> Bool = { false }) throws(StoreError) {}
   package func syncLog() throws(StoreError) {}

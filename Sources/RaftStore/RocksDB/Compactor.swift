@@ -25,16 +25,16 @@ final class Compactor: Sendable {
   private static let patience = 3_000
 
   let files: RocksFiles
-  let collector: FileCollector
+  let limits: LevelLimits
   private let path: String
   private let settings: RocksDatabase.Options
-  private let waiting = Mutex((work: Work(), needsReview: false, isRunning: false))
+  private let waiting = Mutex((work: Work(), isRunning: false))
   /// Whether the database is open. The thread holds this lock while it uses the database.
   private let isOpen = Mutex(true)
 
   init(of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options, limits: LevelLimits) {
     (files, self.path, self.settings) = (RocksFiles(handle: handle), path, settings)
-    collector = FileCollector(of: files, at: path, settings, usual: limits)
+    self.limits = limits
   }
 
   /// Whether its thread has work.
@@ -62,10 +62,10 @@ final class Compactor: Sendable {
       && files.number("background-errors") == 0
   }
 
-  /// Starts to merge the files of a tiny database that is set up for large flushes. Counter-example to waiting for eight
-  /// files: short sessions and jobs are looked for in all of them, and the second one already adds a third to their cost.
+  /// Starts to merge the files of a tiny database early. Otherwise, short sessions and jobs would be looked for in up to 16
+  /// files, although merging them costs next to nothing.
   func mergeTinyFiles() {
-    guard settings.hasLargeFlushes, hasTinyLayers else { return }
+    guard limits.delaysCompactions, hasTinyLayers else { return }
     waiting.withLock { $0.work.mergesTinyFiles = true }
     start()
   }
@@ -77,16 +77,6 @@ final class Compactor: Sendable {
     let sizes = files.levels
     let layers = sizes.newFiles + (sizes.lastBytes > 0 ? 1 : 0)
     return layers > 1 && (bytes <= 1 << 20 || sizes.newBytes >= bytes / 3)
-  }
-
-  @inline(__always)
-  func count(_ read: FileCollector.Read) { if collector.count(read) { startReview() } }
-
-  /// Lets the collector look at the files soon.
-  func startReview() {
-    guard collector.needsReview() else { return }
-    waiting.withLock { $0.needsReview = true }
-    start()
   }
 
   /// Notes a removed range for the next ``start(keeping:)``.
@@ -101,7 +91,7 @@ final class Compactor: Sendable {
   func start(keeping liveBytes: Int? = nil) {
     let needsThread = waiting.withLock { waiting in
       waiting.work.liveBytes = liveBytes ?? waiting.work.liveBytes
-      guard !waiting.work.isEmpty || waiting.needsReview else { return false }
+      guard !waiting.work.isEmpty else { return false }
       return !exchange(&waiting.isRunning, with: true)
     }
     // Without a thread, the work waits for the next call.
@@ -117,38 +107,26 @@ final class Compactor: Sendable {
   private func run() {
     SystemThread.name("raftnode.compact")
     while let work = takeWork() {
-      if !work.isEmpty {
-        awaitOlderViews()
-        isOpen.withLock { if $0 { perform(work) } }
-      }
-      reviewIfNeeded()
+      awaitOlderViews()
+      isOpen.withLock { if $0 { perform(work) } }
     }
-  }
-
-  private func reviewIfNeeded() {
-    guard waiting.withLock({ exchange(&$0.needsReview, with: false) }) else { return }
-    isOpen.withLock { if $0 { collector.review() } }
   }
 
   /// Waits until no view can see the removed data. Counter-example to compacting at once: a backup or a check reads the
   /// former state, so the compaction keeps the data, and no other one follows.
   private func awaitOlderViews() {
     let latest = isOpen.withLock { $0 ? files.sequence : 0 }
-    while isOpen.withLock({ $0 && files.hasView(before: latest) }) {
-      reviewIfNeeded()
-      usleep(200_000)
-    }
+    while isOpen.withLock({ $0 && files.hasView(before: latest) }) { usleep(200_000) }
   }
 
   private func takeWork() -> Work? {
     waiting.withLock { waiting in
-      waiting.isRunning = !waiting.work.isEmpty || waiting.needsReview
+      waiting.isRunning = !waiting.work.isEmpty
       return waiting.isRunning ? exchange(&waiting.work, with: Work()) : nil
     }
   }
 
   private func perform(_ work: Work) {
-    collector.checkRoom()
     if work.mergesTinyFiles, hasTinyLayers, hasRoom(toRewrite: files.bytes) {
       return files.compact(nil)
     }

@@ -74,7 +74,6 @@ final class RocksCursor {
 
   /// Moves to the first pair whose key is not less than `key`.
   func seek(_ key: Bytes) {
-    database.compactor.count(.seek)
     key.withUnsafeBytes {
       rocksdb_iter_seek(iterator, $0.baseAddress?.assumingMemoryBound(to: CChar.self), $0.count)
     }

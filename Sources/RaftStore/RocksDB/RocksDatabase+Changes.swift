@@ -25,7 +25,7 @@ extension RocksDatabase {
   ///   file overlaps the others, and a compaction soon rewrites it.
   func apply(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
     if isFlush { compactor.awaitRoom() }
-    guard isWorthTable(changes), compactor.files.newFiles < compactor.collector.limits.addedFilesMax else {
+    guard isWorthTable(changes), compactor.files.newFiles < compactor.limits.addedFilesMax else {
       return try apply(changes.batch)
     }
     if !isNumbered { try beginNumbering() }
@@ -36,7 +36,7 @@ extension RocksDatabase {
     guard unlink(draft) == 0 || errno == ENOENT else { throw .file(draft, cannotBe: "removed") }
     defer { unlink(draft) }
     let isLong = changes.longestValueCount >= Self.longValueBytes
-    let samples = try writeTable(of: changes, to: draft, isLong ? .longValue : isFlush ? .recent : .lasting)
+    try writeTable(of: changes, to: draft, isLong ? .longValue : isFlush ? .recent : .lasting)
     if changes.bytes < changes.count * Self.longPairBytes { try readDraft() }
     let manner = rocksdb_ingestexternalfileoptions_create()
     defer { rocksdb_ingestexternalfileoptions_destroy(manner) }
@@ -46,8 +46,6 @@ extension RocksDatabase {
       draft.withCString { rocksdb_ingest_external_file(handle, [$0], 1, manner, &fault) }
     })
     try check(fault, "writing to")
-    // A merge holds a block of each file in memory, so files with long values must not gather.
-    if isFlush { compactor.collector.noteFlush(samples: isLong ? [] : samples) }
     for range in changes.removed.all { noteRemoval(from: range.lower, to: range.upper) }
   }
 
@@ -72,11 +70,7 @@ extension RocksDatabase {
   }
 
   /// Writes and syncs a table file. Its removed ranges cover only older files, not its own pairs.
-  ///
-  /// - Returns: The starts of some keys, at equal distances.
-  private func writeTable(of changes: StateChanges, to file: String, _ kind: TableKind) throws(StoreError)
-    -> [Bytes]
-  {
+  private func writeTable(of changes: StateChanges, to file: String, _ kind: TableKind) throws(StoreError) {
     let options: OpaquePointer = rocksdb_options_create()
     defer { rocksdb_options_destroy(options) }
     Self.setTables(of: options, kind: kind)
@@ -94,12 +88,8 @@ extension RocksDatabase {
         }
       }
     }
-    let distance = changes.count / FileCollector.sampleCount + 1
-    var (samples, position) = ([Bytes](), 0)
     changes.forEachInOrder { key, value in
       guard fault == nil else { return }
-      if position == samples.count * distance { samples.append(Bytes(key.prefix(1_024))) }
-      position += 1
       guard let value else { return rocksdb_sstfilewriter_delete(writer, key.characters, key.count, &fault) }
       value.withMemory {
         rocksdb_sstfilewriter_put(writer, key.characters, key.count, $0.characters, $0.count, &fault)
@@ -107,7 +97,6 @@ extension RocksDatabase {
     }
     if fault == nil { rocksdb_sstfilewriter_finish(writer, &fault) }
     try check(fault, "writing to")
-    return samples
   }
 
   /// Brings the draft back into the system's cache, from which the library has dropped it. Otherwise, the thread

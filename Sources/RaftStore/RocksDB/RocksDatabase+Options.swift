@@ -12,11 +12,12 @@ extension RocksDatabase {
     var isReadOnly = false
     /// Whether opening a table file reads its whole filter and index, which then take the place of data in the cache.
     var loadsFilters = false
-    /// See ``VolumeOptions/hasLargeFlushes``.
-    var hasLargeFlushes = false
-    /// The time after which a ``LookupGroup`` reads no further file. Counter-example to no limit: its keys have
-    /// values of 64 MiB in 32 files, and the library holds them all at once.
-    var groupMicroseconds: UInt64 = 20_000
+    /// See ``VolumeOptions/flushBytes``.
+    package var flushBytes = 0
+    /// The size of the write buffer for which one more new file may wait for a compaction.
+    var bufferBytesPerFile = 4 << 20
+    /// The size of a ``KeyFilter`` that every flush builds, for tests with little data; nil to build one when it pays.
+    package var eagerFilterBytes: Int?
     /// The function that measures the disk of a folder, in bytes.
     var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
     /// The text that follows each report of damage.

@@ -15,10 +15,7 @@ package final class RocksDatabase: @unchecked Sendable {
   let recordBytes: Int
   let writeBufferBytes: Int
   let handle: OpaquePointer
-  /// Its only column family; nil if it's only read.
-  let family: OpaquePointer?
-  /// The time for a ``LookupGroup``; nil if the database has too few new files to gain from one, and perhaps too little memory.
-  let groupMicroseconds: UInt64?
+  let eagerFilterBytes: Int?
   private let remedy: String
   private let options: OpaquePointer
   private let writing: OpaquePointer
@@ -43,7 +40,7 @@ package final class RocksDatabase: @unchecked Sendable {
     (recordBytes, writeBufferBytes) = (settings.recordBytes, settings.writeBufferBytes)
     cacheBytes = settings.cacheBytes - settings.recordBytes
     remedy = settings.remedy
-    groupMicroseconds = settings.hasLargeFlushes ? settings.groupMicroseconds : nil
+    eagerFilterBytes = settings.eagerFilterBytes
     self.path = path
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
@@ -83,9 +80,7 @@ package final class RocksDatabase: @unchecked Sendable {
       if !settings.hasLog { try Self.set("allow_fallocate=false", in: options, path) }
       try Self.setCache(of: options, bytes: cacheBytes, path)
       if settings.loadsFilters { try Self.loadFilters(with: options, path) }
-      var family: OpaquePointer?
-      handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options, &family)
-      self.family = family
+      handle = try settings.isReadOnly ? Self.openToRead(path, options) : Self.open(path, options)
     } catch {
       Self.destroy(options, writing: [writing, writingSynced], reading: reading, batch)
       throw Self.adding(settings.remedy, to: error)
@@ -102,7 +97,7 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_max_write_buffer_number(options, 3)
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
     let diskBytes = (settings.space(path) ?? settings.space(Self.parent(of: path)))?.total ?? .max
-    let limits = LevelLimits.usual(for: settings, diskBytes: diskBytes)
+    let limits = LevelLimits(for: settings, diskBytes: diskBytes)
     rocksdb_options_set_level0_file_num_compaction_trigger(options, Int32(limits.newFiles))
     rocksdb_options_set_level0_slowdown_writes_trigger(options, Int32(limits.slowFiles))
     rocksdb_options_set_level0_stop_writes_trigger(options, Int32(limits.stopFiles))
@@ -114,11 +109,8 @@ package final class RocksDatabase: @unchecked Sendable {
     rocksdb_options_set_max_compaction_bytes(options, min(max(diskBytes / 8, 2 * fileBytes), 25 * fileBytes))
     // Counter-example to syncing a file only at its end: the disk gets 64 MiB at once, and the log's next sync waits for them.
     rocksdb_options_set_bytes_per_sync(options, 1 << 20)
-    guard settings.hasLargeFlushes else { return limits }
     // RocksDB 7.8 would call the system for each block. The buffer also takes a copy of a long value, so small nodes have none.
-    rocksdb_options_compaction_readahead_size(options, 256 << 10)
-    // The `FileCollector` looks at the files first.
-    rocksdb_options_set_disable_auto_compactions(options, 1)
+    if limits.delaysCompactions { rocksdb_options_compaction_readahead_size(options, 256 << 10) }
     return limits
   }
 
@@ -146,9 +138,7 @@ package final class RocksDatabase: @unchecked Sendable {
     return handle
   }
 
-  private static func open(_ path: String, _ options: OpaquePointer, _ family: inout OpaquePointer?)
-    throws(StoreError) -> OpaquePointer
-  {
+  private static func open(_ path: String, _ options: OpaquePointer) throws(StoreError) -> OpaquePointer {
     // Without this check, RocksDB would create a new database over the existing one.
     if let missing = (try? LogFiles(in: path))?.missing {
       throw .corrupt("the file \(missing) is missing: put it back, or replace this member")
@@ -156,12 +146,7 @@ package final class RocksDatabase: @unchecked Sendable {
     try VolumeFolder.makePrivateFolder(path)
     unlink("\(path)/\(draftName)")
     var fault: UnsafeMutablePointer<CChar>?
-    func attempt() -> OpaquePointer? {
-      "default".withCString {
-        rocksdb_open_column_families(options, path, 1, [$0], [options], &family, &fault)
-      }
-    }
-    if let handle = attempt() { return handle }
+    if let handle = rocksdb_open(options, path, &fault) { return handle }
     let error = error(fault, "opening", path)
     guard case .corrupt(let reason) = error else { throw error }
     guard let damage = try LogFiles(in: path).firstDamage() else { throw error }
@@ -170,7 +155,7 @@ package final class RocksDatabase: @unchecked Sendable {
     }
     try LogFiles.cut(damage.file, at: damage.offset)
     fault = nil
-    guard let handle = attempt() else { throw Self.error(fault, "opening", path) }
+    guard let handle = rocksdb_open(options, path, &fault) else { throw Self.error(fault, "opening", path) }
     return handle
   }
 
@@ -178,7 +163,6 @@ package final class RocksDatabase: @unchecked Sendable {
 
   private func shutDown() {
     compactor.stop()
-    if let family { rocksdb_column_family_handle_destroy(family) }
     rocksdb_close(handle)
     Self.destroy(options, writing: [writing, writingSynced], reading: reading, batch)
   }
@@ -237,7 +221,6 @@ package final class RocksDatabase: @unchecked Sendable {
     of key: UnsafeRawBufferPointer, manner: OpaquePointer? = nil, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(StoreError) -> Bool {
     var fault: UnsafeMutablePointer<CChar>?
-    compactor.count(.lookup)
     let slice = rocksdb_get_pinned(handle, manner ?? reading, key.characters, key.count, &fault)
     try check(fault, "reading")
     guard let slice else { return false }
@@ -314,7 +297,6 @@ package final class RocksDatabase: @unchecked Sendable {
   package func flush() throws(StoreError) {
     try flushBuffer()
     reclaimSpace()
-    compactor.startReview()
   }
 
   /// Writes what the library holds in memory to a file.

@@ -36,7 +36,7 @@ struct RocksFiles: @unchecked Sendable {
       switch rocksdb_livefiles_level(files, file) {
       case 0: (sizes.newFiles, sizes.newBytes) = (sizes.newFiles + 1, sizes.newBytes + bytes)
       case last: sizes.lastBytes += bytes
-      default: sizes.middleBytes += bytes
+      default: break
       }
     }
     return sizes
@@ -56,17 +56,6 @@ struct RocksFiles: @unchecked Sendable {
     // This is only an estimate, so a failure must not stop the node.
     free(fault)
     return Int(clamping: bytes)
-  }
-
-  /// Changes options, all at once.
-  func set(_ options: KeyValuePairs<String, Int>) {
-    let names = options.map { UnsafePointer(strdup($0.key)) }
-    let values = options.map { UnsafePointer(strdup(String($0.value))) }
-    defer { for text in names + values { free(UnsafeMutablePointer(mutating: text)) } }
-    var fault: UnsafeMutablePointer<CChar>?
-    ExitGate.shared.pass { rocksdb_set_options(handle, Int32(options.count), names, values, &fault) }
-    // They apply even if the library can't write them to its file, which no start reads.
-    free(fault)
   }
 
   /// Runs `change`, which adds a file, and then has the library remove the files that compactions have replaced. Otherwise,

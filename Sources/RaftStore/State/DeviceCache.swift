@@ -126,11 +126,6 @@ package final class DeviceCache: Sendable {
   /// Frees the copy of a record that was just read for the last time. The flush would have to find it again.
   package func forget(_ key: UnsafeRawBufferPointer) { records.forget(StateKey(.machine, key)) }
 
-  /// Returns whether only the device has a record, which isn't known to be long.
-  func lacksShortRecord(_ key: StateKey) -> Bool {
-    records.lendValue(of: key) { _ in } == nil && !isLong(key.hash)
-  }
-
   func noteLong(_ hash: UInt32) {
     longKeys.withLock { keys in
       if keys.count >= Self.notesMax { keys.removeAll() }

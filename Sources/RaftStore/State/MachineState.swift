@@ -44,7 +44,6 @@ public final class MachineState: @unchecked Sendable {
   private let successors = Mutex<(StateChanges, KeyFilter)?>(nil)
   /// The hashes of the keys in ``warm(_:_:)``. It's kept for its memory.
   private var warmed: [UInt32] = []
-  let group = LookupGroup()
   /// Numbers that the state machine keeps besides its pairs, such as their total size. They reach the device
   /// together with the changes made before them. After a crash, ``storedCounts`` returns the numbers that
   /// match the recovered state.
@@ -114,21 +113,17 @@ public final class MachineState: @unchecked Sendable {
     }
   }
 
-  /// The best number of keys for ``warm(_:_:)``, which RocksDB takes in one step.
+  /// The best number of keys for ``warm(_:_:)``.
   @inlinable package static var warmedMax: Int { 32 }
 
   /// Makes the next lookups of some keys faster. `write` writes the key with a number, if it fits.
   package func warm(_ numbers: Range<Int>, _ write: (Int, inout ByteFiller) -> Void) {
-    // On a slow disk, other threads fetch the keys.
-    let isGroup = database?.groupMicroseconds != nil && group.begin() && cache?.isDiskSlow == false
     // Fewer changes stay in the processor's cache anyway.
-    guard isGroup || recent.count + sealed.count + written.count >= 16_384 else { return }
+    guard recent.count + sealed.count + written.count >= 16_384 else { return }
     withUnsafeTemporaryAllocation(byteCount: 256, alignment: 1) { key in
       for number in numbers {
         let end = ByteFiller.fill(key) { write(number, &$0) }
-        let next = StateKey(.machine, UnsafeRawBufferPointer(rebasing: key[..<end]))
-        warmed.append(next.hash)
-        if isGroup, end > 0 { group.add(next) }
+        warmed.append(StateKey(.machine, UnsafeRawBufferPointer(rebasing: key[..<end])).hash)
       }
     }
     recent.warm(&warmed)
@@ -136,21 +131,7 @@ public final class MachineState: @unchecked Sendable {
     written.warm(&warmed)
     filter.sift(&warmed)
     _ = cache?.records.warm(warmed)
-    if isGroup { loadGroup() }
     warmed.removeAll(keepingCapacity: true)
-  }
-
-  @inline(never)
-  private func loadGroup() {
-    guard let database, let cache else { return }
-    group.load(from: database) { key in
-      if !warmed.contains(key.hash) || recent.hides(key) || sealed.hides(key) { return false }
-      guard !written.hides(key), cache.lacksShortRecord(key) else { return false }
-      // Counter-example to measuring a read after the group: neighbours have loaded its block, so no disk seems slow.
-      readsUntilSample -= 1
-      if readsUntilSample == 0 { readsUntilSample = cache.measure { _ = try? database.get(key.stored) } }
-      return true
-    }
   }
 
   /// If the disk is slow, starts to fetch keys that the state machine is about to read.
@@ -315,7 +296,6 @@ public final class MachineState: @unchecked Sendable {
   package func didFlush() {
     (written, filter) = successors.withLock { $0.take() } ?? (sealed, KeyFilter())
     (sealed, isSealed) = (StateChanges(), false)
-    group.clear()
   }
 
   /// Writes the changes to the device without making them durable. This is for states under construction,
@@ -326,7 +306,6 @@ public final class MachineState: @unchecked Sendable {
     storeCounts()
     let changes = recent
     (recent, written, filter) = (StateChanges(), StateChanges(), KeyFilter())
-    group.clear()
     attempt { _ throws(StoreError) in try write(changes, isFlush: false) }
   }
 
@@ -426,19 +405,16 @@ public final class MachineState: @unchecked Sendable {
       if keeps, let records = cache?.records {
         records.add(LentBytes(value), for: key, asOf: records.edition)
       }
-      group.note(valueBytes: value.count)
       if value.count >= DeviceCache.longBytes { cache?.noteLong(key.hash) }
       body(value)
     }
-    let isFound =
-      group.lendValue(of: key, to: pass)
-      ?? withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
-        if let start = stored.baseAddress { key.copy(to: start) }
-        return read { device throws(StoreError) -> Bool in
-          guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
-          return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
-        } ?? false
-      }
+    let isFound = withUnsafeTemporaryAllocation(byteCount: key.storedCount, alignment: 1) { stored in
+      if let start = stored.baseAddress { key.copy(to: start) }
+      return read { device throws(StoreError) -> Bool in
+        guard let database else { return try device.get(key.stored)?.withUnsafeBytes(pass) != nil }
+        return try database.withValue(of: UnsafeRawBufferPointer(stored), pass)
+      } ?? false
+    }
     if !isFound { misses &+= 1 }
     return isFound
   }

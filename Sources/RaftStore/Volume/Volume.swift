@@ -17,8 +17,8 @@ public struct VolumeOptions: Hashable, Sendable {
   package var segmentsLevel: UInt8?
   /// Whether a state consists of the machine's own files, instead of a database.
   package var hasMachineFiles = false
-  /// Whether flushes of the state may be several times ``writeBufferBytes``, and the disk has room for more of their files.
-  package var hasLargeFlushes = false
+  /// The size that flushes of the state may reach, if that exceeds ``writeBufferBytes``.
+  package var flushBytes = 0
 
   /// Creates the default options for a folder.
   public init(path: String) { self.path = path }
@@ -129,7 +129,7 @@ private final class StateFolders: FileStateHome {
   func open(_ generation: UInt64) throws(StoreError) -> any StateDevice {
     var settings = RocksDatabase.Options(
       hasLog: false, cacheBytes: options.cacheBytes, writeBufferBytes: options.writeBufferBytes)
-    settings.hasLargeFlushes = options.hasLargeFlushes
+    settings.flushBytes = options.flushBytes
     let database = try LogFiles.openDatabase(at: path(of: generation), settings, holding: folder, copies)
     try VolumeFolder.syncFolder(folder.path)
     open.withLock { $0.append(Weak(place: database.place)) }
