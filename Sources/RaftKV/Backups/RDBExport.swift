@@ -91,7 +91,7 @@ package struct RDBExport {
     to writer: RDBWriter
   ) throws(VolumeRefusal) {
     do throws(CommandError) {
-      try RedisEncoder.write(value, in: namespace, at: time, offset, to: writer) {
+      try RedisEncoder.export(value, in: namespace, at: time, offset, to: writer) {
         prefix, visit throws(CommandError) in
         do { try records.scan(prefix, visit) } catch { throw CommandError("\(error)") }
       }

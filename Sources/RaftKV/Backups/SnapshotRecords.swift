@@ -6,7 +6,7 @@ import RaftStore
 /// file, and memory holds one position for about 8 KiB of them.
 package final class SnapshotRecords {
   private let file: ScratchFile
-  /// The starts of some runs of records, in order. A run is a section of a collection, or another table.
+  /// The starts of some runs of records, in order. A run is a section of a collection, a page, or another table.
   private var index: [(run: Bytes, offset: UInt64)] = []
   /// The cursor of the last visit, whose bytes often cover the next one.
   private var latest: Cursor

@@ -57,7 +57,7 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   /// Starts to notify waiting and subscribed clients of newly applied changes.
   func follow(_ replica: KeyValueReplica) { feed.start(on: replica) }
 
-  /// Starts to tell the other nodes about subscribers and deliveries, unless it has started already.
+  /// Connects the idle timeout, the subscribers and the deliveries to the replica, once.
   func attach(to replica: KeyValueReplica) {
     guard deliveries == nil else { return }
     settings.applyIdleSeconds = { [weak replica] in replica?.dropIdleClients(afterSeconds: $0) }

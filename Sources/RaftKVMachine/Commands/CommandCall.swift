@@ -14,6 +14,10 @@ struct CommandCall {
   var rules = Rules.latest
   /// Whether the reply goes from a query to a connection, so that it may be a ``FlatReply``, or use ``ReplyArrays``.
   var takesFlatReply = false
+  /// Whether the reply goes from the log to a connection, and to nobody else.
+  var takesFlatLists = false
+  /// Whether a list in the reply may be a ``FlatReply``.
+  var mayReplyFlat: Bool { takesFlatReply || takesFlatLists }
 
   /// The number of arguments, including the name.
   var count: Int { arguments.count }

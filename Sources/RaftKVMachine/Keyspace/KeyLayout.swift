@@ -52,6 +52,8 @@ public enum KeyLayout {
     guard StoredTable(of: stored) == .members, let rest = splitNamespace(stored)?.rest else {
       return Bytes(stored.prefix(StoredTable.prefixBytes))
     }
+    // The pages of a tree are looked up one by one.
+    if rest.dropFirst(8).first == StoredCollection.Section.pages.rawValue { return stored }
     return Bytes(stored.prefix(rest.startIndex + 9))
   }
 

@@ -64,6 +64,7 @@ extension Keyspace {
       try removeMember(hash.stored(.fieldExpiries, field))
       return former
     }
+    try assignID(to: &hash)
     try setMember(hash.stored(.fieldExpiries, field), to: Self.bytes(of: expiry))
     try setMember(hash.stored(.expiringFields, Self.bytes(of: expiry) + field), to: BorrowedBytes.empty)
     hash.fieldExpiry = min(expiry, hash.fieldExpiry ?? .max)
@@ -121,10 +122,9 @@ extension Keyspace {
       let field = place.dropFirst(8)
       try removeMember(hash.stored(.expiringFields, place))
       try removeMember(hash.stored(.fieldExpiries, field))
-      let value = try removeMember(hash.stored(member: field))
-      if value != nil { hash.count -= 1 }
+      let valueBytes = try MemberMap.remove(field, from: &hash, &self)
       // A long value counts as many fields.
-      left -= 1 + (value?.count ?? 0) / 4_096
+      left -= 1 + (valueBytes ?? 0) / 4_096
     }
   }
 

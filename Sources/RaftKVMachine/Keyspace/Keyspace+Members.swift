@@ -15,7 +15,8 @@ extension Keyspace {
     var collection: StoredCollection? = StoredCollection(kind, id: 0, namespace: namespace, key: key)
     var isRead = false
     let bytesMax =
-      rules.packsCollections && kind != .stream ? PackedMembers.bytesMax : StoredCollection.payloadBytes
+      (kind == .stream ? rules.storesTrees : rules.packsCollections)
+      ? PackedMembers.bytesMax : StoredCollection.payloadBytes
     let found = try find(namespace, key, upTo: bytesMax) { header, payload in
       if header.kind == kind { isRead = collection?.read(payload, expiry: header.expiry) == true }
     }
@@ -29,11 +30,22 @@ extension Keyspace {
     _ kind: StoredValue.Kind, _ key: some ByteString, in namespace: Bytes, mayPack: Bool = true
   ) throws(CommandError) -> StoredCollection {
     let isPacked = mayPack && kind != .stream && rules.packsCollections
-    var collection = StoredCollection(
-      kind, id: isPacked ? 0 : try nextCollectionID(), namespace: namespace, key: key)
-    if isPacked { collection.packed = PackedMembers(kind) }
+    var collection = StoredCollection(kind, id: 0, namespace: namespace, key: key)
+    if isPacked { collection.packed = PackedMembers(kind) } else { try beginUnpacked(&collection) }
     collection.isNew = true
     return collection
+  }
+
+  /// Gives an empty collection the form for members that aren't packed.
+  mutating func beginUnpacked(_ collection: inout StoredCollection) throws(CommandError) {
+    if rules.storesTrees { collection.beginTree() }
+    // The groups of a stream get records without a change of its key.
+    if !collection.hasTree || collection.kind == .stream { try assignID(to: &collection) }
+  }
+
+  /// Gives a collection a number before its first record. Removing one without a number leaves no garbage to look for.
+  mutating func assignID(to collection: inout StoredCollection) throws(CommandError) {
+    if collection.id == 0 { collection.id = try nextCollectionID() }
   }
 
   /// Returns the number for a collection whose members get records.
@@ -42,6 +54,7 @@ extension Keyspace {
     beginUndo()
     let id = backend.number(at: StoredTable.latestCollection.prefix) + 1
     backend.put(number: id, for: StoredTable.latestCollection.prefix)
+    if id == 1, rules.storesTrees { ConversionCursor.move(to: nil, in: &backend) }
     return id
   }
 
@@ -50,13 +63,14 @@ extension Keyspace {
     guard collection.count > 0 || collection.kind == .stream else {
       return try removeRecord(namespace: collection.namespace, key: collection.key)
     }
+    if collection.hasTree { return try set(withTree: collection) }
     if collection.isPacked {
       try set(
         collection.kind, collection.packed.bytes, expiry: collection.expiry, isUpdate: !collection.isNew,
         namespace: collection.namespace, key: collection.key)
-      // The record replaces the former one, of which undoing keeps only a ``RecordPatch``.
+      // The record replaces the former one, of which undoing keeps only the changed parts.
       let unchanged = collection.packed.unchangedBytes
-      if unchanged > NodeBackend.copiedBytesMax { meter.release(unchanged - RecordPatch.overheadBytes) }
+      if unchanged > NodeBackend.copiedBytesMax { meter.release(unchanged - 256) }
       return
     }
     try set(
@@ -151,7 +165,7 @@ extension Keyspace {
     try meter.hold(WorkMeter.recordBytes + stored.count + bytes)
   }
 
-  /// Visits the records of a section in key order, until `visit` returns false. `visit` receives the part of
+  /// Visits the items of a section in key order, until `visit` returns false. `visit` receives the part of
   /// the stored key after the section, and the value.
   ///
   /// - Parameters:
@@ -163,13 +177,38 @@ extension Keyspace {
     to upper: Bytes? = nil, valueBytes: Int = .max,
     _ visit: (ArraySlice<UInt8>, Bytes) throws(CommandError) -> Bool
   ) throws(CommandError) {
+    guard !collection.treeHolds(section) else {
+      return try lendItems(section, of: collection, from: lower, to: upper, valueBytes: valueBytes) {
+        rest, value throws(CommandError) in try visit(rest.slice, value.array)
+      }
+    }
     let offset = collection.restOffset
     try visitStored(section, of: collection, from: lower, to: upper, valueBytes: valueBytes) {
       stored, value throws(CommandError) in try visit(stored[offset...], value)
     }
   }
 
-  /// Does the same with whole stored keys.
+  /// Does the same without copies.
+  mutating func lendItems(
+    _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
+    to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: TreeReader.Visitor
+  ) throws(CommandError) {
+    let isBounded = upper != nil
+    let hasRecords = try lower.borrow(with: upper ?? []) { start, end throws(CommandError) in
+      try TreeReader.visit(section, of: collection, from: start, loadsValues: valueBytes > 0, &self) {
+        key, value throws(CommandError) in
+        if isBounded, key.order(against: end) >= 0 { return false }
+        return try visit(key, value.part(upTo: valueBytes))
+      }
+    }
+    guard hasRecords else { return }
+    let offset = collection.restOffset
+    try visitStored(section, of: collection, from: lower, to: upper, valueBytes: valueBytes) {
+      stored, value throws(CommandError) in try stored[offset...].borrow(with: value, visit)
+    }
+  }
+
+  /// Visits only the records of a section, with their whole stored keys.
   mutating func visitStored(
     _ section: StoredCollection.Section, of collection: StoredCollection, from lower: Bytes = [],
     to upper: Bytes? = nil, valueBytes: Int = .max, _ visit: (Bytes, Bytes) throws(CommandError) -> Bool
@@ -208,20 +247,26 @@ extension Keyspace {
     _ key: some ByteString, in namespace: Bytes, to target: some ByteString, in other: Bytes
   ) throws(CommandError) -> Bool {
     guard let value = try value(namespace: namespace, key: key) else { return false }
-    guard let source = StoredCollection(value, namespace: namespace, key: key), !source.isPacked else {
+    guard let source = StoredCollection(value, namespace: namespace, key: key), source.id != 0 else {
       try set(value, namespace: other, key: target)
       return true
     }
-    var copy = try newCollection(source.kind, target, in: other, mayPack: false)
-    (copy.count, copy.first, copy.expiry) = (source.count, source.first, source.expiry)
+    var copy = StoredCollection(source.kind, id: try nextCollectionID(), namespace: other, key: target)
+    (copy.recordCount, copy.first, copy.expiry, copy.isNew) = (
+      source.recordCount, source.first, source.expiry, true
+    )
+    (copy.tree, copy.hasTree, copy.lacksScoreRecords) = (
+      source.tree, source.hasTree, source.lacksScoreRecords
+    )
     copy.details = source.details
     (copy.isLarge, copy.isOfIntegers, copy.hasBlocks) = (
       source.isLarge, source.isOfIntegers, source.hasBlocks
     )
     for section in source.sections {
       var (records, bytes) = ([(rest: Bytes, value: Bytes)](), 0)
-      let limit = meter.memoryLimit
-      try visit(section, of: source) { rest, value throws(CommandError) in
+      let (limit, offset) = (meter.memoryLimit, source.restOffset)
+      try visitStored(section, of: source) { stored, value throws(CommandError) in
+        let rest = stored[offset...]
         bytes += WorkMeter.recordBytes + rest.count + value.count
         try limit.check(bytes)
         records.append((Bytes(rest), value))
@@ -229,6 +274,7 @@ extension Keyspace {
       }
       for record in records { try setMember(copy.stored(section, record.rest), to: record.value) }
     }
+    ConversionCursor.include(copy, &self)
     try save(copy)
     return true
   }

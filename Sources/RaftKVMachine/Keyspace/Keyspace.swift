@@ -50,6 +50,7 @@ package struct Keyspace: Sendable {
   private var pending = PendingChanges()
   /// The finder of blocks, with its cache.
   var blocks = BlockFinder()
+  var changedPages = ChangedPages()
   /// The changes of the current log entry so far.
   var tally = Tally()
   /// Whether the current commands were sent to a node whose data was full.
@@ -125,7 +126,24 @@ extension Keyspace {
   /// Sets `key` to `value`, with the current index as its version. If the expiry isn't in the future, the key
   /// is removed instead.
   mutating func set(_ value: StoredValue, namespace: Bytes, key: some ByteString) throws(CommandError) {
+    if value.kind.isCollection, let moved = StoredCollection(value, namespace: namespace, key: key) {
+      ConversionCursor.include(moved, &self)
+    }
     try set(value.kind, value.payload, expiry: value.expiry, namespace: namespace, key: key)
+  }
+
+  /// Sets the key of a collection with a tree. Only the changed part of its root is charged, because undoing keeps no more.
+  mutating func set(withTree collection: StoredCollection) throws(CommandError) {
+    let size = collection.payloadSize
+    try charge(
+      setting: size - (collection.isNew ? 0 : collection.tree.unchangedBytes), expiry: collection.expiry,
+      isUpdate: !collection.isNew, collection.namespace, collection.key)
+    let header = StoredValue.Header(collection.kind, expiry: collection.expiry, version: revision)
+    BorrowedBytes.lend(upTo: size) {
+      collection.writePayload(to: &$0)
+    } to: {
+      pending.set(collection.key, in: collection.namespace, to: header, $0, by: command)
+    }
   }
 
   /// Sets a key to a value with a payload.
@@ -299,7 +317,7 @@ extension Keyspace {
       let record = eventRecord(ofPaged: record.array, in: namespace)
       return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
     }
-    guard new.isPacked else {
+    guard new.holdsMembers else {
       return note(.put, of: stored, nameBytes: nameBytes, record: record, isNew: isNew)
     }
     // No event shows members. With them, a thousand writes to one hash would displace all other changes.

@@ -185,7 +185,7 @@ public struct NodeBackend: Sendable {
     return store.put(value, for: key) { found in
       if undoLog.isOpen {
         guard found?.count ?? 0 <= Self.copiedBytesMax else { return false }
-        undoLog.note(key, former: found)
+        undoLog.note(key, former: found, new: value)
       }
       if let found { former(found, found.count) }
       return true
@@ -231,6 +231,17 @@ public struct NodeBackend: Sendable {
       undoLog.note(key, former: former)
     }
     write(value, for: key, isAbsent: isAbsent)
+  }
+
+  /// Replaces a part of the value of `key`, and of the caller's copy of it, with the `size` bytes that `fill` writes.
+  mutating func splice(
+    _ value: inout Bytes, at key: BorrowedBytes, _ range: Range<Int>, size: Int,
+    _ fill: (inout ByteFiller) -> Void
+  ) {
+    if undoLog.isOpen { value.lend { undoLog.note(key, changing: range, of: $0) } }
+    value.splice(range, size: size, fill)
+    guard cleared.layers.isEmpty else { return write(value, for: key.array) }
+    value.lend { store.write(borrowed: $0, for: key, isAbsent: false) }
   }
 
   /// Sets `key` to a number of 8 bytes, little-endian.
@@ -319,7 +330,9 @@ public struct NodeBackend: Sendable {
     while let step = undoLog.takeStep(after: mark) {
       switch step {
       case .restore(let key, let former): write(former, for: key)
-      case .patch(let key, let patch): write(get(key).map(patch.applied), for: key)
+      case .patch(let key, let same, let former):
+        guard let value = get(key) else { continue }
+        write(value.prefix(same.start).array + former + value.suffix(same.end).array, for: key)
       case .uncover: cleared.layers.removeLast()
       }
     }

@@ -56,7 +56,7 @@ struct PackedMembers: Hashable, Sendable {
   init?(_ kind: StoredValue.Kind, _ payload: BorrowedBytes) {
     guard let head = Self.head(of: payload, kind) else { return nil }
     self.kind = kind
-    bytes = Bytes(upTo: payload.count + Self.spareBytes) { $0.append(string: payload) }
+    bytes = Bytes(copying: payload, spare: Self.spareBytes)
     self.head = head
     (sameStart, sameEnd) = (Int32(clamping: payload.count), Int32(clamping: payload.count))
   }

@@ -4,9 +4,10 @@ import RaftCore
 struct RecordSummary {
   /// The header; nil if the record is invalid.
   let header: StoredValue.Header?
-  /// The number of the collection or ``PagedValue``; nil for a packed collection, and for other values.
+  /// The number of the collection or ``PagedValue``; nil if the value has no further records.
   private(set) var collection: UInt64?
-  private(set) var isPacked = false
+  /// Whether the record has packed members, or the root of a tree.
+  private(set) var holdsMembers = false
   /// The time under which the ``ExpiryIndex`` lists the key; nil if it isn't listed.
   private(set) var due: UInt64?
 
@@ -18,13 +19,15 @@ struct RecordSummary {
     due = header.expiry
     guard header.kind.isCollection || header.isPaged, record.count >= header.length + 8 else { return }
     if !header.isPaged, let head = PackedMembers.head(of: record.part(from: header.length), header.kind) {
-      isPacked = true
+      holdsMembers = true
       if let time = PackedMembers.fieldExpiry(inHead: head, header.kind) {
         due = min(time, header.expiry ?? .max)
       }
       return
     }
-    collection = record.littleEndian(at: header.length)
+    holdsMembers = !header.isPaged && StoredCollection.hasTree(record.part(from: header.length))
+    let id = record.littleEndian(at: header.length)
+    if id != 0 || !holdsMembers { collection = id }
     guard header.kind == .hash, record.count >= header.length + 24 else { return }
     let fieldExpiry = record.littleEndian(at: header.length + 16)
     if Int64(bitPattern: fieldExpiry) > 0 { due = min(fieldExpiry, header.expiry ?? .max) }

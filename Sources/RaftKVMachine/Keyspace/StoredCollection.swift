@@ -6,21 +6,28 @@ import struct RaftSystem.ByteFiller
 ///
 /// A small collection has its members in this record, as ``PackedMembers``.
 ///
-/// Otherwise, each member has its own record, whose key contains the number of the collection. So changing one member
-/// costs the same however many there are. Removing or renaming a collection changes only the record of its
-/// key. The members of removed collections are deleted gradually.
+/// Any other has the root of a tree there, which holds its ``mainSection``. Other sections have a record for each item, and
+/// so do the largest hashes and sets, and collections from before feature level 9.
+///
+/// The keys of all those records contain the number of the collection. So removing or renaming it changes only the record of
+/// its key. The records of removed collections are deleted gradually.
 struct StoredCollection: Hashable, Sendable {
   let namespace: Bytes
   let key: ArraySlice<UInt8>
   let kind: StoredValue.Kind
-  /// The unique number of the collection, which is never reused; 0 if it's packed.
-  private(set) var id: UInt64
-  /// The number of members.
+  /// The unique number of the collection, which is never reused; 0 while it needs no other records.
+  var id: UInt64
+  /// The number of members. Packed members and trees count themselves, so setting it has no effect on them.
   var count: Int {
-    get { isPacked ? packed.count : recordCount }
-    set { recordCount = newValue }
+    get { isPacked ? packed.count : tree.count + recordCount }
+    set { if !hasTree { recordCount = newValue } }
   }
-  private var recordCount = 0
+  /// The number of records in the ``mainSection``. While a collection is being converted, they follow the tree's entries.
+  var recordCount = 0
+  var tree = TreeRoot()
+  var hasTree = false
+  /// Whether the members of a sorted set have no records with their scores, because its root is its only leaf.
+  var lacksScoreRecords = false
   /// The members, if the collection ``isPacked``.
   var packed = PackedMembers()
   var isPacked: Bool { packed.isInUse }
@@ -42,7 +49,7 @@ struct StoredCollection: Hashable, Sendable {
   var isLarge = false
   /// Whether all members so far have been integers.
   var isOfIntegers = true
-  /// Whether blocks count the members. See ``OrderIndex``.
+  /// Whether blocks count the members. See ``BlockIndex``.
   var hasBlocks = false
   var expiry: UInt64?
   /// Whether the running command has created the collection.
@@ -64,12 +71,44 @@ struct StoredCollection: Hashable, Sendable {
     return empty
   }
 
+  /// Gives an empty collection a tree.
+  mutating func beginTree() { (hasTree, lacksScoreRecords) = (true, kind == .sortedSet) }
+
+  /// The section with one item for each member.
+  var mainSection: Section { kind == .sortedSet || kind == .stream ? .order : .members }
+
+  func treeHolds(_ section: Section) -> Bool {
+    hasTree && (section == mainSection || section == .members && lacksScoreRecords)
+  }
+
+  /// Whether the ``ConversionCursor`` must stop at it. A large hash or set keeps its records.
+  var needsConversion: Bool {
+    guard !isPacked else { return false }
+    return kind == .hash || kind == .set ? !hasTree && count <= 2_048 : !hasTree || recordCount > 0
+  }
+
+  /// The members outside the tree, as a collection from before feature level 9.
+  var recordPart: StoredCollection {
+    get {
+      var part = self
+      (part.tree, part.hasTree) = (TreeRoot(), false)
+      return part
+    }
+    set { (recordCount, first, hasBlocks) = (newValue.recordCount, newValue.first, newValue.hasBlocks) }
+  }
+
+  /// Returns those of some ranks that lie beyond the tree, as ranks of the ``recordPart``; nil if there are none.
+  func recordRanks(in ranks: Range<Int>) -> Range<Int>? {
+    let (lower, upper) = (max(ranks.lowerBound - tree.count, 0), ranks.upperBound - tree.count)
+    return lower < upper && recordCount > 0 ? lower..<upper : nil
+  }
+
   // MARK: - Record
 
   /// Returns the length of the payload. It has the number, the count, and the first position (8 bytes each,
-  /// little-endian), the flags, and the state of a stream.
+  /// little-endian), the flags, and the state of a stream. A ``TreeRoot`` may follow.
   private static func payloadBytes(of kind: StoredValue.Kind) -> Int { kind == .stream ? payloadBytes : 25 }
-  /// The maximum length of a payload that isn't packed.
+  /// The maximum length of a payload without members or a root.
   static let payloadBytes = 25 + detailsBytes
 
   /// The length of a stream's ``details``.
@@ -93,27 +132,40 @@ struct StoredCollection: Hashable, Sendable {
     }
     guard Self.isReadable(bytes, kind) else { return false }
     id = bytes.littleEndian(at: 0)
-    count = Int(bytes.littleEndian(at: 8))
+    recordCount = Int(bytes.littleEndian(at: 8))
     first = Int64(bitPattern: bytes.littleEndian(at: 16))
     let flags = bytes[24]
     (isLarge, isOfIntegers, hasBlocks) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
-    if kind == .stream { details = bytes.part(from: Self.fixedBytes).array }
+    if kind == .stream { details = bytes.part(from: Self.fixedBytes, upTo: Self.detailsBytes).array }
+    guard Self.hasTree(bytes) else { return true }
+    tree.read(bytes.part(from: Self.payloadBytes(of: kind)))
+    (hasTree, lacksScoreRecords) = (true, flags & 16 != 0)
+    recordCount -= tree.count
     return true
   }
+
+  /// Whether a payload that isn't packed has the root of a tree.
+  static func hasTree(_ payload: BorrowedBytes) -> Bool { payload.count > 24 && payload[24] & 8 != 0 }
 
   /// The size of the payload of a collection that isn't packed, without the details of a stream.
   static var fixedBytes: Int { 25 }
 
-  var payload: InlineBytes {
-    let flags: UInt8 = (isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0)
-    return InlineBytes(upTo: Self.fixedBytes + details.count) { [id, count, first, details] payload in
-      payload.append(littleEndian: id)
-      // A damaged snapshot can have uncounted members, and removing them makes the count negative.
-      payload.append(littleEndian: UInt64(max(count, 0)))
-      payload.append(littleEndian: first)
-      payload.append(flags)
-      if !details.isEmpty { payload.append(details) }
-    }
+  var payload: InlineBytes { InlineBytes(upTo: payloadSize) { writePayload(to: &$0) } }
+
+  var payloadSize: Int {
+    Self.fixedBytes + details.count + (hasTree ? TreeRoot.fieldBytes + tree.page.count : 0)
+  }
+
+  func writePayload(to payload: inout ByteFiller) {
+    var flags: UInt8 = (isLarge ? 1 : 0) | (isOfIntegers ? 2 : 0) | (hasBlocks ? 4 : 0)
+    if hasTree { flags |= lacksScoreRecords ? 24 : 8 }
+    payload.append(littleEndian: id)
+    // A damaged snapshot can have uncounted members, and removing them makes the count negative.
+    payload.append(littleEndian: UInt64(tree.count + max(recordCount, 0)))
+    payload.append(littleEndian: first)
+    payload.append(flags)
+    if !details.isEmpty { payload.append(details) }
+    if hasTree { tree.write(to: &payload) }
   }
 
   /// Whether the bytes from `start` on are a valid payload of a collection. The payload in a snapshot can come from an
@@ -125,7 +177,14 @@ struct StoredCollection: Hashable, Sendable {
   }
 
   private static func isReadable(_ bytes: BorrowedBytes, _ kind: StoredValue.Kind) -> Bool {
-    guard bytes.count == payloadBytes(of: kind), bytes[24] < 8 else { return false }
+    let fixed = payloadBytes(of: kind)
+    if hasTree(bytes) {
+      guard bytes[24] < (kind == .sortedSet ? 32 : 16),
+        TreeRoot.isReadable(bytes.part(from: fixed), total: bytes.littleEndian(at: 8))
+      else { return false }
+    } else {
+      guard bytes.count == fixed, bytes[24] < 8 else { return false }
+    }
     let first = Int64(bitPattern: bytes.littleEndian(at: 16))
     return bytes.littleEndian(at: 0) < numberMax && bytes.littleEndian(at: 8) < numberMax / 2
       && abs(first / 2) < Int64(numberMax / 4)
@@ -152,12 +211,16 @@ struct StoredCollection: Hashable, Sendable {
     case fieldExpiries = 7
     /// The same fields, each after its expiry. The values are empty.
     case expiringFields = 8
+    /// The pages and overflow records of the tree, by number (6 bytes, big-endian).
+    case pages = 9
   }
 
   /// The sections that may have records. Looking into a section has a charge, which must stay the same for the
   /// collections that older versions know.
   var sections: [Section] {
-    Section.allCases.filter { fieldExpiry != nil || $0 != .fieldExpiries && $0 != .expiringFields }
+    Section.allCases.filter {
+      $0 == .pages ? hasTree : fieldExpiry != nil || $0 != .fieldExpiries && $0 != .expiringFields
+    }
   }
 
   /// Returns the prefix of the members' keys for a collection.
@@ -178,7 +241,7 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Returns a stored key in a section. `fill` writes the part after the section, which has at most `size` bytes.
   @inline(__always)
-  private func stored(_ section: Section, upTo size: Int, _ fill: (inout ByteFiller) -> Void) -> InlineBytes {
+  func stored(_ section: Section, upTo size: Int, _ fill: (inout ByteFiller) -> Void) -> InlineBytes {
     InlineBytes(upTo: KeyLayout.startBytesMax(in: namespace) + 9 + size) { [id, namespace] key in
       Self.writePrefix(of: id, in: namespace, to: &key)
       key.append(section.rawValue)
@@ -198,9 +261,23 @@ struct StoredCollection: Hashable, Sendable {
   /// clients can't control the order of the members. A random place then leads to a random member, and a
   /// number is enough to describe the position of a scan.
   func stored(member: some ByteString) -> InlineBytes {
-    stored(.members, upTo: Self.hashBytes + member.count) { key in
-      key.append(bigEndian: member.lend { Self.place(of: $0) }, length: Self.hashBytes)
-      key.append(string: member)
+    stored(.members, upTo: Self.hashBytes + member.count) { Self.write(member: member, to: &$0) }
+  }
+
+  /// Returns the key of such a member within its section.
+  static func key(ofMember member: some ByteString) -> InlineBytes {
+    InlineBytes(upTo: hashBytes + member.count) { write(member: member, to: &$0) }
+  }
+
+  private static func write(member: some ByteString, to key: inout ByteFiller) {
+    key.append(bigEndian: member.lend { place(of: $0) }, length: hashBytes)
+    key.append(string: member)
+  }
+
+  /// Returns the stored key of a page or an overflow record.
+  func stored(page number: UInt64) -> InlineBytes {
+    stored(.pages, upTo: LeafEntry.numberBytes) {
+      $0.append(bigEndian: number, length: LeafEntry.numberBytes)
     }
   }
 

@@ -2,6 +2,7 @@ import RaftCore
 import RaftStore
 
 import struct RaftSystem.ByteBuffer
+import struct RaftSystem.ByteFiller
 
 /// The means to undo changes that are already in the backend: those of a transaction, a script, or a command that
 /// changes members. While the log is open, the backend notes the former value of each pair that changes. A ``Mark``
@@ -29,8 +30,8 @@ struct UndoLog: Sendable {
   enum Step: Sendable {
     /// Writes back the value of a stored key; nil if it was absent.
     case restore(Bytes, former: Bytes?)
-    /// Changes a part of the value of a stored key back.
-    indirect case patch(Bytes, RecordPatch)
+    /// Writes back the middle of the value of a stored key.
+    indirect case patch(Bytes, SharedEnds, former: Bytes)
     /// Forgets the latest of the ``ClearedRanges``.
     case uncover
   }
@@ -42,6 +43,8 @@ struct UndoLog: Sendable {
     /// The key is that of a lane. The lane's previous key has its first `shared` bytes. The rest of the previous key,
     /// and the former value, are in ``packed`` with these sizes.
     case packed(lane: UInt8, shared: UInt8, rest: UInt16, former: UInt16?)
+    /// The key, the former middle, their sizes and the ``SharedEnds`` (4 bytes each) are in ``packed``.
+    case patch
     /// The step is in ``unpacked``.
     case unpacked
   }
@@ -99,13 +102,56 @@ struct UndoLog: Sendable {
   }
 
   /// Notes the value of a stored key before a change, or only its difference from the new value.
-  mutating func note(_ key: Bytes, former: Bytes?, new: Bytes?) {
-    guard let former, let new, let patch = RecordPatch(from: new, backTo: former) else {
-      return note(key, former: former)
+  @inline(__always)
+  mutating func note<Value: ByteString>(_ key: some ByteString, former: Value?, new: Value?) {
+    if places.count >= Self.wholeStepsMax, let former, let new, min(former.count, new.count) > Self.headBytes,
+      key.lend({ key in former.lend { former in new.lend { noteDifference(key, former: former, new: $0) } } })
+    {
+      return
     }
+    note(key, former: former)
+  }
+
+  /// The start of a collection's record, in which the version and the count change with every write.
+  private static var headBytes: Int { 104 }
+
+  /// Notes only the changed parts of a record that holds members. Returns false for other records.
+  ///
+  /// With whole records, a transaction that increments fields of a hash of 20 KiB 50,000 times would hold a gigabyte.
+  @inline(never)
+  private mutating func noteDifference(_ key: BorrowedBytes, former: BorrowedBytes, new: BorrowedBytes)
+    -> Bool
+  {
+    guard former.count <= 2 * PackedMembers.bytesMax, RecordSummary(former).holdsMembers else { return false }
+    var head = SharedEnds(former.part(upTo: Self.headBytes), new.part(upTo: Self.headBytes))
+    var rest = SharedEnds(former.part(from: Self.headBytes), new.part(from: Self.headBytes))
+    head.end += former.count - Self.headBytes
+    rest.start += Self.headBytes
+    // The rest is undone first, which restores the length that the head's patch needs.
+    note(key, changing: head.middle(of: former.count), of: former)
+    note(key, changing: rest.middle(of: former.count), of: former)
+    return true
+  }
+
+  /// Notes that a part of a stored key's value is about to be replaced.
+  mutating func note(_ key: BorrowedBytes, changing range: Range<Int>, of former: BorrowedBytes) {
     // The patch needs exactly the new value, so the next change of the key must be undone too.
     round += 1
-    add(.patch(key, patch))
+    places.append(.patch)
+    packed.append(upTo: key.count + range.count + 16) {
+      $0.append(string: key)
+      $0.append(string: former.part(range))
+      $0.append(littleEndian: key.count << 32 | range.count)
+      $0.append(littleEndian: range.lowerBound << 32 | (former.count - range.upperBound))
+    }
+  }
+
+  private mutating func takePatch() -> Step {
+    let numbers = packed.takeLast(16)
+    let (sizes, ends) = (Int(numbers.littleEndian(at: 0)), Int(numbers.littleEndian(at: 8)))
+    let former = packed.takeLast(sizes & 0xFFFF_FFFF)
+    return .patch(
+      packed.takeLast(sizes >> 32), SharedEnds(start: ends >> 32, end: ends & 0xFFFF_FFFF), former: former)
   }
 
   private mutating func pack(_ key: BorrowedBytes, former: BorrowedBytes?) {
@@ -157,6 +203,7 @@ struct UndoLog: Sendable {
     let (key, former): (Bytes, Bytes?)
     switch places.removeLast() {
     case .unpacked: return unpacked.popLast()
+    case .patch: return takePatch()
     case .whole(let keyBytes, let formerBytes):
       former = formerBytes.map { packed.takeLast(Int($0)) }
       key = packed.takeLast(Int(keyBytes))

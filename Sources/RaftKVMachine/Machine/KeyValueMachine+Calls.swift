@@ -64,6 +64,8 @@ extension KeyValueMachine {
   private mutating func pipeline(_ step: inout Step, _ marks: RunMarks) {
     let stopsAtWait = marks.contains(.stopsAtWait) && keyspace.rules.sharesSteps
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
+    // Only connections set the mark.
+    step.takesFlatLists = isResumable && isOutcomePrivate
     // The mark is at the position from which the first group of calls is prefetched.
     if isResumable { keyspace.backend.store.warm(step.calls, at: 0) }
     while !step.isOver {

@@ -68,7 +68,7 @@ private struct ReadAllowance {
     var value: StoredValue?
     backend.lend(stored) { record, _ in value = StoredValue(encoded: record.array) }
     guard let value, let collection = StoredCollection(value, namespace: namespace, key: Bytes()),
-      !collection.isPacked
+      collection.id != 0
     else { return true }
     guard collection.count <= bytes / Self.recordBytes else { return false }
     let prefix = StoredCollection.prefix(of: collection.id, in: namespace)

@@ -52,8 +52,9 @@ extension KeyValueMachine {
           return WatchedKey(namespace: key.namespace, key: key.key, version: version)
         })
     case .clock:
-      // Ticks also remove the remains of deleted collections.
-      return .clock(now: keyspace.time, nextExpiry: keyspace.hasGarbage ? keyspace.time : keyspace.nextExpiry)
+      // Ticks also remove the remains of deleted collections, and convert old ones.
+      let hasWork = keyspace.hasGarbage || ConversionCursor.position(in: keyspace) != nil
+      return .clock(now: keyspace.time, nextExpiry: hasWork ? keyspace.time : keyspace.nextExpiry)
     case .lookup(let namespace, let key):
       let value = JSONView.value(of: key, in: namespace, &keyspace)
       return .found(KeyFinding(value: value, time: keyspace.currentTime(before: value?.expiry ?? .max)))

@@ -23,6 +23,10 @@ extension KeyValueMachine {
     }
 
     var context: CommandContext { latest.context }
+    var takesFlatLists: Bool {
+      get { latest.takesFlatLists }
+      set { latest.takesFlatLists = newValue }
+    }
     var isOver: Bool { position == calls.count }
 
     /// Answers the next call.

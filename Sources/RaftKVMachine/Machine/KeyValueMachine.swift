@@ -37,6 +37,8 @@ public struct KeyValueMachine: StateMachine {
   /// of its latest user.
   var logContext = CommandContext()
   var readContext: CommandContext
+  /// Whether only the proposer gets the outcome of the current command.
+  private(set) var isOutcomePrivate = false
 
   /// Creates an empty store in memory.
   public init() { self.init(backend: NodeBackend()) }
@@ -63,6 +65,7 @@ public struct KeyValueMachine: StateMachine {
     defer { use.note(logged: exchange(&keyspace.touched, with: TouchedKeys()).digests, at: context.revision) }
     keyspace.revision = context.revision
     keyspace.rules = Rules(context)
+    isOutcomePrivate = context.isOutcomePrivate
     keyspace.history.begin(context.revision)
     (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
     if keyspace.rules.takesLimitsFromSettings {
@@ -93,6 +96,7 @@ public struct KeyValueMachine: StateMachine {
     case .tick:
       keyspace.reclaimExpired(limit: Self.reclaimedWithTick)
       keyspace.reclaimMembers(limit: Self.membersWithTick)
+      LayoutConverter.advance(&keyspace)
     case .change(let changes):
       let outcome = make(changes)
       keyspace.reclaimExpired(limit: reclaimedWithCommand)

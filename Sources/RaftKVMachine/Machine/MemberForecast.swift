@@ -4,8 +4,11 @@ import RaftStore
 /// The way from the record of a key to those of its members or pages that a request will probably read.
 enum MemberForecast: Sendable {
   case named([Bytes])
-  /// Members of a sorted set, and their present places in its order.
-  case moved([Bytes])
+  /// Members of a sorted set, their present places in its order, and those for their new scores or increments.
+  case moved([Bytes], scores: [Double] = [], areIncrements: Bool = false)
+  case entries([PageForecast])
+  /// One forecast for a collection with a tree, and one for a collection without.
+  indirect case either(tree: Self, records: Self?)
   case firstElement, lastElement
   /// The records that a read needs. Only running it shows which they are.
   case rehearsed(Words)
@@ -19,6 +22,19 @@ enum MemberForecast: Sendable {
 
   /// Returns nil if the key's record is enough, or if there is no good guess.
   init?(_ words: Words, _ info: CommandInfo) {
+    let usual = Self(byName: words, info)
+    if let positions = PageForecast.positions(in: words, info) {
+      self = .either(tree: .entries(positions), records: usual)
+    } else if info.name == "zrank" || info.name == "zrevrank", words.count > 2 {
+      self = .either(tree: .moved([words.slice(2).prefix(RecordForecast.nameBytesMax).array]), records: usual)
+    } else if let usual {
+      self = usual
+    } else {
+      return nil
+    }
+  }
+
+  private init?(byName words: Words, _ info: CommandInfo) {
     let count = words.count
     // It makes copies, because a slice would keep its whole request in memory.
     func copies(from first: Int, to end: Int, by step: Int = 1) -> [Bytes] {
@@ -40,7 +56,10 @@ enum MemberForecast: Sendable {
       self = .named(copies(from: 2, to: count, by: 2))
     case "zrem": self = .moved(copies(from: 2, to: count))
     // Options come first, so the members are counted from the end.
-    case "zadd", "zincrby": self = .moved(copies(from: count - 1, to: 2, by: -2))
+    case "zadd", "zincrby":
+      let scores = copies(from: count - 2, to: 1, by: -2).compactMap { ScoreText.parse($0[...]) }
+      self = .moved(
+        copies(from: count - 1, to: 2, by: -2), scores: scores, areIncrements: info.name == "zincrby")
     // A write never runs outside the log, so a read of the same records stands in for it.
     case "zpopmin", "bzpopmin": self = read("zrange", upTo: 2, "0", "0")
     case "zpopmax", "bzpopmax": self = read("zrange", upTo: 2, "-1", "-1")
@@ -71,24 +90,43 @@ enum MemberForecast: Sendable {
     guard let header = StoredValue.Header(record) else { return [] }
     guard header.kind.isCollection else { return header.isPaged ? rehearsal(for: key, in: namespace) : [] }
     var head = StoredCollection(header.kind, id: 0, namespace: namespace, key: key)
-    guard record.lend({ head.read($0.part(from: header.length), expiry: nil) }), !head.isPacked else {
-      return []
-    }
+    guard
+      record.lend({
+        RecordSummary($0).collection != nil && head.read($0.part(from: header.length), expiry: nil)
+      })
+    else { return [] }
+    return records(of: head)
+  }
+
+  private func records(of head: StoredCollection) -> [WantedRecord] {
     switch self {
+    case .either(let tree, let records):
+      return (head.hasTree && head.recordCount == 0 ? tree : records)?.records(of: head) ?? []
+    case .entries(let entries): return entries.flatMap { $0.pages(of: head) }
+    case .named(let names) where head.treeHolds(.members):
+      return names.flatMap { PageForecast.key(StoredCollection.key(ofMember: $0).array).pages(of: head) }
     case .named(let names): return names.map { WantedRecord(head.stored(member: $0).array) }
-    case .moved(let names): return names.map { Self.member($0, withPlaceIn: head) }
+    case .moved(let names, let scores, let areIncrements):
+      let members = names.map { Self.member($0, adding: areIncrements ? scores.first : nil, in: head) }
+      guard !areIncrements else { return members }
+      return members
+        + zip(names, scores).flatMap { PageForecast.key(ScoredMember($0, $1).place).pages(of: head) }
     case .firstElement: return [WantedRecord(head.stored(position: head.first).array)]
     case .lastElement:
       return [WantedRecord(head.stored(position: head.first &+ Int64(head.count) &- 1).array)]
-    case .rehearsed, .shown: return rehearsal(for: key, in: namespace)
+    case .rehearsed, .shown: return rehearsal(for: head.key.array, in: head.namespace)
     }
   }
 
-  private static func member(_ name: Bytes, withPlaceIn set: StoredCollection) -> WantedRecord {
+  private static func member(_ name: Bytes, adding increment: Double?, in set: StoredCollection)
+    -> WantedRecord
+  {
     WantedRecord(set.stored(member: name).array) { value in
       guard value.count == 8 else { return [] }
       let member = ScoredMember(name, Double(bitPattern: value.littleEndian(at: 0)))
-      return [WantedRecord(set.stored(.order, member.place).array)]
+      guard set.hasTree else { return [WantedRecord(set.stored(.order, member.place).array)] }
+      let moved = increment.map { [ScoredMember(name, member.score + $0)] } ?? []
+      return ([member] + moved).flatMap { PageForecast.key($0.place).pages(of: set) }
     }
   }
 

@@ -14,6 +14,39 @@ protocol ByteString {
   func lend<Result>(_ body: (BorrowedBytes) -> Result) -> Result
 }
 
+extension ByteString {
+  /// Lends the bytes to a `body` that may fail.
+  @inline(__always)
+  func borrow<Value>(_ body: (BorrowedBytes) throws(CommandError) -> Value) throws(CommandError) -> Value {
+    try lend { bytes in Result<Value, CommandError> { () throws(CommandError) in try body(bytes) } }.get()
+  }
+
+  /// Lends these bytes and others.
+  @inline(__always)
+  func borrow<Value>(
+    with other: some ByteString, _ body: (BorrowedBytes, BorrowedBytes) throws(CommandError) -> Value
+  ) throws(CommandError) -> Value {
+    try borrow { first throws(CommandError) in
+      try other.borrow { second throws(CommandError) in try body(first, second) }
+    }
+  }
+}
+
+extension Bytes {
+  /// Creates a copy that has room for more bytes.
+  init(copying bytes: BorrowedBytes, spare: Int) {
+    self.init()
+    reserveCapacity(bytes.count + spare)
+    append(contentsOf: bytes.elements)
+  }
+
+  /// Replaces a part with the `size` bytes that `fill` writes.
+  mutating func splice(_ range: Range<Int>, size: Int, _ fill: (inout ByteFiller) -> Void) {
+    if size != range.count { replaceSubrange(range, with: repeatElement(0, count: size)) }
+    _ = overwrite(from: range.lowerBound, fill)
+  }
+}
+
 extension Array: ByteString where Element == UInt8 {
   var slice: ArraySlice<UInt8> { self[...] }
   var array: Bytes { self }
@@ -93,6 +126,9 @@ struct BorrowedBytes: ByteString {
     let skipped = min(start, count)
     return BorrowedBytes(start: self.start + skipped, count: min(length, count &- skipped))
   }
+
+  @inline(__always)
+  func part(_ range: Range<Int>) -> BorrowedBytes { part(from: range.lowerBound, upTo: range.count) }
 }
 
 /// A stored key or a record. Up to ``capacity`` bytes are in the value itself, so building a short one allocates no

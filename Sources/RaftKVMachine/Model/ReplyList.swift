@@ -25,7 +25,12 @@ struct ReplyList: ByteStringList {
 
   init(_ shape: FlatReply.Shape, mayBeFlat: Bool) {
     (self.shape, isFlat) = (shape, mayBeFlat)
-    if isFlat { flat = ByteBuffer(capacity: 768) }
+  }
+
+  /// Makes room for items of about some size in all, before the first one is added.
+  mutating func expect(items: Int, bytes: Int) {
+    guard isFlat else { return }
+    flat = ByteBuffer(capacity: min(min(items, 4_096) * (Reply.overheadBytes + 4) + bytes, Self.flatBytesMax))
   }
 
   @inline(__always)
@@ -34,6 +39,11 @@ struct ReplyList: ByteStringList {
   }
 
   mutating func add(score: Double, by rules: Rules) {
+    if abs(score) < 1e15, Double(Int64(score)).bitPattern == score.bitPattern,
+      addFlat(NumberText.inlineText(Int64(score)), isDouble: true)
+    {
+      return
+    }
     guard isFlat, addFlat(ScoreText.bytes(score, by: rules), isDouble: true) else {
       return add(reply: ScoreText.reply(score, by: rules))
     }

@@ -34,6 +34,8 @@ package struct WorkMeter: Hashable, Sendable {
   static let updateUnits = 4 << 10
   /// Visiting the next key in a scan.
   static let visitUnits = 1 << 10
+  /// Reading a page of a tree, most of which are cached.
+  static let pageUnits = 768
   /// Removing a range of keys, however many there are.
   static let clearUnits = 512 << 10
 

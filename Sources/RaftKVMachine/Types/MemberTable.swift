@@ -10,14 +10,23 @@ struct MemberTable {
   static func value(of member: some ByteString, in record: StoredCollection, _ store: inout Keyspace)
     throws(CommandError) -> Bytes?
   {
-    guard record.isPacked else { return try store.member(record.stored(member: member)) }
+    guard record.isPacked else {
+      var found: Bytes?
+      try MemberMap.lend(member, in: record, &store) { found = $0.array }
+      return found
+    }
     return try record.packed.value(of: member, &store.meter) { [kind = record.kind] in value(&$0, of: kind) }
   }
 
   static func contains(_ member: ArraySlice<UInt8>, in record: StoredCollection, _ store: inout Keyspace)
     throws(CommandError) -> Bool
   {
-    try record.isPacked
+    if record.hasTree {
+      var isFound = false
+      try MemberMap.lend(member, in: record, &store) { _ in isFound = true }
+      return isFound
+    }
+    return try record.isPacked
       ? record.packed.find(member, &store.meter) != nil : store.hasMember(record.stored(member: member))
   }
 
@@ -87,16 +96,51 @@ struct MemberTable {
   }
 
   private func allRecords(_ store: inout Keyspace) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
-    var (found, bytes) = ([(field: Bytes, value: Bytes)](), 0)
+    var found: [(field: Bytes, value: Bytes)] = []
     found.reserveCapacity(max(0, min(record.count, 1_024)))
+    try lendUnpacked(&store) { found.append(($0.array, $1.array)) }
+    return try store.unexpired(found, of: record) { $0.field }
+  }
+
+  /// Lends all members of a collection that isn't packed, with their values, including the expired ones.
+  func lendUnpacked(_ store: inout Keyspace, to body: (BorrowedBytes, BorrowedBytes) -> Void)
+    throws(CommandError)
+  {
+    var bytes = 0
     let limit = store.meter.replyLimit
-    try store.visit(.members, of: record) { rest, value throws(CommandError) in
-      bytes += rest.count + value.count
+    try store.lendItems(.members, of: record) { key, value throws(CommandError) in
+      bytes += key.count + value.count
       try limit.check(bytes)
-      found.append((Bytes(rest.dropFirst(StoredCollection.hashBytes)), value))
+      body(key.part(from: StoredCollection.hashBytes), value)
       return true
     }
-    return try store.unexpired(found, of: record) { $0.field }
+  }
+
+  /// Returns a few random members of a packed collection or a tree, without reading the others.
+  private func chosenByRank(_ count: Int, mayRepeat: Bool, _ random: inout Draws, _ store: inout Keyspace)
+    throws(CommandError) -> [(field: Bytes, value: Bytes)]
+  {
+    var (found, seen) = ([(field: Bytes, value: Bytes)](), Set<Int>())
+    let kind = record.kind
+    for _ in 0..<count {
+      var rank = random.below(record.count)
+      while !mayRepeat, count > 1, !seen.insert(rank).inserted { rank = random.below(record.count) }
+      if record.isPacked {
+        try store.meter.charge(record.packed.units(copying: 1))
+        record.packed.visit(rank..<rank + 1) { found.append(($0.next().array, Self.value(&$0, of: kind))) }
+        continue
+      }
+      try TreeReader.visit(rank..<rank + 1, in: record, &store) { key, value in
+        if kind == .sortedSet {
+          let score = InlineBytes(littleEndian: ScoredMember.score(at: key, value).bitPattern)
+          found.append((key.part(from: 8).array, score.array))
+        } else {
+          found.append((key.part(from: StoredCollection.hashBytes).array, value.array))
+        }
+        return true
+      }
+    }
+    return found
   }
 
   /// The maximum size of a collection for which random members are always picked from the full list.
@@ -108,6 +152,11 @@ struct MemberTable {
   ) throws(CommandError) -> [(field: Bytes, value: Bytes)] {
     guard count > 0 else { return [] }
     var random = Self.draws(walk, &store)
+    if store.rules.storesTrees, record.recordCount == 0, count <= record.count / 16,
+      !store.hasExpiredFields(record)
+    {
+      return try chosenByRank(count, mayRepeat: mayRepeat, &random, &store)
+    }
     if record.count <= Self.drawnFromAllMax || !mayRepeat && count >= record.count / 8 {
       var all = try self.all(&store)
       guard !all.isEmpty else { return [] }

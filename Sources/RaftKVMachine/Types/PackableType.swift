@@ -1,17 +1,18 @@
 import RaftCore
 
 /// A kind of collection with two forms. A small one has its ``PackedMembers`` in the record of its key. Once it exceeds a
-/// threshold, each member gets a record, and the collection stays in that form.
+/// threshold, it is unpacked for good.
 protocol PackableType: DataType {
   /// Adds a member as ``MemberTable`` returns it, or the element of a list as `value`.
   mutating func take(_ member: Bytes, _ value: Bytes, _ store: inout Keyspace) throws(CommandError)
 }
 
 extension PackableType {
-  /// Gives each member of a packed collection its own record.
+  /// Moves packed members to a tree, or to records below feature level 9.
   @inline(never)
   mutating func unpack(_ store: inout Keyspace) throws(CommandError) {
-    var empty = record.emptied(id: try store.nextCollectionID())
+    var empty = record.emptied(id: 0)
+    try store.beginUnpacked(&empty)
     empty.isLarge = true
     try store.meter.charge(record.packed.passUnits)
     self = try refilled(empty, with: MemberTable(record).packedMembers(at: 0), &store)

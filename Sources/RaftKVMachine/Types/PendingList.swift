@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteFiller
+
 /// The entries that the consumers of a group have received but not acknowledged. After changes, call ``save(_:)``.
 ///
 /// A ``ConsumerIndex`` lists and counts them by consumer. Counter-example to filtering them all: a consumer dies with
@@ -13,9 +15,9 @@ struct PendingList {
   private let prefix: Bytes
   private let index: ConsumerIndex
   private var indexed: StreamID?
-  /// The unsaved changes in the counts, and their consumers in order.
-  private var changes: [Bytes: Int] = [:]
-  private var changed: [Bytes] = []
+  /// The unsaved changes in the counts of consumers, and the positions of all but the first, which is usually alone.
+  private var changes: [(consumer: Bytes, change: Int)] = []
+  private var positions: [Bytes: Int] = [:]
 
   init(of group: StreamGroup, in stream: StoredStream) {
     (record, prefix, index, indexed) = (stream.record, group.prefix, ConsumerIndex(of: group), group.indexed)
@@ -23,10 +25,17 @@ struct PendingList {
 
   private var isIndexed: Bool { indexed == .last }
 
+  private func key(of id: StreamID) -> InlineBytes {
+    record.stored(.pending, upTo: prefix.count + 17) {
+      $0.append(prefix)
+      id.appendPlace(to: &$0)
+    }
+  }
+
   // MARK: - Reading
 
   func entry(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> PendingEntry? {
-    try store.member(record.stored(.pending, prefix + id.place)).map { PendingEntry(id.place, $0) }
+    try store.member(key(of: id)).map { PendingEntry(id.place, $0) }
   }
 
   /// Returns up to `limit` entries of a consumer, or of all, in the order of their IDs.
@@ -47,7 +56,7 @@ struct PendingList {
     }
     while found.count < limit {
       var batch: [Bytes] = []
-      try visit(index.entries(of: consumer), at: places, &store) { place, _ in
+      try visit(index.entry(nil, of: consumer).array, at: places, &store) { place, _ in
         batch.append(place)
         return batch.count < limit - found.count
       }
@@ -91,7 +100,7 @@ struct PendingList {
         firstOwned: owned.mapValues { Array($0.prefix(limit)) }, ends: all.last.map { (all[0].id, $0.id) })
     }
     var (summary, owners) = (Summary(first: try entries(limit: limit, &store)), [Bytes]())
-    try visit(index.count(of: []), at: OrderRange(), &store) { owner, value in
+    try visit(index.count(of: []).array, at: OrderRange(), &store) { owner, value in
       owners.append(owner)
       summary.counts[owner] = Self.count(in: value)
       summary.count &+= Self.count(in: value)
@@ -131,12 +140,21 @@ struct PendingList {
   mutating func set(_ entry: PendingEntry, takingFrom former: Bytes?, _ store: inout Keyspace)
     throws(CommandError)
   {
-    try store.setMember(record.stored(.pending, prefix + entry.id.place), to: entry.value)
+    try store.setMember(key(of: entry.id), to: entry.value)
     try move(entry.id, from: former, to: entry.consumer, &store)
   }
 
   /// Stores entries in the order of their IDs. After XGROUP SETID, some may already be pending.
   mutating func deliver(_ delivered: [PendingEntry], _ store: inout Keyspace) throws(CommandError) {
+    if store.rules.storesTrees, delivered.count <= 16 {
+      // In a database, a few lookups cost less than a scan.
+      for new in delivered {
+        let former = try entry(new.id, &store)
+        try store.setMember(key(of: new.id), to: new.value, isAbsent: former == nil)
+        try move(new.id, from: former?.consumer, to: new.consumer, &store)
+      }
+      return
+    }
     guard let first = delivered.first, let last = delivered.last else { return }
     let range = OrderRange(lower: first.id.place, upper: last.id.place + [0])
     var formers = try entries(at: range, limit: indexed == nil ? 0 : .max, &store)[...]
@@ -149,8 +167,8 @@ struct PendingList {
   /// Removes an entry, and returns whether it was pending.
   @discardableResult
   mutating func remove(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    guard let value = try store.removeMember(record.stored(.pending, prefix + id.place)) else { return false }
-    try move(id, from: PendingEntry(id.place, value).consumer, to: nil, &store)
+    guard let value = try store.removeMember(key(of: id)) else { return false }
+    try move(id, from: value.dropFirst(16).array, to: nil, &store)
     return true
   }
 
@@ -159,26 +177,31 @@ struct PendingList {
   {
     guard let indexed, id <= indexed, former != owner else { return }
     if let former {
-      try store.removeMember(record.stored(.pending, index.entries(of: former) + id.place))
+      try store.removeMember(record.stored(.pending, index.entry(id, of: former)))
       add(-1, to: former)
     }
     if let owner {
-      try store.addMember(record.stored(.pending, index.entries(of: owner) + id.place), BorrowedBytes.empty)
+      try store.addMember(record.stored(.pending, index.entry(id, of: owner)), BorrowedBytes.empty)
       add(1, to: owner)
     }
   }
 
   private mutating func add(_ change: Int, to consumer: Bytes) {
-    if changes[consumer] == nil { changed.append(consumer) }
-    changes[consumer, default: 0] += change
+    if let position = changes.first?.consumer == consumer ? 0 : positions[consumer] {
+      changes[position].change += change
+    } else {
+      if !changes.isEmpty { positions[consumer] = changes.count }
+      changes.append((consumer, change))
+    }
   }
 
   /// Stores the counts, and extends an index that isn't complete.
   mutating func save(_ store: inout Keyspace) throws(CommandError) {
     if store.rules.indexesConsumers, !isIndexed { try catchUp(&store) }
-    for consumer in exchange(&changed, with: []) {
+    positions = [:]
+    for (consumer, change) in exchange(&changes, with: []) {
       let key = record.stored(.pending, index.count(of: consumer))
-      let count = Self.count(in: try store.member(key)) &+ (changes.removeValue(forKey: consumer) ?? 0)
+      let count = Self.count(in: try store.member(key)) &+ change
       if count > 0 {
         try store.setMember(key, to: InlineBytes(littleEndian: UInt64(count)))
       } else {

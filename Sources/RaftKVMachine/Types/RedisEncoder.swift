@@ -29,8 +29,45 @@ package enum RedisEncoder {
     StoredCollection(value, namespace: [], key: Bytes())?.fieldExpiry != nil
   }
 
+  /// The records of a snapshot, as the source of a tree.
+  private struct ScannedPages: PageSource {
+    let scan: Scan
+
+    func lendRecord(_ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
+      throws(CommandError)
+    {
+      var found: Bytes?
+      try scan(collection.stored(page: number).array) { _, record in found = record }
+      guard let found else { throw .damagedCollection }
+      found.lend(read)
+    }
+
+    func noteVisits(units: Int, keptBytes: Int) {}
+  }
+
+  /// Writes a value from the records of a snapshot.
+  package static func export(
+    _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
+    scan: @escaping Scan
+  ) throws(CommandError) {
+    var pages = ScannedPages(scan: scan)
+    let record = StoredCollection(value, namespace: namespace, key: Bytes())
+    try write(value, in: namespace, at: time, offset, to: writer) { prefix, visit throws(CommandError) in
+      guard let record, let section = StoredCollection.Section(rawValue: prefix[record.restOffset - 1]) else {
+        return
+      }
+      let hasRecords = try TreeReader.visit(section, of: record, from: .empty, &pages) { key, value in
+        visit(key.slice, value.array)
+        return true
+      }
+      if hasRecords { try scan(prefix, visit) }
+    }
+  }
+
   /// Writes what follows the type and the key. It leaves out the fields that have expired by `time`.
-  package static func write(
+  ///
+  /// - Parameter scan: Also visits the entries of a tree, as if they had records.
+  static func write(
     _ value: StoredValue, in namespace: Bytes, at time: UInt64, _ offset: TimeOffset, to writer: RDBWriter,
     scan: Scan
   )

@@ -40,6 +40,7 @@ struct ShownMembers: ScoredList {
   {
     for row in rows where hasScores { try meter.charge(score: row.score) }
     var list = ReplyList(hasScores ? .pairs : .array, mayBeFlat: mayBeFlat)
+    list.expect(items: rows.count * (hasScores ? 3 : 1), bytes: bytes.count)
     bytes.withMemory { memory in
       for row in rows {
         list.add(BorrowedBytes(memory).part(from: row.start, upTo: row.count))

@@ -1,7 +1,6 @@
 import RaftCore
 
-/// Fields with values. They are packed by expiry and then in the order of insertion, or each has one record in the
-/// ``MemberTable``.
+/// Fields with values. They are packed by expiry and then in the order of insertion, or in a ``MemberMap``.
 struct StoredHash: PackableType {
   static var kind: StoredValue.Kind { .hash }
   private(set) var record: StoredCollection
@@ -54,8 +53,7 @@ struct StoredHash: PackableType {
       try unpack(&store)
     }
     try store.meter.checkLength(value.count)
-    let isNew = try store.setMember(record.stored(member: field), to: value, isAbsent: isAbsent) == nil
-    if isNew { record.count += 1 }
+    let isNew = try MemberMap.set(field, to: value, isAbsent: isAbsent, in: &record, &store)
     if isLong || count > PackedMembers.fieldsMax { record.isLarge = true }
     return isNew || wasExpired
   }
@@ -69,9 +67,8 @@ struct StoredHash: PackableType {
       record.packed.removeRows(at: row)
       return true
     }
-    guard try store.removeMember(record.stored(member: field)) != nil else { return false }
+    guard try MemberMap.remove(field, from: &record, &store) != nil else { return false }
     try setExpiry(nil, of: field, &store)
-    record.count -= 1
     return true
   }
 

@@ -1,9 +1,7 @@
 import RaftCore
 
-/// Elements in order. A short list is packed.
-///
-/// Otherwise, they have consecutive positions, so each of them is found directly, and both ends grow and shrink
-/// at the same cost. If an element is inserted or removed in the middle, the elements on the shorter side move.
+/// Elements in order. A short list is packed, and a longer one is in a tree. Elements that haven't been converted follow
+/// those of the tree, in a ``PositionList``.
 struct StoredList: PackableType {
   static var kind: StoredValue.Kind { .list }
   private(set) var record: StoredCollection
@@ -13,6 +11,14 @@ struct StoredList: PackableType {
   enum End {
     case left, right
   }
+
+  private var positions: PositionList {
+    get { PositionList(record: record.recordPart) }
+    set { record.recordPart = newValue.record }
+  }
+
+  /// Whether the tree takes a new element at an index.
+  private func isInTree(new index: Int) -> Bool { record.hasTree && index <= record.tree.count }
 
   mutating func take(_ member: Bytes, _ value: Bytes, _ store: inout Keyspace) throws(CommandError) {
     try push(value, .right, &store)
@@ -37,8 +43,10 @@ struct StoredList: PackableType {
   }
 
   func element(_ index: Int, _ store: inout Keyspace) throws(CommandError) -> Bytes {
-    if record.isPacked { return try elements(index..<index + 1, &store).first ?? [] }
-    return try store.member(record.stored(position: record.first &+ Int64(index))) ?? []
+    if record.isPacked || index < record.tree.count {
+      return try elements(index..<index + 1, &store).first ?? []
+    }
+    return try positions.element(index - record.tree.count, &store)
   }
 
   mutating func set(
@@ -48,54 +56,54 @@ struct StoredList: PackableType {
       record.packed.removeRows(index..<index + 1)
       return try insert(element, at: index, &store)
     }
-    try store.setMember(record.stored(position: record.first &+ Int64(index)), to: element)
+    let beyond = index - record.tree.count
+    guard beyond < 0 else { return try positions.set(element, at: beyond, &store) }
+    var cursor = try TreeReader.seek(.rank(index), in: record, &store)
+    try element.borrow { value throws(CommandError) in
+      try TreeEditor.put(.empty, value, at: &cursor, replaces: true, in: &record, &store)
+    }
   }
 
   mutating func push(
     _ element: some ByteString, _ end: End, _ store: inout Keyspace
   ) throws(CommandError) {
-    if try pack(element, at: end == .left ? 0 : count, &store) { return }
-    if end == .left { record.first -= 1 }
-    record.count += 1
-    let position = record.first &+ Int64(end == .left ? 0 : record.count - 1)
-    try store.addMember(record.stored(position: position), element, units: WorkMeter.memberUnits)
+    let index = end == .left ? 0 : count
+    if try pack(element, at: index, &store) { return }
+    guard isInTree(new: index) else { return try positions.push(element, end, &store) }
+    try element.borrow { value throws(CommandError) in
+      try TreeEditor.insert(.empty, value, at: index, in: &record, &store)
+    }
   }
 
   /// Removes elements from an end, outermost first.
   mutating func pop(_ count: Int, _ end: End, _ store: inout Keyspace) throws(CommandError) -> [Bytes] {
-    if record.isPacked {
-      let range = end == .left ? 0..<min(count, record.count) : max(record.count - count, 0)..<record.count
-      let found = try elements(range, &store)
-      record.packed.removeRows(range)
-      return end == .left ? found : found.reversed()
+    guard record.isPacked || record.hasTree else { return try positions.pop(count, end, &store) }
+    let range = end == .left ? 0..<min(count, record.count) : max(record.count - count, 0)..<record.count
+    var found: [Bytes] = []
+    if record.hasTree, record.recordCount == 0, !range.isEmpty {
+      var (cursor, bytes) = (try TreeReader.seek(.rank(range.lowerBound), in: record, &store), 0)
+      let limit = store.meter.replyLimit
+      try TreeReader.visit(from: cursor, before: range.upperBound, in: record, &store) {
+        _, element throws(CommandError) in
+        bytes += element.count
+        try limit.check(bytes)
+        found.append(element.array)
+        return true
+      }
+      try TreeEditor.remove(range.count, at: &cursor, from: &record, &store)
+    } else {
+      try read(range, into: &found, &store)
+      try drop(range, at: end, &store)
     }
-    var (found, bytes) = ([Bytes](), 0)
-    let limit = store.meter.replyLimit
-    for _ in 0..<min(count, record.count) {
-      let index = end == .left ? 0 : record.count - 1
-      let element = try store.removeMember(record.stored(position: record.first &+ Int64(index))) ?? []
-      bytes += element.count
-      try limit.check(bytes)
-      found.append(element)
-      if end == .left { record.first += 1 }
-      record.count -= 1
-    }
+    if end == .right { found.reverse() }
     return found
   }
 
-  /// Visits the records of the elements from an index on, until `visit` returns false.
-  private func visitElements(
-    from index: Int, _ store: inout Keyspace, _ visit: (Int, Bytes) throws(CommandError) -> Bool
-  ) throws(CommandError) {
-    guard index < record.count else { return }
-    let lower = Bytes(
-      record.stored(position: record.first &+ Int64(index)).array.dropFirst(record.restOffset))
-    var index = index
-    try store.visitStored(.members, of: record, from: lower) { _, element throws(CommandError) in
-      defer { index += 1 }
-      guard index < record.count else { return false }
-      return try visit(index, element)
-    }
+  /// Removes a range of indices at an end.
+  private mutating func drop(_ range: Range<Int>, at end: End, _ store: inout Keyspace) throws(CommandError) {
+    guard !record.isPacked else { return record.packed.removeRows(range) }
+    for _ in record.recordRanks(in: range) ?? 0..<0 { try positions.dropElement(end, &store) }
+    try TreeEditor.remove(range, from: &record, &store)
   }
 
   /// Returns the elements in a range of indices.
@@ -115,13 +123,13 @@ struct StoredList: PackableType {
     }
     var bytes = 0
     let limit = store.meter.replyLimit
-    guard !range.isEmpty else { return }
-    try visitElements(from: range.lowerBound, &store) { index, element throws(CommandError) in
+    try TreeReader.visit(range, in: record, &store) { _, element throws(CommandError) in
       bytes += element.count + Reply.overheadBytes
       try limit.check(bytes)
       found.add(element)
-      return index + 1 < range.upperBound
+      return true
     }
+    if let rest = record.recordRanks(in: range) { try positions.read(rest, into: &found, &store) }
   }
 
   /// Returns the indices of elements that equal a value, in the order of the search.
@@ -145,27 +153,43 @@ struct StoredList: PackableType {
       try store.meter.charge(min(all.count, limit) * WorkMeter.visitUnits)
       return isReversed ? all.suffix(limit).reversed() : Array(all.prefix(limit))
     }
-    var found: [Int] = []
-    guard isReversed else {
-      try visitElements(from: 0, &store) { index, other in
-        if other[...] == element { found.append(index) }
-        return found.count < limit && index + 1 < visitedMax
-      }
-      return found
+    guard record.hasTree else {
+      return try positions.indices(
+        of: element, isReversed: isReversed, limit: limit, visitedMax: visitedMax, &store)
     }
-    // The stores only scan forwards, so the search moves back in portions.
-    let first = max(count - visitedMax, 0)
-    var end = count
-    while end > first, found.count < limit {
-      let (start, known) = (max(end - 1_024, first), found.count)
-      try visitElements(from: start, &store) { index, other in
-        if other[...] == element { found.append(index) }
-        return index + 1 < end
-      }
-      found[known...].reverse()
-      end = start
+    guard isReversed else {
+      return try search(0..<min(visitedMax, count), for: element, limit: limit, &store)
+    }
+    // Leaves are only read forwards, so the search moves back in growing portions.
+    var (found, rest, portion) = ([Int](), max(count - visitedMax, 0)..<count, 4)
+    while !rest.isEmpty, found.count < limit {
+      found += try search(rest.suffix(portion), for: element, limit: .max, &store).reversed()
+      (rest, portion) = (rest.dropLast(portion), min(2 * portion, 1_024))
     }
     return Array(found.prefix(limit))
+  }
+
+  private func search(
+    _ range: Range<Int>, for element: ArraySlice<UInt8>, limit: Int, _ store: inout Keyspace
+  )
+    throws(CommandError) -> [Int]
+  {
+    var (found, index) = ([Int](), range.lowerBound)
+    let goesOn = try element.borrow { sought throws(CommandError) in
+      try TreeReader.visit(range, in: record, units: WorkMeter.wordUnits, &store) { _, other in
+        if other.equals(sought) { found.append(index) }
+        index += 1
+        return found.count < limit
+      }
+    }
+    if goesOn, let rest = record.recordRanks(in: range) {
+      try positions.visitElements(from: rest.lowerBound, &store) { position, other in
+        if other[...] == element { found.append(record.tree.count + position) }
+        return found.count < limit && position + 1 < rest.upperBound
+      }
+    }
+    try store.meter.charge(found.count * WorkMeter.commandUnits)
+    return found
   }
 
   /// Inserts an element before the one at `index`.
@@ -173,17 +197,11 @@ struct StoredList: PackableType {
     _ element: Bytes, at index: Int, _ store: inout Keyspace
   ) throws(CommandError) {
     if try pack(element, at: index, &store) { return }
-    if index < record.count / 2 {
-      let moved = try elements(0..<index, &store)
-      record.first -= 1
-      record.count += 1
-      for (place, element) in moved.enumerated() { try set(element, at: place, &store) }
-    } else {
-      let moved = try elements(index..<record.count, &store)
-      record.count += 1
-      for (place, element) in moved.enumerated() { try set(element, at: index + 1 + place, &store) }
+    let beyond = index - record.tree.count
+    guard isInTree(new: index) else { return try positions.insert(element, at: beyond, &store) }
+    try element.borrow { value throws(CommandError) in
+      try TreeEditor.insert(.empty, value, at: index, in: &record, &store)
     }
-    try set(element, at: index, &store)
   }
 
   /// Removes the elements at the given indices, which must be in ascending order.
@@ -194,18 +212,15 @@ struct StoredList: PackableType {
       for index in indices.reversed() { record.packed.removeRows(at: offsets[index - first]) }
       return
     }
-    let removed = Set(indices)
-    if last < record.count - first {
-      // The remaining elements before the last removed one move towards it.
-      let kept = try elements(0..<last + 1, &store).enumerated().filter { !removed.contains($0.offset) }
-      _ = try pop(last + 1, .left, &store)
-      for (_, element) in kept.reversed() { try push(element, .left, &store) }
-    } else {
-      let kept = try elements(first..<record.count, &store).enumerated().filter {
-        !removed.contains(first + $0.offset)
-      }
-      _ = try pop(record.count - first, .right, &store)
-      for (_, element) in kept { try push(element, .right, &store) }
+    let treeCount = record.tree.count
+    var rest = indices.prefix { $0 < treeCount }
+    if last >= treeCount {
+      try positions.remove(indices.dropFirst(rest.count).map { $0 - treeCount }, &store)
+    }
+    while let end = rest.popLast() {
+      var start = end
+      while rest.last == start - 1 { start = rest.removeLast() }
+      try TreeEditor.remove(start..<end + 1, from: &record, &store)
     }
   }
 
@@ -218,25 +233,15 @@ struct StoredList: PackableType {
     }
     guard range.count < record.count else { return }
     var trimmed = self
-    if record.isPacked {
-      try store.meter.charge(record.packed.passUnits)
-      trimmed.record.packed.removeRows(range.upperBound..<count)
-      trimmed.record.packed.removeRows(0..<range.lowerBound)
-    } else if record.count - range.count <= 2 * range.count {
-      for _ in range.upperBound..<record.count { try trimmed.dropElement(.right, &store) }
-      for _ in 0..<range.lowerBound { try trimmed.dropElement(.left, &store) }
+    if record.isPacked { try store.meter.charge(record.packed.passUnits) }
+    if record.isPacked || record.count - range.count <= 2 * range.count {
+      try trimmed.drop(range.upperBound..<count, at: .right, &store)
+      try trimmed.drop(0..<range.lowerBound, at: .left, &store)
     } else {
       trimmed = try Self.create(record.key, in: record.namespace, &store)
       trimmed.record.expiry = record.expiry
       for element in try elements(range, &store) { try trimmed.push(element, .right, &store) }
     }
     try trimmed.save(&store)
-  }
-
-  private mutating func dropElement(_ end: End, _ store: inout Keyspace) throws(CommandError) {
-    try store.removeMember(
-      record.stored(position: record.first &+ Int64(end == .left ? 0 : record.count - 1)))
-    if end == .left { record.first += 1 }
-    record.count -= 1
   }
 }

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// Distinct members. They are packed, or each one has an empty record in the ``MemberTable``.
+/// Distinct members. They are packed, or in a ``MemberMap`` with empty values.
 ///
 /// A packed set is sorted until it gets a member that isn't an integer. From then on, new members come last.
 struct StoredSet: PackableType {
@@ -43,12 +43,9 @@ struct StoredSet: PackableType {
       if member.lend({ pack(PackedItem($0), keepsOrder: keepsOrder) }) { return true }
       try unpack(&store)
     }
-    guard
-      try store.setMember(record.stored(member: member), to: BorrowedBytes.empty, isAbsent: isAbsent) == nil
-    else {
+    guard try MemberMap.set(member, to: BorrowedBytes.empty, isAbsent: isAbsent, in: &record, &store) else {
       return false
     }
-    record.count += 1
     if NumberText.integer(member) == nil { record.isOfIntegers = false }
     if count > PackedMembers.fieldsMax { record.isLarge = true }
     return true
@@ -79,18 +76,11 @@ struct StoredSet: PackableType {
       record.packed.removeRows(at: row)
       return true
     }
-    guard try store.removeMember(record.stored(member: member)) != nil else { return false }
-    record.count -= 1
-    return true
+    return try MemberMap.remove(member, from: &record, &store) != nil
   }
 
   /// Removes members that were just read from the set.
   mutating func remove(found members: [Bytes], _ store: inout Keyspace) throws(CommandError) {
-    if record.isPacked {
-      for member in members { try remove(member[...], &store) }
-      return
-    }
-    for member in members { try store.removeMember(record.stored(member: member)) }
-    record.count -= members.count
+    for member in members { try remove(member[...], &store) }
   }
 }

@@ -1,8 +1,8 @@
 import RaftCore
 import RaftStore
 
-/// Members ordered by score. They are packed in that order, or each one has a record with its score in the
-/// ``MemberTable``, and another one in the ``OrderIndex``.
+/// Members ordered by score. They are packed in that order, or in an ``OrderIndex``. Unless that is a single leaf, each
+/// member also has a record with its score.
 struct StoredSortedSet: PackableType {
   static var kind: StoredValue.Kind { .sortedSet }
   private(set) var record: StoredCollection
@@ -21,7 +21,7 @@ struct StoredSortedSet: PackableType {
   ) throws(CommandError) -> Double? {
     if record.isPacked { return try record.packed.value(of: member, &store.meter) { $0.next().score } }
     var score: Double?
-    try store.lendMember(record.stored(member: member)) { score = Self.score($0) }
+    try MemberMap.lend(member, in: record, &store) { score = Self.score($0) }
     return score
   }
 
@@ -54,17 +54,32 @@ struct StoredSortedSet: PackableType {
     }
     if let former {
       try OrderIndex.remove(
-        at: CollectionOfOne(ScoredMember(member.member, former).place), from: record, &store)
+        at: CollectionOfOne(ScoredMember(member.member, former).place), from: &record, &store)
     } else {
       record.count += 1
     }
-    let value = InlineBytes(littleEndian: member.score.bitPattern)
-    try store.setMember(record.stored(member: member.member), to: value, isAbsent: isAbsent)
-    try OrderIndex.add(
-      OrderedRecord(place: member.place, value: member.mark), isLast: isLast, to: &record, &store)
+    if !record.lacksScoreRecords { try storeScore(of: member, isAbsent: isAbsent, &store) }
+    let place = member.place
+    try OrderIndex.add(member.mark, at: place, isLast: isLast, to: &record, &store)
+    if record.lacksScoreRecords, record.tree.height > 0 || place.count >= LeafEntry.keyBytesMax {
+      record.lacksScoreRecords = false
+      var members: [ScoredMember] = []
+      try store.lendItems(.order, of: record) {
+        members.append(ScoredMember(at: $0, $1.array))
+        return true
+      }
+      for each in members { try storeScore(of: each, isAbsent: true, &store) }
+    }
     if member.member.count > PackedMembers.itemBytesMax || record.count > PackedMembers.membersMax {
       record.isLarge = true
     }
+  }
+
+  private func storeScore(of member: ScoredMember, isAbsent: Bool, _ store: inout Keyspace)
+    throws(CommandError)
+  {
+    let value = InlineBytes(littleEndian: member.score.bitPattern)
+    try store.setMember(record.stored(member: member.member), to: value, isAbsent: isAbsent)
   }
 
   /// Turns each -0 into 0, if the set has stayed packed.
@@ -76,7 +91,7 @@ struct StoredSortedSet: PackableType {
     }
   }
 
-  /// Removes members, which must be in order.
+  /// Removes members, which must be consecutive.
   mutating func remove(
     _ members: [ScoredMember], _ store: inout Keyspace
   ) throws(CommandError) {
@@ -86,9 +101,11 @@ struct StoredSortedSet: PackableType {
       }
       return
     }
-    for member in members { try store.removeMember(record.stored(member: member.member)) }
+    for member in members where !record.lacksScoreRecords {
+      try store.removeMember(record.stored(member: member.member))
+    }
     record.count -= members.count
-    try OrderIndex.remove(at: members.map(\.place), from: record, &store)
+    try OrderIndex.remove(at: members.map(\.place), from: &record, &store)
   }
 
   /// Returns the members in a range of ranks, in order.

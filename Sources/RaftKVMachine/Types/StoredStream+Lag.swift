@@ -5,7 +5,10 @@ import RaftCore
 
 extension StoredStream {
   private func firstID(_ store: inout Keyspace) throws(CommandError) -> StreamID? {
-    try entries.records(at: OrderRange(), limit: 1, &store).first.map { StreamID($0.place) }
+    if record.tree.count > 0 {
+      return try TreeReader.seek(.rank(0), in: record, &store).withEntry { StreamID($0.key.array) }
+    }
+    return try entries.records(at: OrderRange(), limit: 1, &store).first.map { StreamID($0.place) }
   }
 
   /// Moves a group past its next entries.

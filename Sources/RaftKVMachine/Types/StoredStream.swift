@@ -1,6 +1,8 @@
 import RaftCore
 
-/// Entries in the order of their IDs, which only increase. Each one has a record in the ``OrderIndex``.
+import struct RaftSystem.ByteFiller
+
+/// Entries in the order of their IDs, which only increase. They are in an ``OrderIndex``.
 struct StoredStream: DataType {
   static var kind: StoredValue.Kind { .stream }
   private(set) var record: StoredCollection
@@ -10,7 +12,10 @@ struct StoredStream: DataType {
   /// The state in addition to the entries.
   var state: StreamState {
     get { StreamState(record.details) }
-    set { record.details = newValue.details }
+    set {
+      if record.details.isEmpty { record.details = Bytes(repeating: 0, count: StreamState.bytes) }
+      _ = record.details.overwrite(from: 0, newValue.write)
+    }
   }
 
   /// The entries by rank and by place.
@@ -18,7 +23,25 @@ struct StoredStream: DataType {
 
   /// Returns the fields of an entry in their stored form, or nil if there is no such entry.
   func entry(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Bytes? {
-    try store.member(record.stored(.order, id.place))
+    guard let cursor = try find(inTree: id, &store) else {
+      return hasRecords ? try store.member(record.stored(.order, id.place)) : nil
+    }
+    var found: Bytes?
+    try TreeReader.visit(from: cursor, in: record, &store) { _, value in
+      found = value.array
+      return false
+    }
+    return found
+  }
+
+  private var hasRecords: Bool { !record.hasTree || record.recordCount > 0 }
+
+  private func find(inTree id: StreamID, _ store: inout Keyspace) throws(CommandError) -> TreeCursor? {
+    guard record.hasTree else { return nil }
+    let cursor = try id.inlinePlace.borrow { place throws(CommandError) in
+      try TreeReader.seek(.key(place), in: record, &store)
+    }
+    return cursor.isFound ? cursor : nil
   }
 
   /// Returns an entry in the format of clients, or nil if it was deleted.
@@ -35,7 +58,9 @@ struct StoredStream: DataType {
   }
 
   /// Adds an entry whose ID is higher than all others.
-  mutating func append(_ entry: Bytes, as id: StreamID, _ store: inout Keyspace) throws(CommandError) {
+  mutating func append(_ entry: some ByteString, as id: StreamID, _ store: inout Keyspace)
+    throws(CommandError)
+  {
     var state = state
     (state.last, state.added) = (id, state.added &+ 1)
     self.state = state
@@ -43,30 +68,39 @@ struct StoredStream: DataType {
   }
 
   /// Adds an entry after all others. The ``state`` already includes it.
-  mutating func restore(_ entry: Bytes, as id: StreamID, _ store: inout Keyspace) throws(CommandError) {
+  mutating func restore(_ entry: some ByteString, as id: StreamID, _ store: inout Keyspace)
+    throws(CommandError)
+  {
     record.count += 1
-    try OrderIndex.add(OrderedRecord(place: id.place, value: entry), isLast: true, to: &record, &store)
+    try OrderIndex.add(entry, at: id.inlinePlace, isLast: true, to: &record, &store)
   }
 
   /// Removes the oldest entries.
   mutating func removeFirst(_ count: Int, _ store: inout Keyspace) throws(CommandError) {
+    if record.hasTree, count <= record.tree.count {
+      return try TreeEditor.remove(0..<count, from: &record, &store)
+    }
     let places = try entries.records(ranked: 0..<count, &store).map(\.place)
     record.count -= places.count
-    try OrderIndex.remove(at: places, from: record, &store)
+    try OrderIndex.remove(at: places, from: &record, &store)
   }
 
   /// Removes an entry, and returns whether it existed.
   mutating func remove(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    guard try store.hasMember(record.stored(.order, id.place)) else { return false }
-    record.count -= 1
-    try OrderIndex.remove(at: [id.place], from: record, &store)
+    if var cursor = try find(inTree: id, &store) {
+      try TreeEditor.remove(1, at: &cursor, from: &record, &store)
+    } else {
+      guard hasRecords, try store.hasMember(record.stored(.order, id.place)) else { return false }
+      record.count -= 1
+      try OrderIndex.remove(at: [id.place], from: &record, &store)
+    }
     if id > state.deleted { state.deleted = id }
     return true
   }
 
   /// Sets the ID after which new entries follow. No entry may have a higher one.
   mutating func setLast(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) {
-    if id < state.last { try OrderIndex.extendLastBlock(to: id.place, in: record, &store) }
+    if id < state.last { try BlockIndex.extendLastBlock(to: id.place, in: record, &store) }
     state.last = id
   }
 }

@@ -1,5 +1,7 @@
 import RaftCore
 
+import struct RaftSystem.ByteFiller
+
 /// A group of consumers that share the entries of a stream.
 struct StreamGroup {
   let name: Bytes
@@ -16,22 +18,24 @@ struct StreamGroup {
 
   init(_ name: Bytes, _ value: Bytes) {
     self.name = name
-    last = StreamID(Bytes(value.prefix(17)))
+    last = value.count < 17 ? .zero : StreamID(time: value.bigEndian(at: 1), number: value.bigEndian(at: 9))
     let number = value.count == 25 ? value.littleEndian(at: 17) : .max
     read = number == .max ? nil : number
   }
 
-  var value: Bytes {
-    var value = last.place
-    value.append(littleEndian: read ?? .max)
-    return value
+  var value: InlineBytes {
+    InlineBytes(upTo: 25) {
+      last.appendPlace(to: &$0)
+      $0.append(littleEndian: read ?? .max)
+    }
   }
 
   /// The prefix for the keys of its consumers and pending entries.
-  var prefix: Bytes {
-    var prefix: Bytes = []
-    prefix.append(bigEndian: UInt64(name.count))
-    return prefix + name
+  var prefix: Bytes { Bytes(upTo: 8 + name.count) { Self.writePrefix(of: name, to: &$0) } }
+
+  static func writePrefix(of name: Bytes, to key: inout ByteFiller) {
+    key.append(bigEndian: UInt64(name.count))
+    key.append(name)
   }
 }
 
@@ -55,11 +59,12 @@ struct PendingEntry {
     consumer = Bytes(value.dropFirst(16))
   }
 
-  var value: Bytes {
-    var value: Bytes = []
-    value.append(littleEndian: time)
-    value.append(littleEndian: count)
-    return value + consumer
+  var value: InlineBytes {
+    InlineBytes(upTo: 16 + consumer.count) {
+      $0.append(littleEndian: time)
+      $0.append(littleEndian: count)
+      $0.append(consumer)
+    }
   }
 
   /// Groups entries for lookups by consumer. Searching all of them for each consumer takes quadratic time.
@@ -124,8 +129,15 @@ extension StoredStream {
 
   // MARK: - Consumers
 
+  private func key(of consumer: Bytes, _ group: StreamGroup) -> InlineBytes {
+    record.stored(.consumers, upTo: 8 + group.name.count + consumer.count) {
+      StreamGroup.writePrefix(of: group.name, to: &$0)
+      $0.append(consumer)
+    }
+  }
+
   func has(consumer: Bytes, of group: StreamGroup, _ store: inout Keyspace) throws(CommandError) -> Bool {
-    try store.hasMember(record.stored(.consumers, group.prefix + consumer))
+    try store.hasMember(key(of: consumer, group))
   }
 
   /// Records the current time as that of the consumer's last request.
@@ -136,7 +148,7 @@ extension StoredStream {
   func see(
     _ consumer: Bytes, of group: StreamGroup, isServed: Bool, _ store: inout Keyspace
   ) throws(CommandError) -> Bool {
-    let key = record.stored(.consumers, group.prefix + consumer)
+    let key = key(of: consumer, group)
     if store.rules.indexesConsumers {
       let activity = activityKey(of: consumer, group)
       if isServed {
@@ -193,6 +205,6 @@ extension StoredStream {
   /// Removes a consumer, but not its pending entries, and returns whether it existed.
   func remove(consumer: Bytes, of group: StreamGroup, _ store: inout Keyspace) throws(CommandError) -> Bool {
     if store.rules.indexesConsumers { try store.removeMember(activityKey(of: consumer, group)) }
-    return try store.removeMember(record.stored(.consumers, group.prefix + consumer)) != nil
+    return try store.removeMember(key(of: consumer, group)) != nil
   }
 }

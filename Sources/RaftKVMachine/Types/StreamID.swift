@@ -39,8 +39,9 @@ struct StreamID: Hashable, Comparable {
 
   /// The place of the entry. Its first byte keeps it below the end of all places.
   var place: Bytes { Bytes(upTo: 17, appendPlace) }
+  var inlinePlace: InlineBytes { InlineBytes(upTo: 17, appendPlace) }
 
-  fileprivate func appendPlace(to bytes: inout ByteFiller) {
+  func appendPlace(to bytes: inout ByteFiller) {
     bytes.append(0)
     bytes.append(bigEndian: time)
     bytes.append(bigEndian: number)
@@ -119,12 +120,10 @@ struct StreamState {
     return added - min(UInt64(count), added) + (id == first ? 1 : 0)
   }
 
-  var details: Bytes {
-    Bytes(upTo: StoredCollection.detailsBytes) { details in
-      last.appendPlace(to: &details)
-      deleted.appendPlace(to: &details)
-      details.append(littleEndian: added)
-    }
+  func write(to details: inout ByteFiller) {
+    last.appendPlace(to: &details)
+    deleted.appendPlace(to: &details)
+    details.append(littleEndian: added)
   }
 }
 
@@ -137,20 +136,27 @@ enum StreamEntry {
   }
 
   /// Returns the entry with the last words of a request, which already have its format.
-  static func encoded(_ request: Words, from index: Int) -> Bytes {
-    request.bytes.dropFirst(request.place(of: index)).array
+  static func encoded(_ request: Words, from index: Int) -> ArraySlice<UInt8> {
+    request.bytes.dropFirst(request.place(of: index))
+  }
+
+  /// Lends each complete word.
+  private static func visitWords(in value: Bytes, _ body: (BorrowedBytes) -> Void) {
+    value.lend {
+      var rest = $0
+      while let length = rest.length(at: 0), length <= rest.count - 4 { body(rest.takeWord()) }
+    }
   }
 
   static func words(_ value: Bytes) -> [Bytes] {
-    var (reader, words) = (ByteReader(value), [Bytes]())
-    while reader.remaining > 0, let word = try? reader.readBytes() { words.append(word) }
+    var words: [Bytes] = []
+    visitWords(in: value) { words.append($0.array) }
     return words
   }
 
-  /// Counts the words without copying them.
   static func wordCount(_ value: Bytes) -> Int {
-    var (reader, count) = (ByteReader(value), 0)
-    while reader.remaining > 0, (try? reader.readPart()) != nil { count += 1 }
+    var count = 0
+    visitWords(in: value) { _ in count += 1 }
     return count
   }
 
@@ -161,10 +167,12 @@ enum StreamEntry {
 
   /// Returns a stream entry in the format of clients.
   static func reply(for record: OrderedRecord, _ meter: inout WorkMeter) throws(CommandError) -> Reply {
-    let words = Self.words(record.value)
+    var words: [Reply] = []
+    words.reserveCapacity(4)
+    visitWords(in: record.value) { words.append(.bulk($0.array)) }
     // Reading the entry pays for a few words only. An empty word takes far more work than its four bytes.
     try meter.charge(max(words.count - 16, 0) * 2 * WorkMeter.wordUnits)
-    return .array([StreamID(record.place).reply, .array(words.map { .bulk($0) })])
+    return .array([StreamID(record.place).reply, .array(words)])
   }
 
   /// Returns stream entries in the format of clients.

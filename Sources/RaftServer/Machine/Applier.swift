@@ -38,6 +38,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   /// It is kept so that commands needn't ask the runtime for it.
   private var outcomeBox = BoxedOutcome<Machine.Outcome>.self
+  private let hasShortcuts = Machine.makeKnownShortcuts() != nil
 
   package typealias Effect = AppliedEffect<Machine.Outcome>
 
@@ -74,6 +75,10 @@ package struct Applier<Machine: StateMachine>: Sendable {
     case .configuration(let configuration):
       if let reason = configuration.obstacle(reading: levelRead, running: versionRun) {
         throw MalformedBytes(reason, offset: 0)
+      }
+      // A new level may have background work, which must start even if no client writes.
+      if configuration.level != level {
+        Machine.makeKnownShortcuts()?.resume(&machine, at: configuration.level)
       }
       (level, version) = (configuration.level, configuration.machineVersion)
       last = underway
@@ -223,6 +228,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)
     context.timeOffset = timeOffset
+    if hasShortcuts, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
     let outcome =
       if let transactions { try transactions.apply(command, at: context) } else {
         machine.apply(command, at: context)

@@ -125,6 +125,9 @@ public struct ApplyContext: Hashable, Sendable {
   /// Whether version 0.2 wrote the entry, in batch format 1. The level can't tell, because later versions also
   /// write entries at level 1.
   package var isOfFirstFormat = false
+  /// Whether no observer or session gets the outcome. It differs between replicas, so it may only choose between two forms of
+  /// the same outcome.
+  package var isOutcomePrivate = false
 
   /// Creates the context of one command.
   public init(revision: UInt64, time: UInt64, level: UInt8 = FeatureLevel.highest) {

@@ -3,7 +3,7 @@ import RaftCore
 /// A record that a command or a query will probably read, or a rehearsal that finds such records.
 package struct WantedRecord: Sendable {
   /// The size of the longest value that can lead to further records, in bytes.
-  private static var leadBytesMax: Int { 128 }
+  private static var leadBytesMax: Int { 4_608 }
 
   /// The state machine's key, or the name of a rehearsal. Fetches with the same one run one after the other.
   package let key: Bytes

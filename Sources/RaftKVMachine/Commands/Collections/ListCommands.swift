@@ -76,19 +76,20 @@ enum ListCommands {
   static func move(
     _ end: StoredList.End, to other: StoredList.End, _ call: CommandCall, _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    guard var source = try list(call[1], call, &store) else { return .null }
-    let target = try list(call[2], call, &store)
+    guard var source = try list(call.key, call, &store) else { return .null }
+    let targetKey = call.arguments.slice(2)
+    let target = try list(targetKey, call, &store)
     let element = try source.pop(1, end, &store).first ?? []
     let (pop, push) = (end == .left ? "lpop" : "rpop", other == .left ? "lpush" : "rpush")
-    if call[1] == call[2] {
+    if call.key == targetKey {
       try source.push(element, other, &store)
       store.command = "\(push)|\(pop)"
       try source.save(&store)
     } else {
-      store.command = "lmove|\(pop)"
+      store.command = end == .left ? "lmove|lpop" : "lmove|rpop"
       try source.save(&store)
       store.command = push
-      var filled = try target.orNew(call[2], in: call.namespace, &store)
+      var filled = try target.orNew(targetKey, in: call.namespace, &store)
       try filled.push(element, other, &store)
       try filled.save(&store)
     }
@@ -116,8 +117,10 @@ enum ListCommands {
   {
     let (start, stop) = (try call.integer(2), try call.integer(3))
     guard let list = try list(call.key, call, &store) else { return .array([]) }
-    var reply = ReplyList(.array, mayBeFlat: call.takesFlatReply)
-    try list.read(Range(from: start, through: stop, count: list.count), into: &reply, &store)
+    var reply = ReplyList(.array, mayBeFlat: call.mayReplyFlat)
+    let range = Range(from: start, through: stop, count: list.count)
+    reply.expect(items: range.count, bytes: 96 * min(range.count, 64))
+    try list.read(range, into: &reply, &store)
     return reply.finish()
   }
 

@@ -38,8 +38,18 @@ enum MemberCommands {
     _ shape: FlatReply.Shape, members: Bool = true, values: Bool = false, for call: CommandCall,
     _ store: inout Keyspace
   ) throws(CommandError) -> Reply {
-    var list = ReplyList(shape, mayBeFlat: call.takesFlatReply)
+    var list = ReplyList(shape, mayBeFlat: call.mayReplyFlat)
     guard let record = try store.collection(shape == .set ? .set : .hash, call.key, in: call.namespace) else {
+      return list.finish()
+    }
+    list.expect(
+      items: record.count * (members && values ? 2 : 1),
+      bytes: record.packed.bytes.count + record.tree.page.count)
+    if !record.isPacked, !store.hasExpiredFields(record) {
+      try MemberTable(record).lendUnpacked(&store) { member, value in
+        if members { list.add(member) }
+        if values { list.add(value) }
+      }
       return list.finish()
     }
     guard record.isPacked, !record.packed.hasExpiries else {

@@ -171,6 +171,11 @@ enum SetCommands {
     }
     guard !isEmpty, let smallest = sets.min(by: { ($0.count, $0.record.id) < ($1.count, $1.record.id) })
     else { return [] }
+    if call.rules.storesTrees, !sets.contains(where: \.record.isPacked) {
+      var sieve = try MemberSieve(smallest, &store)
+      for set in sets where set.record.key != smallest.record.key { try sieve.keep(true, in: set, &store) }
+      return sieve.members
+    }
     var found = try smallest.members(&store)
     for set in sets where set.record.key != smallest.record.key {
       found = try keep(true, found, in: set, &store)
@@ -181,12 +186,24 @@ enum SetCommands {
   private static func difference(
     _ call: CommandCall, from first: Int, _ store: inout Keyspace
   ) throws(CommandError) -> [Bytes] {
-    var found = try members(call[first], call, &store)
+    var (found, sieve) = ([Bytes](), MemberSieve?.none)
+    if let set = try set(call[first], call, &store) {
+      if call.rules.storesTrees, !set.record.isPacked {
+        sieve = try MemberSieve(set, &store)
+      } else {
+        found = try set.members(&store)
+      }
+    }
     for index in first + 1..<max(call.count, first + 1) {
       guard let set = try set(call[index], call, &store) else { continue }
-      found = try keep(false, found, in: set, &store)
+      if set.record.isPacked, let members = sieve.take()?.members { found = members }
+      if case .none = sieve {
+        found = try keep(false, found, in: set, &store)
+      } else {
+        try sieve?.keep(false, in: set, &store)
+      }
     }
-    return StoredSet.ordered(found, by: call.rules)
+    return StoredSet.ordered(sieve?.members ?? found, by: call.rules)
   }
 
   /// Returns the members that are in a set, or the ones that aren't. It either looks up each member or reads

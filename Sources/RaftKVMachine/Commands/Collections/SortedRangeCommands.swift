@@ -122,7 +122,7 @@ enum SortedRangeCommands {
     guard let set = try SortedSetCommands.sortedSet(call, &store) else { return .array([]) }
     let found: ShownMembers = try members(request, in: set, &store)
     return try found.reply(
-      hasScores: request.hasScores, mayBeFlat: call.takesFlatReply, by: call.rules, &store.meter)
+      hasScores: request.hasScores, mayBeFlat: call.mayReplyFlat, by: call.rules, &store.meter)
   }
 
   private static func storeRange(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {

@@ -115,6 +115,7 @@ enum SortedUnionCommands {
     func scored(_ member: Bytes, _ value: Bytes) -> ScoredMember {
       ScoredMember(member, set.kind == .set ? 1 : StoredSortedSet.score(value))
     }
+    if candidates == nil, set.kind == .sortedSet, set.hasTree { return try StoredSortedSet(set).all(&store) }
     guard let candidates else { return try MemberTable(set).all(&store).map(scored) }
     var found: [ScoredMember] = []
     for member in candidates.map(\.member) {

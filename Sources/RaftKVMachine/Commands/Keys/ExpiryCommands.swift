@@ -63,7 +63,8 @@ enum ExpiryCommands {
     // Counter-example to charging for a new value: a script renews a packed hash with each change, and soon exceeds
     // the limit on memory, although undoing keeps only the former time.
     if value.expiry != nil, expiry ?? 0 > store.time,
-      var record = StoredCollection(value, namespace: call.namespace, key: call.key), record.isPacked
+      var record = StoredCollection(value, namespace: call.namespace, key: call.key),
+      record.isPacked || record.hasTree
     {
       record.expiry = expiry
       try store.save(record)

@@ -37,19 +37,22 @@ enum MemoryCommands {
     let recordBytes = recordBytes(by: call.rules)
     let own = recordBytes + call[2].count + header.length + count
     guard header.kind.isCollection,
-      let collection = try store.collection(header.kind, call[2], in: call.namespace), !collection.isPacked
+      let collection = try store.collection(header.kind, call[2], in: call.namespace), collection.id != 0
     else { return .integer(Int64(own)) }
     // A sample of the members is used to estimate the total. With 0, all members count.
     var (seen, bytes) = (0, 0)
-    let section: StoredCollection.Section =
-      header.kind == .sortedSet || header.kind == .stream ? .order : .members
-    try store.visit(section, of: collection) { rest, value in
-      (seen, bytes) = (seen + 1, bytes + recordBytes + collection.restOffset + rest.count + value.count)
+    let copies = header.kind == .sortedSet ? 2 : 1
+    // An entry of a tree takes a few bytes beyond its content.
+    let overhead =
+      (copies - (collection.hasTree ? 1 : 0)) * (recordBytes + collection.restOffset)
+      + (collection.hasTree ? 4 : 0)
+    try store.visit(collection.mainSection, of: collection) { rest, value in
+      (seen, bytes) = (seen + 1, bytes + overhead + copies * (rest.count + value.count))
       return samples == 0 || seen < Int(samples)
     }
-    let copies = header.kind == .sortedSet ? 2 : 1
     // A snapshot from an untrusted source can claim any number of members.
-    let (total, isTooMuch) = (copies * bytes / max(seen, 1)).multipliedReportingOverflow(by: collection.count)
-    return .integer(isTooMuch ? .max : Int64(clamping: UInt64(own) + UInt64(total)))
+    let (total, isTooMuch) = (bytes / max(seen, 1)).multipliedReportingOverflow(by: collection.count)
+    return .integer(
+      isTooMuch ? .max : Int64(clamping: UInt64(own - collection.tree.page.count) + UInt64(total)))
   }
 }

@@ -3,7 +3,7 @@ import RaftCore
 import struct RaftSystem.ByteFiller
 
 /// A member of a sorted set.
-struct ScoredMember: Hashable, OrderedItem {
+struct ScoredMember: Hashable {
   var member: Bytes
   var score: Double
 
@@ -32,8 +32,8 @@ struct ScoredMember: Hashable, OrderedItem {
     self.init(place.part(from: 8).array, Self.score(at: place, mark))
   }
 
-  static func score(at place: BorrowedBytes, _ mark: Bytes) -> Double {
+  static func score(at place: BorrowedBytes, _ mark: some ByteString) -> Double {
     let bits: UInt64 = place.count < 8 ? 1 << 63 : place.littleEndian(at: 0).byteSwapped
-    return mark.isEmpty ? Double(bitPattern: bits >> 63 == 0 ? ~bits : bits & ~(1 << 63)) : -0.0
+    return mark.count == 0 ? Double(bitPattern: bits >> 63 == 0 ? ~bits : bits & ~(1 << 63)) : -0.0
   }
 }

@@ -1,0 +1,75 @@
+import RaftCore
+import RaftServer
+
+import struct RaftSystem.ByteFiller
+
+// The pages and overflow records of trees. Like members, they change immediately.
+
+extension Keyspace: PageSource {
+  mutating func lendRecord(
+    _ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void
+  )
+    throws(CommandError)
+  {
+    var size: Int?
+    collection.stored(page: number).lend { key in
+      backend.seek(key) { record, total in
+        size = total
+        read(record)
+      }
+    }
+    guard let size else { throw .damagedCollection }
+    try meter.charge(WorkMeter.pageUnits + size / (size > TreeRoot.pageBytesMax ? 2 : 4))
+  }
+
+  mutating func noteVisits(units: Int, keptBytes: Int) throws(CommandError) {
+    try meter.charge(units)
+    try meter.gather(keptBytes)
+    guard let query = backend.longQuery else { return }
+    query.pause()
+    if !query.isWanted { try meter.charge(.max) }
+  }
+}
+
+extension Keyspace {
+  /// Stores a new page or overflow record, and returns its number.
+  mutating func addRecord(_ content: some ByteString, to collection: inout StoredCollection)
+    throws(CommandError)
+    -> UInt64
+  {
+    guard collection.tree.lastNumber < TreeRoot.numberMax else { throw .damagedCollection }
+    try assignID(to: &collection)
+    collection.tree.lastNumber += 1
+    let number = collection.tree.lastNumber
+    try addMember(collection.stored(page: number), content)
+    _ = changedPages.insert(number, of: collection.id, at: revision, changes: tally.members)
+    return number
+  }
+
+  /// Replaces a part of a page with the `size` bytes that `fill` writes. The copy of the root is empty afterwards.
+  mutating func splice(
+    _ page: inout PageCopy, of collection: inout StoredCollection, _ range: Range<Int>, size: Int,
+    _ fill: (inout ByteFiller) -> Void
+  ) throws(CommandError) {
+    try meter.charge(size + page.bytes.count / 4)
+    guard page.number != 0 else {
+      // While the copy shares the root's array, changing that would copy it.
+      page.bytes = []
+      return collection.tree.splice(range, size: size, fill)
+    }
+    let isFirst = changedPages.insert(page.number, of: collection.id, at: revision, changes: tally.members)
+    try meter.hold(48 + collection.namespace.count + max(size, isFirst ? page.bytes.count : range.count))
+    beginUndo()
+    collection.stored(page: page.number).lend { backend.splice(&page.bytes, at: $0, range, size: size, fill) }
+    counts.change(bytes: size - range.count)
+  }
+
+  /// Gives a page new bytes.
+  mutating func rewrite(_ page: inout PageCopy, of collection: inout StoredCollection, as bytes: Bytes)
+    throws(CommandError)
+  {
+    let same = page.bytes.lend { former in bytes.lend { SharedEnds(former, $0) } }
+    let new = bytes[same.middle(of: bytes.count)]
+    try splice(&page, of: &collection, same.middle(of: page.bytes.count), size: new.count) { $0.append(new) }
+  }
+}

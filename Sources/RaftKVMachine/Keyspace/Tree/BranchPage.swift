@@ -1,0 +1,101 @@
+import RaftCore
+
+import struct RaftSystem.ByteFiller
+
+/// A place in a tree.
+enum TreeTarget {
+  case rank(Int)
+  /// The first entry whose stored key isn't less than this one.
+  case key(BorrowedBytes)
+}
+
+/// A page above the leaves. It borrows its bytes.
+///
+/// | part | content, little-endian |
+/// |---|---|
+/// | head | the number of children, and the index of the *open* one (1 byte each) |
+/// | ranks | for each child, 4 bytes: up to the open child, the entries before it; later, the entries from it to the end |
+/// | links | for each child, its number (6 bytes) and the end of its separator (2 bytes) |
+/// | separators | for each child but the first, a lower bound of its keys that is also an upper bound of those before it |
+///
+/// No rank includes the open child's entries, so their number can change without a write. A queue or a stream thus
+/// rewrites only leaves, until one is full or empty.
+struct BranchPage {
+  static var headBytes: Int { 2 }
+  static var childBytes: Int { 12 }
+
+  private let bytes: BorrowedBytes
+  /// The number of entries below the page.
+  private let total: Int
+  let count: Int
+  let open: Int
+
+  /// Returns nil if the bytes are too short for their children.
+  init?(_ bytes: BorrowedBytes, total: Int) {
+    guard bytes.count >= Self.headBytes else { return nil }
+    (self.bytes, self.total, count, open) = (bytes, total, Int(bytes[0]), Int(bytes[1]))
+    guard open < count, bytes.count >= Self.headBytes + count * Self.childBytes else { return nil }
+  }
+
+  /// Returns the number of entries before a child, or before the end.
+  @inline(__always)
+  func rank(ofChild index: Int) -> Int {
+    guard index < count else { return total }
+    let stored = Int(bytes.littleEndian(at: Self.headBytes &+ 4 &* index) & 0xFFFF_FFFF)
+    return index <= open ? stored : total &- stored
+  }
+
+  /// Returns the ranks of a child's entries; nil if they are impossible.
+  func ranks(ofChild index: Int) -> Range<Int>? {
+    let (start, end) = (rank(ofChild: index), rank(ofChild: index &+ 1))
+    return 0 <= start && start <= end && end <= total ? start..<end : nil
+  }
+
+  @inline(__always)
+  private func link(_ index: Int) -> UInt64 {
+    bytes.littleEndian(at: Self.headBytes &+ 4 &* count &+ 8 &* index)
+  }
+
+  func number(ofChild index: Int) -> UInt64 { link(index) & TreeRoot.numberMax }
+
+  /// Returns the place of a child's separator in the page.
+  @inline(__always)
+  func separator(ofChild index: Int) -> Range<Int> {
+    let base = Self.headBytes &+ count &* Self.childBytes
+    let end = min(base &+ Int(link(index) >> 48), bytes.count)
+    return (index == 0 ? end : min(base &+ Int(link(index &- 1) >> 48), end))..<end
+  }
+
+  /// Returns the index of the child that leads to a place.
+  func child(at target: TreeTarget) -> Int {
+    switch target {
+    case .rank(let sought):
+      if sought >= total - 1 { return count - 1 }
+      return sought == 0 ? 0 : lastChild { rank(ofChild: $0) <= sought }
+    case .key(let sought): return lastChild { bytes.part(separator(ofChild: $0)).order(against: sought) <= 0 }
+    }
+  }
+
+  @inline(__always)
+  private func lastChild(where isReached: (Int) -> Bool) -> Int {
+    var (low, high) = (0, count)
+    while high &- low > 1 {
+      let middle = (low &+ high) >> 1
+      if isReached(middle) { low = middle } else { high = middle }
+    }
+    return low
+  }
+
+  /// Returns the bytes that make another child the open one, if they replace those from offset 1 on.
+  func opening(_ index: Int) -> Bytes {
+    let (kept, last) = (min(index, open) + 1, max(index, open))
+    return Bytes(upTo: 5 + 4 * last) { page in
+      page.append(UInt8(index))
+      page.append(string: bytes.part(from: Self.headBytes, upTo: 4 * kept))
+      for child in kept..<last + 1 {
+        let stored = UInt32(truncatingIfNeeded: bytes.littleEndian(at: Self.headBytes &+ 4 &* child))
+        page.append(littleEndian: UInt32(truncatingIfNeeded: total) &- stored)
+      }
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import RaftCore
+import RaftStore
+
+/// Moves the members of collections from before feature level 9 into trees, a bounded part with each tick.
+///
+/// It changes no version and no result, and causes no event. Like reclaiming, it has no charge.
+struct LayoutConverter {
+  /// The work that is left for this tick, in records. A long one counts as several.
+  private var budget = 2_000
+
+  /// The cost of finding the members of a collection, in records.
+  private static var scanCost: Int { 16 }
+  /// The size of the largest hash or set that gets a tree. It is converted in one step.
+  private static var tableBytesMax: Int { 64 << 10 }
+
+  static func advance(_ store: inout Keyspace) {
+    guard let start = ConversionCursor.position(in: store) else { return }
+    let meter = exchange(&store.meter, with: .unlimited)
+    var converter = LayoutConverter()
+    let next = converter.sweep(from: start, &store)
+    ConversionCursor.move(to: next, in: &store.backend)
+    store.meter = meter
+  }
+
+  private mutating func spend(onRecordOf bytes: Int) { budget -= 1 + bytes / 512 }
+
+  /// Returns the stored key with which to go on; nil at the end.
+  private mutating func sweep(from start: Bytes, _ store: inout Keyspace) -> Bytes? {
+    var (candidates, next) = ([Bytes](), Bytes?.none)
+    store.backend.scan(from: start, to: StoredTable.values.end, upTo: StoredValue.headRange.count) {
+      key, value in
+      spend(onRecordOf: key.count + value.total)
+      let summary = value.bytes.lend { RecordSummary($0) }
+      if summary.collection != nil, summary.header?.kind.isCollection == true {
+        candidates.append(key)
+        // A large collection takes many ticks, which must not all scan the keys after it.
+        if key == start { next = key + [0] }
+      }
+      if budget <= 0 || candidates.count == 64 { next = key + [0] }
+      return next == nil
+    }
+    for key in candidates {
+      guard budget > 0 || key == start else { return key }
+      do throws(CommandError) {
+        let isDone = try convert(key, &store)
+        store.commit()
+        guard isDone else { return key }
+      } catch {
+        // A damaged collection stays as it is.
+        store.rollBack()
+      }
+    }
+    return next
+  }
+
+  /// Converts a part of a key's collection, and returns whether nothing is left to do.
+  private mutating func convert(_ stored: Bytes, _ store: inout Keyspace) throws(CommandError) -> Bool {
+    guard let (namespace, key) = KeyLayout.split(stored), let former = store.backend.get(stored),
+      var value = StoredValue(encoded: former), value.expiry ?? .max > store.time,
+      var collection = StoredCollection(value, namespace: namespace, key: key), collection.needsConversion
+    else { return true }
+    let isTable = collection.kind == .hash || collection.kind == .set
+    let records = try isTable ? allRecords(of: collection, &store) : firstRecords(of: collection, &store)
+    budget -= Self.scanCost
+    guard isTable ? records.count == collection.count : !records.isEmpty || collection.recordCount == 0 else {
+      return true
+    }
+    collection.hasTree = true
+    try move(records, in: &collection, &store)
+    if isTable, collection.tree.height == 0, collection.fieldExpiry == nil { collection.id = 0 }
+    value.payload = collection.payload.array
+    let record = value.encoded
+    store.backend.put(record, for: stored)
+    store.counts.change(namespace, keys: 0, bytes: record.count - former.count, expiring: 0)
+    return collection.recordCount == 0
+  }
+
+  private mutating func firstRecords(of collection: StoredCollection, _ store: inout Keyspace)
+    throws(CommandError)
+    -> [OrderedRecord]
+  {
+    var records: [OrderedRecord] = []
+    try store.visit(collection.mainSection, of: collection.recordPart) { place, value in
+      records.append(OrderedRecord(place: place.array, value: value))
+      spend(onRecordOf: place.count + value.count)
+      return budget > 0
+    }
+    return records
+  }
+
+  /// Returns the members of a hash or a set, up to the first one for which a tree has no room.
+  private mutating func allRecords(of collection: StoredCollection, _ store: inout Keyspace)
+    throws(CommandError)
+    -> [OrderedRecord]
+  {
+    var (records, bytes) = ([OrderedRecord](), 0)
+    try store.visit(.members, of: collection) { key, value in
+      spend(onRecordOf: key.count + value.count)
+      bytes += key.count + value.count + 2
+      guard bytes <= Self.tableBytesMax, MemberMap.fitsTree(keyBytes: key.count, valueBytes: value.count)
+      else {
+        return false
+      }
+      records.append(OrderedRecord(place: key.array, value: value))
+      return true
+    }
+    return records
+  }
+
+  private func move(
+    _ records: [OrderedRecord], in collection: inout StoredCollection, _ store: inout Keyspace
+  )
+    throws(CommandError)
+  {
+    if collection.mainSection == .order {
+      try OrderIndex.removeRecords(at: records.map(\.place), from: &collection, &store)
+    } else {
+      guard records.count <= collection.recordCount else { throw .damagedCollection }
+      for record in records { try store.removeMember(collection.stored(.members, record.place)) }
+      collection.recordCount -= records.count
+      if collection.kind == .list { collection.first += Int64(records.count) }
+    }
+    for record in records {
+      let key = collection.kind == .list ? [] : record.place
+      try key.borrow(with: record.value) { key, value throws(CommandError) in
+        try TreeEditor.insert(key, value, at: collection.tree.count, in: &collection, &store)
+      }
+    }
+  }
+}
