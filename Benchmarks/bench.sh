@@ -32,6 +32,11 @@ case $name in
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
     Scripts/python.sh -m Benchmarks.sizes "$@"
     ;;
+  workloads)
+    Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools valgrind cc=gcc
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    Scripts/python.sh -m Benchmarks.workloads "$@"
+    ;;
   distance)
     Scripts/prerequisites.sh python3
     [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
@@ -67,7 +72,7 @@ case $name in
     Scripts/python.sh "Benchmarks/bench-$name.py" $raftnode "$@"
     ;;
   *)
-    echo "there is no benchmark '$name': choose peers, costs, sizes, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
+    echo "there is no benchmark '$name': choose peers, costs, sizes, workloads, distance, core, store, codable, sketches, backup, verify, import, follow, large, eviction or collections" >&2
     exit 64
     ;;
 esac

@@ -11,7 +11,7 @@ import struct
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -208,14 +208,16 @@ class ConductedInput(io.RawIOBase):
 
 
 @contextmanager
-def conduct(executable: Path, count: int, store: str) -> Iterator[Conductor]:
-    """Starts a cluster on loopback."""
+def conduct(
+    executable: Path, count: int, store: str, arguments: Sequence[str] = (), ports: Sequence[int] = ()
+) -> Iterator[Conductor]:
+    """Starts a cluster on loopback, by default on free ports."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="raftnode-")))
         source = Path(__file__).with_suffix(".c")
         subprocess.run(["cc", "-O1", "-shared", "-fPIC", source, "-o", folder / "lockstep.so"], check=True)
-        ports = sorted(free_ports(count))
-        command = [str(executable.resolve()), "--store", store]
+        ports = sorted(ports or free_ports(count))
+        command = [str(executable.resolve()), "--store", store, *arguments]
         if count > 1:
             command += ["--peers", ",".join(f"127.0.0.1:{port}" for port in ports)]
         conductor = Conductor([])

@@ -1,0 +1,1 @@
+"""What applications do with each type, beside a synced Redis: `make bench WHAT=workloads`."""
