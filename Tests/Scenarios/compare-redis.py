@@ -13,7 +13,7 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 
-from comparison import catalog, information, known, quiet, rights, scripting
+from comparison import catalog, information, known, quiet, rights, scripting, trees
 from comparison.commands import ComparedCommands
 from comparison.findings import Findings
 from comparison.judge import Judge
@@ -28,6 +28,7 @@ SUBJECTS = {
     "ACL": rights.differences,
     "INFO": information.differences,
     "scripting": scripting.differences,
+    "large collections": trees.differences,
     "quiet seconds": quiet.differences,
 }
 
