@@ -56,6 +56,8 @@ package struct TwinRun {
     if maker.level < FeatureLevel.highest, maker.random.isOne(in: 60) {
       maker.level += 1
       if let limits = maker.limits() { try apply(limits) }
+      // This leaves a large collection half converted.
+      if maker.level == FeatureLevel.highest { for _ in 0..<2 { try apply(.tick) } }
     }
     if maker.random.isOne(in: 25) { try twins.flush() }
     if maker.random.isOne(in: 40) { try twins.transferSnapshot() }

@@ -9,10 +9,14 @@ import Testing
 
 @Suite("Making room on a full node", .realTime, .serialized)
 struct DataLimiterTests {
+  /// Each of these elements has a record of its own, so freeing them takes several ticks.
+  private let push =
+    #"EVAL "local job, n = ('j'):rep(1100) for i = 1, 4000 do n = redis.call('RPUSH', 'jobs', job) end return n" 0"#
+
   @Test("a write waits for the room of a deleted list", arguments: [(50_000, "+OK"), (1, "-OOM")])
   func removedList(limit: Int, reply: String) async throws {
     let stage = try await Stage(clients: 1)
-    #expect(stage.ask(0, "RPUSH jobs" + String(repeating: " job", count: 4_000)) == ":4000\r\n")
+    #expect(stage.ask(0, push) == ":4000\r\n")
     #expect(stage.ask(0, "CONFIG SET maxmemory \(limit)") == "+OK\r\n")
     #expect(stage.ask(0, "SET key 1").hasPrefix("-OOM"))
     #expect(stage.ask(0, "DEL jobs") == ":1\r\n")
@@ -23,7 +27,6 @@ struct DataLimiterTests {
   @Test("a deletion runs although the writes that have waited with it are rejected")
   func deletionAmongWrites() async throws {
     let stage = try await Stage(clients: 1)
-    let push = "RPUSH jobs" + String(repeating: " job", count: 4_000)
     let first = [push, "SET old 1", "CONFIG SET maxmemory 1", "DEL jobs"].map { stage.ask(0, $0) }
     #expect(first.joined() == ":4000\r\n+OK\r\n+OK\r\n:1\r\n")
     let replies = stage.ask([0: ["SET a 1", "DEL old", "SET b 1"]])[0] ?? ""

@@ -35,6 +35,20 @@ struct DeliveryTests {
     }
   }
 
+  @Test("a lagging node keeps only the newest queries that fit its memory")
+  func longQueries() {
+    let node = OwnDeliveries()
+    var answered: [UInt64] = []
+    node.send = { report, _ in answered.append(report.query.sentAt) }
+    for (time, count) in [30_000, 30_000, 30_000, 100_000].enumerated() {
+      node.take(
+        DeliveryQuery(sentAt: UInt64(time), revisions: Array(repeating: 1, count: count)), from: NodeID(1))
+      #expect(node.queryBytes <= OwnDeliveries.queryBytesMax)
+    }
+    node.answerQueries()
+    #expect(answered == [1, 2] && node.queryBytes == 0)
+  }
+
   @Test(
     "each publisher learns its deliveries, whichever node is ahead", arguments: 1...10 as ClosedRange<UInt64>)
   func counts(seed: UInt64) {

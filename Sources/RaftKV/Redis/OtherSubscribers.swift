@@ -57,7 +57,9 @@ final class OtherSubscribers {
       channels.contains { channel in
         if meter.refusal != nil || has(Self.key(of: channel)) { return true }
         return channel.kind == .plain
-          && patterns.entries.contains { channel.matches($0.value, &meter) && has($0.key) }
+          && patterns.entries.contains {
+            channel.matches($0.value, &meter) ? has($0.key) : meter.refusal != nil
+          }
       }
     }
   }

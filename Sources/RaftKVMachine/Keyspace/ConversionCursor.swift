@@ -23,6 +23,8 @@ enum ConversionCursor {
 
   /// Makes sure that the sweep reaches a collection under its new key. Otherwise, a renamed one could stay slow for good.
   static func include(_ collection: StoredCollection, _ store: inout Keyspace) {
+    // The sweep may decline a hash or a set, and renaming that again and again would keep the sweep from ending.
+    guard collection.kind != .hash, collection.kind != .set else { return }
     guard collection.needsConversion, let position = position(in: store) else { return }
     let stored = KeyLayout.storedKey(namespace: collection.namespace, key: collection.key.array)
     guard MemberOrder.precedes(stored, position) else { return }

@@ -195,7 +195,9 @@ extension Keyspace {
   ) throws(CommandError) {
     let isBounded = upper != nil
     let hasRecords = try lower.borrow(with: upper ?? []) { start, end throws(CommandError) in
-      try TreeReader.visit(section, of: collection, from: start, loadsValues: valueBytes > 0, &self) {
+      try TreeReader.visit(
+        section, of: collection, from: start, below: isBounded ? end : nil, loadsValues: valueBytes > 0, &self
+      ) {
         key, value throws(CommandError) in
         if isBounded, key.order(against: end) >= 0 { return false }
         return try visit(key, value.part(upTo: valueBytes))

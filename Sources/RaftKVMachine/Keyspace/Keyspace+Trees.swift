@@ -12,7 +12,7 @@ extension Keyspace: PageSource {
     throws(CommandError)
   {
     var size: Int?
-    collection.stored(page: number).lend { key in
+    collection.lendStored(page: number) { key in
       backend.seek(key) { record, total in
         size = total
         read(record)
@@ -26,8 +26,7 @@ extension Keyspace: PageSource {
     try meter.charge(units)
     try meter.gather(keptBytes)
     guard let query = backend.longQuery else { return }
-    query.pause()
-    if !query.isWanted { try meter.charge(.max) }
+    if query.isWanted { query.pause() } else { try meter.charge(.max) }
   }
 }
 
@@ -60,7 +59,11 @@ extension Keyspace {
     let isFirst = changedPages.insert(page.number, of: collection.id, at: revision, changes: tally.members)
     try meter.hold(48 + collection.namespace.count + max(size, isFirst ? page.bytes.count : range.count))
     beginUndo()
-    collection.stored(page: page.number).lend { backend.splice(&page.bytes, at: $0, range, size: size, fill) }
+    // While the spare array is the page's own, changing the page would copy it.
+    let isSpare = page.number == spareLeaf.number
+    if isSpare { spareLeaf.bytes = [] }
+    defer { if isSpare { spareLeaf.bytes = page.bytes } }
+    collection.lendStored(page: page.number) { backend.splice(&page.bytes, at: $0, range, size: size, fill) }
     counts.change(bytes: size - range.count)
   }
 

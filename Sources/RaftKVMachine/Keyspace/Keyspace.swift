@@ -51,6 +51,7 @@ package struct Keyspace: Sendable {
   /// The finder of blocks, with its cache.
   var blocks = BlockFinder()
   var changedPages = ChangedPages()
+  var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
   /// The changes of the current log entry so far.
   var tally = Tally()
   /// Whether the current commands were sent to a node whose data was full.

@@ -11,7 +11,9 @@ enum MemberMap {
     to read: (BorrowedBytes) -> Void
   ) throws(CommandError) {
     guard collection.treeHolds(.members) else {
-      return try store.lendMember(collection.stored(member: member), to: read)
+      return try collection.withStored(member: member) { key throws(CommandError) in
+        try store.lendMember(key, to: read)
+      }
     }
     try store.meter.charge(WorkMeter.visitUnits + member.count)
     guard collection.kind != .sortedSet else {
@@ -82,7 +84,7 @@ enum MemberMap {
     _ key: BorrowedBytes, _ value: BorrowedBytes, in collection: inout StoredCollection,
     _ store: inout Keyspace
   ) throws(CommandError) -> Bool {
-    var cursor = try TreeReader.seek(.key(key), in: collection, spare: key.count + value.count + 4, &store)
+    var cursor = try TreeReader.seek(.key(key), in: collection, &store)
     let isNew = !cursor.isFound
     guard isNew || !cursor.withEntry({ $0.value.equals(value) }) else { return false }
     try TreeEditor.put(key, value, at: &cursor, replaces: !isNew, in: &collection, &store)

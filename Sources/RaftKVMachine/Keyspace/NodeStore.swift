@@ -13,8 +13,7 @@ struct NodeStore: Sendable {
   private(set) var state: MachineState?
   private var view: MachineStateView?
   private var heads: LongValueHeads?
-  /// The paths to the pairs in memory that were sought last. The busiest tables each have their own.
-  private var paths = Quartet(repeating: TreePath())
+  private var paths = RecentPaths()
 
   /// Creates an empty store in memory.
   init() {}
@@ -50,21 +49,17 @@ struct NodeStore: Sendable {
     return found
   }
 
-  /// Returns the position of a key's table in ``paths``.
-  @inline(__always)
-  private static func lane(of key: BorrowedBytes) -> Int { Int(StoredTable.number(in: key) % 4) }
-
   /// Lends the first `length` bytes of a value to `body`, together with the size of the whole value.
   @inline(__always)
   func lend(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    var path = paths[Self.lane(of: key)]
+    var path = paths[RecentPaths.lane(of: key)]
     lend(key, upTo: length, along: &path, body)
   }
 
   /// Does the same, and makes the next access to the key faster.
   @inline(__always)
   mutating func seek(_ key: BorrowedBytes, upTo length: Int, _ body: (BorrowedBytes, _ total: Int) -> Void) {
-    let lane = Self.lane(of: key)
+    let lane = RecentPaths.lane(of: key)
     var path = paths[lane]
     lend(key, upTo: length, along: &path, body)
     paths[lane] = path
@@ -121,7 +116,7 @@ struct NodeStore: Sendable {
   {
     guard let state else {
       guard !isBlank else { return true }
-      let path = paths[Self.lane(of: key)]
+      let path = paths[RecentPaths.lane(of: key)]
       let before = StoredTable.number(in: key) == StoredTable.removals.rawValue ? memory.bytes : nil
       let isPut = memory.put(value?.memory, for: key.memory, along: path) {
         accepts($0.map { BorrowedBytes($0) })

@@ -263,7 +263,7 @@ struct PackedMembers: Hashable, Sendable {
   private mutating func resize(_ range: Range<Int>, to size: Int) {
     sameStart = min(sameStart, Int32(clamping: range.lowerBound))
     sameEnd = min(sameEnd, Int32(clamping: bytes.count - range.upperBound))
-    if size != range.count { bytes.replaceSubrange(range, with: repeatElement(0, count: size)) }
+    if size != range.count { bytes.resize(range, to: size) }
   }
 }
 

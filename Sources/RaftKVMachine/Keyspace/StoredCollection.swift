@@ -264,6 +264,20 @@ struct StoredCollection: Hashable, Sendable {
     stored(.members, upTo: Self.hashBytes + member.count) { Self.write(member: member, to: &$0) }
   }
 
+  /// Lends the same key, which needs no allocation for a member of ordinary length.
+  @inline(__always)
+  func withStored<Value>(member: some ByteString, _ body: (BorrowedBytes) throws(CommandError) -> Value)
+    throws(CommandError) -> Value
+  {
+    try BorrowedBytes.borrow(
+      upTo: KeyLayout.startBytesMax(in: namespace) + 9 + Self.hashBytes + member.count,
+      { [id, namespace] key in
+        Self.writePrefix(of: id, in: namespace, to: &key)
+        key.append(Section.members.rawValue)
+        Self.write(member: member, to: &key)
+      }, to: body)
+  }
+
   /// Returns the key of such a member within its section.
   static func key(ofMember member: some ByteString) -> InlineBytes {
     InlineBytes(upTo: hashBytes + member.count) { write(member: member, to: &$0) }
@@ -274,11 +288,22 @@ struct StoredCollection: Hashable, Sendable {
     key.append(string: member)
   }
 
-  /// Returns the stored key of a page or an overflow record.
-  func stored(page number: UInt64) -> InlineBytes {
-    stored(.pages, upTo: LeafEntry.numberBytes) {
-      $0.append(bigEndian: number, length: LeafEntry.numberBytes)
-    }
+  /// Lends the stored key of a page or an overflow record.
+  @inline(__always)
+  func lendStored(page number: UInt64, to body: (BorrowedBytes) -> Void) {
+    BorrowedBytes.lend(
+      upTo: KeyLayout.startBytesMax(in: namespace) + 9 + LeafEntry.numberBytes,
+      { [id, namespace] key in
+        Self.writePrefix(of: id, in: namespace, to: &key)
+        key.append(Section.pages.rawValue)
+        key.append(bigEndian: number, length: LeafEntry.numberBytes)
+      }, to: body)
+  }
+
+  func stored(page number: UInt64) -> Bytes {
+    var key: Bytes = []
+    lendStored(page: number) { key = $0.array }
+    return key
   }
 
   /// The length of the hash in a member's stored key, in bytes.
@@ -288,7 +313,7 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Returns the place of a member in the order of scans, which is never 0. Copies of a collection have the
   /// same order.
-  private static func place(of member: BorrowedBytes) -> UInt64 {
+  static func place(of member: BorrowedBytes) -> UInt64 {
     max(1, ByteHash.hash(borrowed: member, seed: 0) >> 16)
   }
 

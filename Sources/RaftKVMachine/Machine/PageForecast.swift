@@ -39,7 +39,8 @@ enum PageForecast: Sendable {
     -> [WantedRecord]
   {
     page.lend { page in
-      guard height > 0, let branch = BranchPage(page, total: own.count) else { return [] }
+      guard height > 0 else { return overflowRecords(of: page, ranked: own, collection) }
+      guard let branch = BranchPage(page, total: own.count) else { return [] }
       let (first, last): (Int, Int)
       switch self {
       case .key(let key):
@@ -51,12 +52,30 @@ enum PageForecast: Sendable {
         first = branch.child(at: .rank(ranks.lowerBound - own.lowerBound))
         last = branch.child(at: .rank(ranks.upperBound - 1 - own.lowerBound))
       }
-      return (first...max(first, last)).prefix(Self.childrenMax).map { index in
-        let key = collection.stored(page: branch.number(ofChild: index)).array
-        guard height > 1, let ranks = branch.ranks(ofChild: index) else { return WantedRecord(key) }
+      let chosen = (first...max(first, last)).prefix(Self.childrenMax)
+      // Children with overlapping ranks, as in a forged tree, would multiply the work at each level.
+      guard chosen.allSatisfy({ branch.ranks(ofChild: $0) != nil }) else { return [] }
+      return chosen.map { index in
+        let key = collection.stored(page: branch.number(ofChild: index))
+        guard let ranks = branch.ranks(ofChild: index) else { return WantedRecord(key) }
         let below = own.lowerBound + ranks.lowerBound..<own.lowerBound + ranks.upperBound
         return WantedRecord(key) { children(of: $0, ranked: below, height: height - 1, collection) }
       }
+    }
+  }
+
+  private func overflowRecords(of leaf: BorrowedBytes, ranked own: Range<Int>, _ collection: StoredCollection)
+    -> [WantedRecord]
+  {
+    guard case .ranks(let start, let stop) = self else { return [] }
+    let ranks = Range(from: start, through: stop, count: collection.count).prefix(Self.childrenMax).clamped(
+      to: own)
+    var reader = LeafReader(bytes: leaf)
+    reader.skip(ranks.lowerBound - own.lowerBound)
+    return ranks.compactMap { _ in
+      let entry = reader.next()
+      let number = max(entry.keyRecord, entry.valueRecord)
+      return number == 0 ? nil : WantedRecord(collection.stored(page: number))
     }
   }
 }

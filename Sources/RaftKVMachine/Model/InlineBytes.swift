@@ -42,8 +42,26 @@ extension Bytes {
 
   /// Replaces a part with the `size` bytes that `fill` writes.
   mutating func splice(_ range: Range<Int>, size: Int, _ fill: (inout ByteFiller) -> Void) {
-    if size != range.count { replaceSubrange(range, with: repeatElement(0, count: size)) }
+    resize(range, to: size)
     _ = overwrite(from: range.lowerBound, fill)
+  }
+
+  /// Gives a part another size, for the caller to overwrite. `replaceSubrange` would take ten instructions for each new byte.
+  mutating func resize(_ range: Range<Int>, to size: Int) {
+    precondition(
+      range.lowerBound >= 0 && range.upperBound <= count && size >= 0, "the part lies within the bytes")
+    let (growth, moved) = (size - range.count, count - range.upperBound)
+    guard growth != 0 else { return }
+    #if DEBUG
+    if growth > 0 { self += Bytes(repeating: 0, count: growth) }
+    #else
+    if growth > 0 { append(contentsOf: repeatElement(0, count: growth)) }
+    #endif
+    withUnsafeMutableBytes {
+      guard let start = $0.baseAddress else { return }
+      (start + range.lowerBound + size).copyMemory(from: start + range.upperBound, byteCount: moved)
+    }
+    if growth < 0 { removeLast(-growth) }
   }
 }
 
@@ -89,6 +107,18 @@ struct BorrowedBytes: ByteString {
     withUnsafeTemporaryAllocation(byteCount: size, alignment: 1) {
       body(BorrowedBytes(UnsafeRawBufferPointer(start: $0.baseAddress, count: ByteFiller.fill($0, fill))))
     }
+  }
+
+  /// Does the same for a `body` that may fail.
+  @inline(__always)
+  static func borrow<Value>(
+    upTo size: Int, _ fill: (inout ByteFiller) -> Void, to body: (BorrowedBytes) throws(CommandError) -> Value
+  ) throws(CommandError) -> Value {
+    try withUnsafeTemporaryAllocation(byteCount: size, alignment: 1) { room in
+      let bytes = BorrowedBytes(
+        UnsafeRawBufferPointer(start: room.baseAddress, count: ByteFiller.fill(room, fill)))
+      return Result<Value, CommandError> { () throws(CommandError) in try body(bytes) }
+    }.get()
   }
 
   /// The memory, for the stores and containers that copy from it.

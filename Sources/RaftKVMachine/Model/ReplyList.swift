@@ -121,7 +121,12 @@ extension FlatReply {
   /// The number of items, or of pairs.
   package var count: Int {
     var count = 0
-    visit { _, _ in count += 1 }
+    items.lend { items in
+      var place = 0
+      while place < items.count {
+        (place, count) = (place + Reply.overheadBytes + Int(items.littleEndian(at: place)), count &+ 1)
+      }
+    }
     return shape.hasPairs ? count / 2 : count
   }
 

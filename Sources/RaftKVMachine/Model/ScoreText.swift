@@ -12,6 +12,10 @@ enum ScoreText {
     if (1...15).contains(text.count), text.allSatisfy({ $0 &- 0x30 < 10 }) {
       return Double(text.reduce(0) { 10 * $0 + Int($1 - 0x30) })
     }
+    if text.count == 4, text.lend({ $0.part(from: 1).spells("INF") }) {
+      if text.first == UInt8(ascii: "-") { return -.infinity }
+      if text.first == UInt8(ascii: "+") { return .infinity }
+    }
     guard text.count <= longest, let first = text.first, first > 0x20, let last = text.last, last > 0x20,
       let score = LuaNumber.parse(Bytes(text)), !score.isNaN
     else { return nil }

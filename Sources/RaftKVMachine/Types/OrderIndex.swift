@@ -40,11 +40,10 @@ enum OrderIndex {
     _ value: BorrowedBytes, at place: BorrowedBytes, isLast: Bool, _ set: inout StoredCollection,
     _ store: inout Keyspace
   ) throws(CommandError) -> Bool {
-    let spare = place.count + value.count + 4
     var cursor =
       try isLast
-      ? TreeReader.seek(.rank(set.tree.count), in: set, spare: spare, &store)
-      : TreeReader.find(place, in: set, spare: spare, &store)
+      ? TreeReader.seek(.rank(set.tree.count), in: set, &store)
+      : TreeReader.find(place, in: set, &store)
     guard set.recordCount <= 0 || cursor.rank < set.tree.count else { return false }
     try TreeEditor.put(place, value, at: &cursor, replaces: false, in: &set, &store)
     return true

@@ -32,12 +32,13 @@ package enum RedisEncoder {
   /// The records of a snapshot, as the source of a tree.
   private struct ScannedPages: PageSource {
     let scan: Scan
+    var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
 
     func lendRecord(_ number: UInt64, of collection: StoredCollection, to read: (BorrowedBytes) -> Void)
       throws(CommandError)
     {
       var found: Bytes?
-      try scan(collection.stored(page: number).array) { _, record in found = record }
+      try scan(collection.stored(page: number)) { _, record in found = record }
       guard let found else { throw .damagedCollection }
       found.lend(read)
     }

@@ -79,7 +79,9 @@ struct StoredSortedSet: PackableType {
     throws(CommandError)
   {
     let value = InlineBytes(littleEndian: member.score.bitPattern)
-    try store.setMember(record.stored(member: member.member), to: value, isAbsent: isAbsent)
+    _ = try record.withStored(member: member.member) { key throws(CommandError) in
+      try store.setMember(key, to: value, isAbsent: isAbsent)
+    }
   }
 
   /// Turns each -0 into 0, if the set has stayed packed.
@@ -102,7 +104,9 @@ struct StoredSortedSet: PackableType {
       return
     }
     for member in members where !record.lacksScoreRecords {
-      try store.removeMember(record.stored(member: member.member))
+      _ = try record.withStored(member: member.member) { key throws(CommandError) in
+        try store.removeMember(key)
+      }
     }
     record.count -= members.count
     try OrderIndex.remove(at: members.map(\.place), from: &record, &store)

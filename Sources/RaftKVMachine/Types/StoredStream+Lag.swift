@@ -12,10 +12,14 @@ extension StoredStream {
   }
 
   /// Moves a group past its next entries.
-  func advance(_ group: inout StreamGroup, past ids: [StreamID], _ store: inout Keyspace) throws(CommandError)
+  ///
+  /// - Parameter hasEarlier: Whether the stream has entries before them, if that is known. Which ID is first then doesn't matter.
+  func advance(_ group: inout StreamGroup, past ids: [StreamID], hasEarlier: Bool?, _ store: inout Keyspace)
+    throws(CommandError)
   {
     guard let end = ids.last else { return }
-    let (state, first) = (state, try firstID(&store))
+    var (state, first) = (state, hasEarlier.map { $0 ? group.last : ids[0] })
+    if first == nil { first = try firstID(&store) }
     guard store.rules.countsEachDelivery else {
       let counted = state.mayLackEntries(after: ids[0]) ? nil : group.read.map { $0 &+ UInt64(ids.count) }
       (group.last, group.read) = (end, counted ?? state.added(through: end, first: first, count: count))

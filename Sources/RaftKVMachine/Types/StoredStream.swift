@@ -38,10 +38,14 @@ struct StoredStream: DataType {
 
   private func find(inTree id: StreamID, _ store: inout Keyspace) throws(CommandError) -> TreeCursor? {
     guard record.hasTree else { return nil }
-    let cursor = try id.inlinePlace.borrow { place throws(CommandError) in
+    let cursor = try seek(id, &store)
+    return cursor.isFound ? cursor : nil
+  }
+
+  private func seek(_ id: StreamID, _ store: inout Keyspace) throws(CommandError) -> TreeCursor {
+    try id.inlinePlace.borrow { place throws(CommandError) in
       try TreeReader.seek(.key(place), in: record, &store)
     }
-    return cursor.isFound ? cursor : nil
   }
 
   /// Returns an entry in the format of clients, or nil if it was deleted.
@@ -51,10 +55,19 @@ struct StoredStream: DataType {
   }
 
   /// Visits the place and the fields of each entry from an ID on, until `visit` returns false.
-  func visitEntries(
-    from id: StreamID, _ store: inout Keyspace, _ visit: (ArraySlice<UInt8>, Bytes) -> Bool
-  ) throws(CommandError) {
-    try store.visit(.order, of: record, from: id.place) { place, value in visit(place, value) }
+  ///
+  /// - Returns: Whether there are earlier entries; nil if that isn't known.
+  func visitEntries(from id: StreamID, _ store: inout Keyspace, _ visit: TreeReader.Visitor)
+    throws(CommandError) -> Bool?
+  {
+    guard !hasRecords else {
+      try store.lendItems(.order, of: record, from: id.place, visit)
+      return nil
+    }
+    let start = try seek(id, &store)
+    let hasEarlier = start.rank > 0
+    try TreeReader.visit(from: start, in: record, &store, visit)
+    return hasEarlier
   }
 
   /// Adds an entry whose ID is higher than all others.

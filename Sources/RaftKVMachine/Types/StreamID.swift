@@ -141,7 +141,7 @@ enum StreamEntry {
   }
 
   /// Lends each complete word.
-  private static func visitWords(in value: Bytes, _ body: (BorrowedBytes) -> Void) {
+  private static func visitWords(in value: some ByteString, _ body: (BorrowedBytes) -> Void) {
     value.lend {
       var rest = $0
       while let length = rest.length(at: 0), length <= rest.count - 4 { body(rest.takeWord()) }
@@ -154,7 +154,7 @@ enum StreamEntry {
     return words
   }
 
-  static func wordCount(_ value: Bytes) -> Int {
+  static func wordCount(_ value: some ByteString) -> Int {
     var count = 0
     visitWords(in: value) { _ in count += 1 }
     return count

@@ -34,7 +34,7 @@ struct CollectionTests {
 
   @Test("Replicas with and without hints about blocks give the same answers, for the same work")
   func hints() {
-    let forgetful = CommandBench()
+    let (bench, forgetful) = (CommandBench(level: 8), CommandBench(level: 8))
     var numbers = Numbers(state: 1)
     var stale = BlockFinder()
     for step in 0..<2_400 {
@@ -52,8 +52,10 @@ struct CollectionTests {
     }
   }
 
-  @Test("Ranks and ranges of a large sorted set match those of a sorted list", .long, arguments: [1, 2])
-  func ranks(seed: UInt64) throws {
+  @Test(
+    "Ranks and ranges of a large sorted set match those of a sorted list", .long, arguments: [1, 2], [8, 9])
+  func ranks(seed: UInt64, level: UInt8) throws {
+    bench.use(level: level)
     var numbers = Numbers(state: seed)
     var model: [String: Int] = [:]
     for step in 0..<6_000 {

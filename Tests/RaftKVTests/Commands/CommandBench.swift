@@ -1,4 +1,5 @@
 import RaftCore
+import RaftServer
 import RaftStore
 
 @testable import RaftKV
@@ -9,6 +10,10 @@ final class CommandBench {
   var keyspace = Keyspace(time: 1_700_000_000_000, revision: 1)
   var context = CommandContext()
   var namespace = Bytes("default".utf8)
+
+  init(level: UInt8 = FeatureLevel.highest) { use(level: level) }
+
+  func use(level: UInt8) { keyspace.rules = Rules(ApplyContext(revision: 0, time: 0, level: level)) }
 
   /// Runs a command whose words contain no spaces.
   func run(_ line: String) -> Reply {

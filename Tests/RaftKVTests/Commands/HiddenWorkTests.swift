@@ -64,6 +64,7 @@ struct HiddenWorkTests {
 
   @Test("long members cost the same with and without hints, and counting them is charged")
   func longMembers() {
+    bench.use(level: 8)
     // The long member ends the first block, so it's in the record of the second one.
     let long = String(repeating: "x", count: 100_000)
     _ = bench.run("ZADD z" + (1...513).map { " \($0) \($0 == 256 ? long : "m\($0)")" }.joined())

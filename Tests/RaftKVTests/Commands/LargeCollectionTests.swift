@@ -53,6 +53,7 @@ struct LargeCollectionTests {
 
   @Test("Blocks with few members merge", .long, arguments: [false, true])
   func merging(isReversed: Bool) throws {
+    bench.use(level: 8)
     fillSortedSet(5_000)
     let removed: [Int] = (0..<5_000).filter { $0 % 100 != 0 }
     run("ZREM z", for: isReversed ? removed.reversed() : removed) { "m\($0)" }

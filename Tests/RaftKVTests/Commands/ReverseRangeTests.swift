@@ -7,7 +7,7 @@ import Testing
 struct ReverseRangeTests {
   @Test("going back by blocks finds what ranks find", arguments: 1...2)
   func sameAsRanks(seed: UInt64) {
-    var (log, random) = (MachineLog(), RandomSource(seed: seed))
+    var (log, random) = (MachineLog(level: 8), RandomSource(seed: seed))
     func number(_ range: Range<Int>) -> Int { .random(in: range, using: &random) }
     log.run("ZADD z " + (0..<2_000).map { "\(number(0..<700)) m\($0)" }.joined(separator: " "))
     log.run((1...1_400).map { "XADD s \($0 / 2)-\($0 % 2 + 1) f v" })

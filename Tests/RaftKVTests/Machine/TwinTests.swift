@@ -24,7 +24,7 @@ struct TwinTests {
 
   @Test("a restart doesn't change whether a command fits the limit on memory")
   func restartBeforeLimit() throws {
-    var warm = MachineLog()
+    var warm = MachineLog(level: 8)
     let padding = String(repeating: "x", count: 4 << 10)
     warm.run((0..<600).map { "ZADD z \($0) \($0)\(padding)" })
     // This finds the last block, and leaves a hint.

@@ -116,7 +116,9 @@ enum SortedSetCommands {
       last = score
       guard old != score else { continue }
       if old == nil { added += 1 } else { changed += 1 }
-      try set.set(ScoredMember(member.array, score), formerly: old, isInBulk: isInBulk, &store)
+      let isAbsent = old == nil && call.rules.storesTrees
+      try set.set(
+        ScoredMember(member.array, score), formerly: old, isAbsent: isAbsent, isInBulk: isInBulk, &store)
     }
     if isInBulk { try set.endBulk(&store) }
     if options.increases { store.command = "zincrby" }

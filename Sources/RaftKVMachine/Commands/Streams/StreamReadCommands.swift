@@ -124,19 +124,19 @@ enum StreamReadCommands {
       }
       let isNew = word.elementsEqual(">".utf8)
       let start = isNew ? StreamID.zero : try StreamID(word)
-      ids.append(String(decoding: word, as: UTF8.self))
+      if request.timeout != nil { ids.append(String(decoding: word, as: UTF8.self)) }
       guard isNew else {
         try stream.see(consumer, of: group, isServed: false, &store)
         found.append(
           .init(.bulk(key), try history(of: consumer, after: start, group, stream, request, &store)))
         continue
       }
-      let records = try nextEntries(of: group, stream, request, &bytesLeft, &store)
+      let (records, hasEarlier) = try nextEntries(of: group, stream, request, &bytesLeft, &store)
       guard !records.isEmpty else {
         try stream.seeInVain(consumer, of: group, &store)
         continue
       }
-      try give(records, to: consumer, of: group, stream, request, &store)
+      try give(records, hasEarlier: hasEarlier, to: consumer, of: group, stream, request, &store)
       try stream.see(consumer, of: group, isServed: !request.isAcknowledged, &store)
       found.append(.init(.bulk(key), .array(try StreamEntry.replies(for: records, &store.meter))))
     }
@@ -153,31 +153,32 @@ enum StreamReadCommands {
   private static func nextEntries(
     of group: StreamGroup, _ stream: StoredStream, _ request: StreamRequest, _ bytesLeft: inout Int,
     _ store: inout Keyspace
-  ) throws(CommandError) -> [OrderedRecord] {
-    guard bytesLeft >= 0, let next = group.last.next else { return [] }
+  ) throws(CommandError) -> (records: [OrderedRecord], hasEarlier: Bool?) {
+    guard bytesLeft >= 0, let next = group.last.next else { return ([], nil) }
     let overhead = deliveryOverheadBytes + group.name.count + (request.group?.consumer.count ?? 0)
     var records: [OrderedRecord] = []
     var words = 0
-    try stream.visitEntries(from: next, &store) { place, value in
+    let hasEarlier = try stream.visitEntries(from: next, &store) { place, value in
       let count = StreamEntry.wordCount(value)
       words += count
       let isFirst = bytesLeft == deliveryBytesMax
       bytesLeft -= overhead + value.count + count * Reply.overheadBytes
-      if bytesLeft >= 0 || isFirst { records.append(OrderedRecord(place: Bytes(place), value: value)) }
+      if bytesLeft >= 0 || isFirst { records.append(OrderedRecord(place: place.array, value: value.array)) }
       return bytesLeft >= 0 && records.count < request.limit
     }
     try store.meter.charge(8 * words)
-    return records
+    return (records, hasEarlier)
   }
 
   /// Delivers the next entries of a group to a consumer.
   private static func give(
-    _ records: [OrderedRecord], to consumer: Bytes, of group: StreamGroup, _ stream: StoredStream,
+    _ records: [OrderedRecord], hasEarlier: Bool?, to consumer: Bytes, of group: StreamGroup,
+    _ stream: StoredStream,
     _ request: StreamRequest, _ store: inout Keyspace
   ) throws(CommandError) {
     var (group, pending) = (group, PendingList(of: group, in: stream))
     let ids = records.map { StreamID($0.place) }
-    try stream.advance(&group, past: ids, &store)
+    try stream.advance(&group, past: ids, hasEarlier: hasEarlier, &store)
     try stream.save(group, &store)
     guard !request.isAcknowledged else { return }
     let now = store.time

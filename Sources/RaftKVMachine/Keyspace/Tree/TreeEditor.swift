@@ -12,7 +12,7 @@ enum TreeEditor {
     _ key: BorrowedBytes, _ value: BorrowedBytes, at rank: Int, in collection: inout StoredCollection,
     _ store: inout Keyspace
   ) throws(CommandError) {
-    var cursor = try TreeReader.seek(.rank(rank), in: collection, spare: key.count + value.count + 4, &store)
+    var cursor = try TreeReader.seek(.rank(rank), in: collection, &store)
     try put(key, value, at: &cursor, replaces: false, in: &collection, &store)
   }
 
@@ -74,8 +74,9 @@ enum TreeEditor {
     if change > 0 {
       balancer.growth = cursor.rank == 0 ? .front : cursor.rank == collection.tree.count ? .back : nil
     }
+    // A capped stream changes at both ends with each entry, so undoing would have to keep all of a large root.
     let needsBalance =
-      collection.tree.height == 0
+      collection.tree.height == 0 && collection.kind != .stream
       ? PageDraft.isOverfullAlone(rows: rows, bytes: bytes)
       : rows == 0 || PageDraft.isOverfull(rows: rows, bytes: bytes, isLeaf: true)
         || change < 0 && !balancer.isAtEnd && PageDraft.isUnderfull(rows: rows, bytes: bytes, isLeaf: true)

@@ -2,6 +2,8 @@ import RaftCore
 
 /// The records of trees: those of a node, or those of a snapshot file.
 protocol PageSource {
+  /// The last leaf that was read. Only its memory is used again, because allocating a few KiB is slow.
+  var spareLeaf: PageCopy { get set }
   /// Lends a page or an overflow record to `read`.
   ///
   /// - Throws: ``CommandError/damagedCollection`` if it's absent.
@@ -69,10 +71,8 @@ enum TreeReader {
   typealias Visitor = (_ key: BorrowedBytes, _ value: BorrowedBytes) throws(CommandError) -> Bool
 
   /// Returns the cursor at a place.
-  ///
-  /// - Parameter spare: The number of bytes that the caller expects to add there.
   static func seek(
-    _ target: TreeTarget, in collection: StoredCollection, spare: Int = 0, _ source: inout some PageSource
+    _ target: TreeTarget, in collection: StoredCollection, _ source: inout some PageSource
   ) throws(CommandError) -> TreeCursor {
     var cursor = TreeCursor(leaf: PageCopy(number: 0, count: collection.tree.count, bytes: []))
     guard collection.tree.height > 0 else {
@@ -87,30 +87,42 @@ enum TreeReader {
         cursor.descend($0, atDepth: depth, to: target)
       }
     }
-    cursor.leaf.bytes = try page(cursor.leaf.number, of: collection, spare: spare, &source)
-    let leaf = cursor.leaf.bytes
+    var leaf = exchange(&source.spareLeaf.bytes, with: [])
+    leaf.removeAll(keepingCapacity: true)
+    try load(cursor.leaf.number, of: collection, into: &leaf, &source)
     leaf.lend { cursor.enter($0, at: target) }
+    cursor.leaf.bytes = leaf
+    source.spareLeaf = cursor.leaf
     return cursor
   }
 
   /// Returns a copy of a page below the root.
-  static func page(
-    _ number: UInt64, of collection: StoredCollection, spare: Int = 0, _ source: inout some PageSource
-  ) throws(CommandError) -> Bytes {
-    var bytes: Bytes?
+  static func page(_ number: UInt64, of collection: StoredCollection, _ source: inout some PageSource)
+    throws(CommandError) -> Bytes
+  {
+    var bytes: Bytes = []
+    try load(number, of: collection, into: &bytes, &source)
+    return bytes
+  }
+
+  private static func load(
+    _ number: UInt64, of collection: StoredCollection, into bytes: inout Bytes,
+    _ source: inout some PageSource
+  ) throws(CommandError) {
+    var isValid = false
     try source.lendRecord(number, of: collection) {
-      if $0.count <= TreeRoot.pageBytesMax { bytes = Bytes(copying: $0, spare: min(spare, 1_024)) }
+      isValid = number != 0 && $0.count <= TreeRoot.pageBytesMax
+      if isValid { bytes.append(contentsOf: $0.elements) }
     }
-    guard number != 0, let found = bytes.take() else { throw .damagedCollection }
-    return found
+    guard isValid else { throw .damagedCollection }
   }
 
   /// Returns the cursor at a key of any length, or at the place where it belongs.
   static func find(
-    _ key: BorrowedBytes, in collection: StoredCollection, spare: Int = 0, _ source: inout some PageSource
+    _ key: BorrowedBytes, in collection: StoredCollection, _ source: inout some PageSource
   ) throws(CommandError) -> TreeCursor {
     try key.count < LeafEntry.keyBytesMax
-      ? seek(.key(key), in: collection, spare: spare, &source) : find(long: key, in: collection, &source)
+      ? seek(.key(key), in: collection, &source) : find(long: key, in: collection, &source)
   }
 
   /// Pages have only the start of a long key. This finds the end of the keys with that start, and searches back by rank.
@@ -155,18 +167,24 @@ enum TreeReader {
   /// Visits the entries from a cursor up to a rank. Returns false if `visit` has.
   ///
   /// - Parameters:
+  ///   - upper: A key at which `visit` will stop, so that no value from there on is needed.
   ///   - loadsValues: Whether values in overflow records are needed. If not, they appear empty.
   ///   - units: The charge for each entry.
   @discardableResult
   static func visit(
-    from start: TreeCursor, before end: Int = .max, in collection: StoredCollection, loadsValues: Bool = true,
+    from start: consuming TreeCursor, before end: Int = .max, below upper: BorrowedBytes? = nil,
+    in collection: StoredCollection, loadsValues: Bool = true,
     units: Int = WorkMeter.visitUnits, _ source: inout some PageSource, _ body: Visitor
   ) throws(CommandError) -> Bool {
-    var (cursor, rank, isWanted) = (start, start.rank, true)
+    var cursor = consume start
+    var (rank, isWanted) = (cursor.rank, true)
     // Commands search through lists without keeping their elements.
     let (end, isKept) = (min(end, collection.tree.count), collection.kind != .list)
     while isWanted, rank < end {
-      if rank == cursor.endRank { cursor = try seek(.rank(rank), in: collection, &source) }
+      if rank == cursor.endRank {
+        cursor.leaf.bytes = []
+        cursor = try seek(.rank(rank), in: collection, &source)
+      }
       let (first, last, offset) = (rank, min(end, cursor.endRank), cursor.offset)
       guard cursor.rank == first, first < last else { throw .damagedCollection }
       let bytes = try cursor.leaf.bytes.borrow { page throws(CommandError) -> Int in
@@ -174,7 +192,9 @@ enum TreeReader {
         while isWanted, rank < last {
           guard !reader.isAtEnd else { throw .damagedCollection }
           var entry = reader.next()
-          if !loadsValues { entry.valueRecord = 0 }
+          if entry.valueRecord != 0, !loadsValues || upper?.order(against: entry.key) ?? 1 <= 0 {
+            entry.valueRecord = 0
+          }
           isWanted =
             try entry.keyRecord | entry.valueRecord == 0
             ? body(entry.key, entry.value) : visit(long: entry, in: collection, isKept: isKept, &source, body)
@@ -211,6 +231,7 @@ enum TreeReader {
   /// Visits the part of a section that the tree holds, from a key on. Returns whether to go on with the section's records.
   static func visit(
     _ section: StoredCollection.Section, of collection: StoredCollection, from lower: BorrowedBytes,
+    below upper: BorrowedBytes? = nil,
     loadsValues: Bool = true, _ source: inout some PageSource, _ body: Visitor
   ) throws(CommandError) -> Bool {
     guard collection.treeHolds(section) else { return true }
@@ -220,7 +241,7 @@ enum TreeReader {
     }
     let start =
       try lower.count == 0 ? seek(.rank(0), in: collection, &source) : find(lower, in: collection, &source)
-    return try visit(from: start, in: collection, loadsValues: loadsValues, &source, body)
+    return try visit(from: start, below: upper, in: collection, loadsValues: loadsValues, &source, body)
       && collection.recordCount > 0
   }
 
@@ -228,15 +249,24 @@ enum TreeReader {
   private static func visitScores(
     of set: StoredCollection, from lower: BorrowedBytes, _ source: inout some PageSource, _ body: Visitor
   ) throws(CommandError) {
-    var members: [(key: Bytes, score: Double)] = []
-    try visit(0..<set.tree.count, in: set, units: 2 * WorkMeter.visitUnits, &source) { place, mark in
-      let key = StoredCollection.key(ofMember: place.part(from: 8)).array
-      members.append((key, ScoredMember.score(at: place, mark)))
-      return true
-    }
-    members.removeAll { $0.key.lend { $0.order(against: lower) < 0 } }
-    for (key, score) in members.sorted(by: { MemberOrder.precedes($0.key, $1.key) }) {
-      guard try key.borrow(with: InlineBytes(littleEndian: score.bitPattern), body) else { return }
+    try source.noteVisits(units: set.tree.count * WorkMeter.wordUnits + set.tree.page.count, keptBytes: 0)
+    try set.tree.page.borrow { page throws(CommandError) in
+      var (reader, members) = (
+        LeafReader(bytes: page), [(hash: UInt64, name: BorrowedBytes, score: Double)]()
+      )
+      while !reader.isAtEnd {
+        let entry = reader.next()
+        let name = entry.key.part(from: 8)
+        members.append(
+          (StoredCollection.place(of: name), name, ScoredMember.score(at: entry.key, entry.value)))
+      }
+      members.sort { $0.hash == $1.hash ? $0.name.order(against: $1.name) < 0 : $0.hash < $1.hash }
+      for (_, name, score) in members {
+        let key = StoredCollection.key(ofMember: name)
+        guard key.lend({ $0.order(against: lower) >= 0 }) else { continue }
+        try source.noteVisits(units: WorkMeter.visitUnits, keptBytes: key.count)
+        guard try key.borrow(with: InlineBytes(littleEndian: score.bitPattern), body) else { return }
+      }
     }
   }
 }

@@ -27,6 +27,7 @@ struct LayoutConverter {
   /// Returns the stored key with which to go on; nil at the end.
   private mutating func sweep(from start: Bytes, _ store: inout Keyspace) -> Bytes? {
     var (candidates, next) = ([Bytes](), Bytes?.none)
+    let reserve = budget / 2
     store.backend.scan(from: start, to: StoredTable.values.end, upTo: StoredValue.headRange.count) {
       key, value in
       spend(onRecordOf: key.count + value.total)
@@ -36,7 +37,7 @@ struct LayoutConverter {
         // A large collection takes many ticks, which must not all scan the keys after it.
         if key == start { next = key + [0] }
       }
-      if budget <= 0 || candidates.count == 64 { next = key + [0] }
+      if budget <= reserve || candidates.count == 64 { next = key + [0] }
       return next == nil
     }
     for key in candidates {
@@ -67,7 +68,10 @@ struct LayoutConverter {
     }
     collection.hasTree = true
     try move(records, in: &collection, &store)
-    if isTable, collection.tree.height == 0, collection.fieldExpiry == nil { collection.id = 0 }
+    // A small one keeps its number. Its next change packs it, and must find the records that this change has added.
+    if isTable, collection.isLarge, collection.tree.height == 0, collection.fieldExpiry == nil {
+      collection.id = 0
+    }
     value.payload = collection.payload.array
     let record = value.encoded
     store.backend.put(record, for: stored)

@@ -1,0 +1,209 @@
+import RaftCore
+import RaftServer
+import RaftStore
+import RaftTestSupport
+import Testing
+
+@testable import RaftKVMachine
+
+/// Two machines that get the same commands. One of them stays at level 8, where each member has a record.
+private struct LayoutPair {
+  var old = MachineLog(level: 8)
+  var new: MachineLog
+  var random: RandomSource
+  let size: Int
+
+  /// Commands by kind. `#` is a number, `%` a member, and `?` a small number. The first one adds a member.
+  static let commands: [String: [String]] = [
+    "zset": [
+      "ZADD k # %", "ZINCRBY k ? %", "ZREM k % %", "ZRANK k %", "ZREVRANK k %", "ZCOUNT k # #", "ZPOPMIN k ?",
+      "ZPOPMAX k ?",
+      "ZREVRANGE k 0 ? WITHSCORES", "ZRANGEBYSCORE k # +inf LIMIT ? ?", "ZREVRANGEBYSCORE k # -inf LIMIT ? ?",
+      "ZSCORE k %",
+      "ZADD k -0 %", "ZSCAN k 0 COUNT 3", "ZRANGEBYSCORE k (# # LIMIT 0 ?", "ZREMRANGEBYSCORE k ? 9",
+    ],
+    "list": [
+      "RPUSH k %", "LPUSH k % %", "LPOP k ?", "RPOP k ?", "LINDEX k #", "LSET k # %", "LRANGE k -? -1",
+      "LTRIM k ? -?",
+      "LMOVE k k LEFT RIGHT", "LREM k -? %", "LINSERT k AFTER % %", "LPOS k % RANK -1 MAXLEN #",
+    ],
+    "stream": [
+      "XADD k 1-* f %", "XDEL k 1-# 1-#", "XRANGE k 1-# + COUNT ?", "XREVRANGE k 1-# - COUNT ?",
+      "XTRIM k MINID 1-??",
+      "XGROUP CREATE k g 0", "XGROUP SETID k g 1-?", "XREADGROUP GROUP g c? COUNT ? STREAMS k >",
+      "XACK k g 1-?", "XPENDING k g",
+      "XCLAIM k g c? 0 1-# FORCE", "XINFO STREAM k", "XINFO GROUPS k",
+    ],
+    "hash": [
+      "HSET k f# %", "HDEL k f# f#", "HGET k f#", "HINCRBY k n? ?", "HSCAN k 0 COUNT 3",
+      "HEXPIRE k #0 FIELDS 1 f#",
+      "HEXISTS k f#", "HLEN k",
+    ],
+    "set": [
+      "SADD k %", "SREM k % %", "SISMEMBER k %", "SSCAN k 0 COUNT 3", "SMOVE k o %", "SADD o % %",
+      "SINTER k o", "SDIFF o k",
+    ],
+  ]
+
+  init(size: Int, level: UInt8) {
+    (self.size, new, random) = (size, MachineLog(level: level), RandomSource(seed: UInt64(size)))
+  }
+
+  mutating func line(_ pattern: String) -> String {
+    var line = ""
+    for letter in pattern {
+      let number = random.index(below: size)
+      switch letter {
+      case "#": line += "\(number)"
+      case "?": line += "\(1 + number % 4)"
+      case "%": line += "\(number)" + String(repeating: "x", count: number % 5 == 0 ? 100 : 8)
+      default: line.append(letter)
+      }
+    }
+    return line
+  }
+
+  mutating func run(_ lines: [String]) throws {
+    let replies = (old.run(lines), new.run(lines))
+    for (line, pair) in zip(lines, zip(replies.0, replies.1)) where pair.0 != pair.1 {
+      try #require(pair.0 == pair.1, "\(line.prefix(60))")
+    }
+  }
+
+  mutating func lines(_ count: Int, of patterns: [String]) -> [String] {
+    (0..<count).map { _ in line(patterns[random.index(below: patterns.count)]) }
+  }
+
+  var collection: StoredCollection? {
+    var store = new.machine.keyspace
+    let key = Bytes("k".utf8)
+    return (try? store.value(namespace: MachineLog.namespace, key: key)).flatMap {
+      StoredCollection($0, namespace: MachineLog.namespace, key: key)
+    }
+  }
+
+  var isConverting: Bool { ConversionCursor.position(in: new.machine.keyspace) != nil }
+
+  /// Runs commands in a transaction that exceeds a limit at its end.
+  mutating func rollBack(_ lines: [String]) {
+    let before = new.snapshot
+    #expect(
+      new.run(lines + ["SADD one a", "SRANDMEMBER one -9000000"], marks: .transaction).first?.isOverSetting
+        == true)
+    #expect(compare(new.snapshot, before) == 0)
+  }
+
+  /// Replaces the new machine with one that has only its snapshot.
+  mutating func restore() throws {
+    let (snapshot, bytes) = (new.snapshot, new.machine.keyspace.counts.bytes)
+    new.machine = KeyValueMachine()
+    try new.machine.restore(from: snapshot)
+    #expect(new.machine.keyspace.counts.bytes == bytes)
+  }
+}
+
+@Suite("No result shows how a collection is stored")
+struct LayoutTests {
+  @Test("trees answer as records do", arguments: ["zset", "list", "stream", "hash", "set"], [30, 500])
+  func trees(kind: String, size: Int) throws {
+    var pair = LayoutPair(size: size, level: 9)
+    let (patterns, long) = (try #require(LayoutPair.commands[kind]), String(repeating: "y", count: 5_000))
+    try pair.run(pair.lines(size, of: [patterns[0]]))
+    pair.rollBack(pair.lines(80, of: patterns) + ["FLUSHALL"] + pair.lines(size, of: [patterns[0]]))
+    try pair.run(pair.lines(150, of: patterns + [patterns[0]]))
+    try pair.run(["COPY k c", "DUMP c", pair.line(patterns[0]) + long])
+    try pair.restore()
+    try pair.run(pair.lines(50, of: patterns) + ["DUMP k", "OBJECT ENCODING k", "DEL k c o"])
+    for _ in 0..<3 { pair.new.apply(.tick) }
+    #expect(pair.new.recordCount(in: .members) == 0)
+  }
+
+  @Test(
+    "ticks convert a collection while it is used", .long,
+    arguments: ["zset", "list", "stream", "hash", "set"])
+  func conversion(kind: String) throws {
+    let isOrdered = kind != "hash" && kind != "set"
+    var pair = LayoutPair(size: kind == "zset" ? 7_000 : isOrdered ? 4_500 : 900, level: 8)
+    let patterns = try #require(LayoutPair.commands[kind])
+    try pair.run(pair.lines(pair.size, of: [patterns[0]]))
+    let bytes = pair.new.machine.dataBytes
+    pair.new.level = 9
+    var partialRounds = 0
+    repeat {
+      let (events, head) = (
+        pair.new.events.count, pair.new.machine.savedHead(of: [0x6B], in: MachineLog.namespace)
+      )
+      pair.new.apply(.tick)
+      #expect(pair.new.events.count == events)
+      #expect(pair.new.machine.savedHead(of: [0x6B], in: MachineLog.namespace) == head)
+      let seam = try #require(pair.collection).tree.count
+      if pair.collection?.needsConversion == true { partialRounds += 1 }
+      let around = "k \(seam - 2) \(seam + 2)"
+      try pair.run([
+        "LRANGE " + around, "ZRANGE " + around, "ZREMRANGEBYRANK " + around,
+        "XRANGE k 1-\(seam - 2) + COUNT 99",
+      ])
+      try pair.run(pair.lines(40, of: patterns) + ["DUMP k"])
+      try pair.restore()
+    } while pair.isConverting && partialRounds < 10
+    #expect(pair.collection?.hasTree == true && pair.collection?.recordCount == 0)
+    #expect((partialRounds > 0) == isOrdered)
+    #expect(pair.new.machine.dataBytes < bytes)
+  }
+
+  @Test("a collection that is renamed to a key before the sweep's position is converted too")
+  func renamed() throws {
+    var pair = LayoutPair(size: 1, level: 8)
+    try pair.run((0..<200).map { "XADD s\($0) 1 f v" })
+    pair.new.level = 9
+    pair.new.apply(.tick)
+    try pair.run(["RENAME s99 k"])
+    #expect(pair.collection?.hasTree == false)
+    for _ in 0..<10 { pair.new.apply(.tick) }
+    #expect(pair.collection?.hasTree == true && !pair.isConverting)
+  }
+
+  @Test("the sweep keeps its pace among strings, and ends although a client keeps renaming a hash")
+  func pace() {
+    var log = MachineLog(level: 8)
+    log.run((0..<3_000).map { $0 % 40 == 0 ? "XADD s\($0) 1 f v" : "SET s\($0) v" })
+    log.level = 9
+    for _ in 0..<8 {
+      log.run(["HSET new f " + String(repeating: "x", count: 5_000), "RENAME new a"])
+      log.apply(.tick)
+    }
+    #expect(ConversionCursor.position(in: log.machine.keyspace) == nil)
+  }
+
+  @Test("a hash from before level 7 leaves no records when it is converted and then packed")
+  func packedLater() {
+    var log = MachineLog(level: 6)
+    log.run("HSET h f v")
+    log.level = 9
+    log.apply(.tick)
+    #expect(log.run("HEXPIRE h 100 FIELDS 1 f") == .array([.integer(1)]))
+    #expect(log.recordCount(in: .members) == 0)
+  }
+
+  @Test("a range doesn't load the long value after its end")
+  func bounded() {
+    var log = MachineLog()
+    log.run(["XADD x 1 f v", "XADD x 2 f " + String(repeating: "x", count: 100_000)])
+    log.run("XRANGE x 1 1")
+    #expect(log.machine.keyspace.meter.units < 20_000)
+  }
+
+  @Test("a hash with many leaves moves to records")
+  func largeHash() throws {
+    var pair = LayoutPair(size: 1, level: 9)
+    let value = Bytes(repeating: 1, count: 3_000)
+    for number in 0..<300 {
+      let call = KeyValueCall(
+        namespace: MachineLog.namespace,
+        arguments: ["HSET", "k", "\(number)"].map { Bytes($0.utf8) } + [value])
+      #expect(pair.old.apply(.run([call])) == pair.new.apply(.run([call])))
+    }
+    #expect(pair.collection?.hasTree == false && pair.new.recordCount(in: .members) == 300)
+    try pair.run(["HKEYS k"])
+  }
+}
