@@ -232,7 +232,7 @@ struct Options: ParsableArguments {
 
   @Option(
     \.replica.heldLevel, .level, default: "no hold",
-    "Keep the cluster from rising above this feature level, so that you can go back to the previous version. Version 0.5 has level 7, 0.4 level 6, and 0.3 level 5."
+    "Keep the cluster from rising above this feature level, so that you can go back to the previous version. Version 0.6 has level 8, 0.5 level 7, 0.4 level 6, and 0.3 level 5."
   )
   var holdLevel: Setting?
 

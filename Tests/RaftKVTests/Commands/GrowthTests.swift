@@ -16,8 +16,7 @@ struct GrowthTests {
       switch self {
       // Names get longer, and random choices differ.
       case .constant: units * 3 / 2
-      // A search ends anywhere in a block of 512 members, and a range has two ends.
-      case .logarithmic: 2 * units + 2 * 512 * WorkMeter.visitUnits
+      case .logarithmic: 2 * units
       // Sorting adds a logarithm.
       case .linear: 2 * units * factor
       }
