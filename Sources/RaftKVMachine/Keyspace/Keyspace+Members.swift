@@ -17,8 +17,13 @@ extension Keyspace {
     let bytesMax =
       (kind == .stream ? rules.storesTrees : rules.packsCollections)
       ? PackedMembers.bytesMax : StoredCollection.payloadBytes
+    // Only a command's first collection gets the spare array. Otherwise, each would allocate as much as the largest.
+    var spare = meter.hasGathered ? nil : spareRoot.take() ?? []
+    defer { if let kept = spare.take() { spareRoot = kept } }
     let found = try find(namespace, key, upTo: bytesMax) { header, payload in
-      if header.kind == kind { isRead = collection?.read(payload, expiry: header.expiry) == true }
+      if header.kind == kind {
+        isRead = collection?.read(payload, expiry: header.expiry, spare: &spare) == true
+      }
     }
     guard let found else { return nil }
     guard found.count <= bytesMax, isRead else { throw .wrongType }

@@ -52,8 +52,9 @@ extension Keyspace {
   ) throws(CommandError) {
     try meter.charge(size + page.bytes.count / 4)
     guard page.number != 0 else {
-      // While the copy shares the root's array, changing that would copy it.
-      page.bytes = []
+      // While others share the root's array, changing that would copy it.
+      (page.bytes, spareRoot) = ([], nil)
+      defer { spareRoot = collection.tree.page }
       return collection.tree.splice(range, size: size, fill)
     }
     let isFirst = changedPages.insert(page.number, of: collection.id, at: revision, changes: tally.members)

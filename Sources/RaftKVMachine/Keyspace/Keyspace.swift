@@ -51,6 +51,8 @@ package struct Keyspace: Sendable {
   /// The finder of blocks, with its cache.
   var blocks = BlockFinder()
   var changedPages = ChangedPages()
+  /// The arrays of the last root and leaf that were read. Only their memory is used again.
+  var spareRoot: Bytes?
   var spareLeaf = PageCopy(number: 0, count: 0, bytes: [])
   /// The changes of the current log entry so far.
   var tally = Tally()
@@ -140,10 +142,8 @@ extension Keyspace {
       setting: size - (collection.isNew ? 0 : collection.tree.unchangedBytes), expiry: collection.expiry,
       isUpdate: !collection.isNew, collection.namespace, collection.key)
     let header = StoredValue.Header(collection.kind, expiry: collection.expiry, version: revision)
-    BorrowedBytes.lend(upTo: size) {
+    pending.set(collection.key, in: collection.namespace, to: header, payloadBytes: size, by: command) {
       collection.writePayload(to: &$0)
-    } to: {
-      pending.set(collection.key, in: collection.namespace, to: header, $0, by: command)
     }
   }
 

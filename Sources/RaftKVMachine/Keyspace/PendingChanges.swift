@@ -1,6 +1,7 @@
 import RaftCore
 
 import struct RaftSystem.ByteBuffer
+import struct RaftSystem.ByteFiller
 
 /// The changes to keys that take effect when the running command ends.
 struct PendingChanges: Sendable {
@@ -41,14 +42,31 @@ struct PendingChanges: Sendable {
     _ key: some ByteString, in namespace: Bytes, to header: StoredValue.Header, _ payload: some ByteString,
     by command: String
   ) {
-    let (start, recordBytes) = (bytes.count, header.length + payload.count)
+    set(key, in: namespace, to: header, payloadBytes: payload.count, by: command) {
+      $0.append(string: payload)
+    }
+  }
+
+  /// Does the same with the payload that `fill` writes.
+  @inline(__always)
+  mutating func set(
+    _ key: some ByteString, in namespace: Bytes, to header: StoredValue.Header, payloadBytes: Int,
+    by command: String,
+    _ fill: (inout ByteFiller) -> Void
+  ) {
+    let (start, recordBytes) = (bytes.count, header.length + payloadBytes)
     guard key.count + recordBytes <= NodeBackend.copiedBytesMax else {
-      return add(
-        .setLong(key: key.slice, record: header.record(with: payload).array), in: namespace, by: command)
+      var record = ByteBuffer(capacity: recordBytes)
+      record.append(upTo: recordBytes) {
+        header.write(to: &$0)
+        fill(&$0)
+      }
+      return add(.setLong(key: key.slice, record: record.take()), in: namespace, by: command)
     }
     bytes.append(upTo: KeyLayout.startBytesMax(in: namespace) + key.count + recordBytes) {
       KeyLayout.write(key, in: namespace, to: &$0)
-      header.write(with: payload, to: &$0)
+      header.write(to: &$0)
+      fill(&$0)
     }
     add(
       .set(stored: start..<bytes.count - recordBytes, recordBytes: recordBytes, keyBytes: key.count),

@@ -125,6 +125,12 @@ struct StoredCollection: Hashable, Sendable {
 
   /// Fills a new collection from a payload. Returns false if that is invalid.
   mutating func read(_ bytes: BorrowedBytes, expiry: UInt64?) -> Bool {
+    var spare: Bytes?
+    return read(bytes, expiry: expiry, spare: &spare)
+  }
+
+  /// Does the same, and copies a root into a spare array if there is one.
+  mutating func read(_ bytes: BorrowedBytes, expiry: UInt64?, spare: inout Bytes?) -> Bool {
     self.expiry = expiry
     if let members = PackedMembers(kind, bytes) {
       packed = members
@@ -138,7 +144,10 @@ struct StoredCollection: Hashable, Sendable {
     (isLarge, isOfIntegers, hasBlocks) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
     if kind == .stream { details = bytes.part(from: Self.fixedBytes, upTo: Self.detailsBytes).array }
     guard Self.hasTree(bytes) else { return true }
+    let hasSpare = spare != nil
+    tree.page = spare.take() ?? []
     tree.read(bytes.part(from: Self.payloadBytes(of: kind)))
+    if hasSpare { spare = tree.page }
     (hasTree, lacksScoreRecords) = (true, flags & 16 != 0)
     recordCount -= tree.count
     return true

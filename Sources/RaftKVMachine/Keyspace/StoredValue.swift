@@ -68,20 +68,22 @@ public struct StoredValue: Hashable, Sendable {
       (self.kind, self.version, self.expiry, length) = (kind, version, expiry, expiry == nil ? 11 : 19)
     }
 
-    /// Writes the stored form of a value.
+    /// Writes the bytes before the payload.
     @inline(__always)
-    func write(with payload: some ByteString, to record: inout ByteFiller) {
+    func write(to record: inout ByteFiller) {
       record.append(StoredValue.format)
       record.append(kind.rawValue)
       record.append((expiry == nil ? 0 : StoredValue.expiryFlag) | (isPaged ? StoredValue.pagedFlag : 0))
       record.append(littleEndian: version)
       if let expiry { record.append(littleEndian: expiry) }
-      record.append(string: payload)
     }
 
     /// Returns the stored form of a value.
     func record(with payload: some ByteString) -> InlineBytes {
-      InlineBytes(upTo: length + payload.count) { write(with: payload, to: &$0) }
+      InlineBytes(upTo: length + payload.count) {
+        write(to: &$0)
+        $0.append(string: payload)
+      }
     }
 
     package init?(_ bytes: Bytes) {

@@ -180,6 +180,9 @@ package struct WorkMeter: Hashable, Sendable {
     }
   }
 
+  /// Whether the running command has read data that counts toward its memory.
+  var hasGathered: Bool { gatheredBytes > 0 }
+
   /// The size of the answers so far.
   var answeredBytes: Int { limits.answerBytes &- answerBytesLeft }
 

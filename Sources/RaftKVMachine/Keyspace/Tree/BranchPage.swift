@@ -13,15 +13,15 @@ enum TreeTarget {
 ///
 /// | part | content, little-endian |
 /// |---|---|
-/// | head | the number of children, and the index of the *open* one (1 byte each) |
-/// | ranks | for each child, 4 bytes: up to the open child, the entries before it; later, the entries from it to the end |
+/// | head | the number of children, the index of the *open* one (1 byte each), and the position of the end (4 bytes) |
+/// | positions | for each child, that of its first entry (4 bytes). Only their differences matter, and they wrap around |
 /// | links | for each child, its number (6 bytes) and the end of its separator (2 bytes) |
 /// | separators | for each child but the first, a lower bound of its keys that is also an upper bound of those before it |
 ///
-/// No rank includes the open child's entries, so their number can change without a write. A queue or a stream thus
-/// rewrites only leaves, until one is full or empty.
+/// The open child has all entries that the others don't, whatever its positions say. So its count can change without a write,
+/// and a queue or a stream rewrites only leaves, until one is full or empty.
 struct BranchPage {
-  static var headBytes: Int { 2 }
+  static var headBytes: Int { 6 }
   static var childBytes: Int { 12 }
 
   private let bytes: BorrowedBytes
@@ -37,12 +37,15 @@ struct BranchPage {
     guard open < count, bytes.count >= Self.headBytes + count * Self.childBytes else { return nil }
   }
 
+  @inline(__always)
+  private func position(_ index: Int) -> UInt32 {
+    UInt32(truncatingIfNeeded: bytes.littleEndian(at: index < count ? Self.headBytes &+ 4 &* index : 2))
+  }
+
   /// Returns the number of entries before a child, or before the end.
   @inline(__always)
   func rank(ofChild index: Int) -> Int {
-    guard index < count else { return total }
-    let stored = Int(bytes.littleEndian(at: Self.headBytes &+ 4 &* index) & 0xFFFF_FFFF)
-    return index <= open ? stored : total &- stored
+    index <= open ? Int(position(index) &- position(0)) : total &- Int(position(count) &- position(index))
   }
 
   /// Returns the ranks of a child's entries; nil if they are impossible.
@@ -86,16 +89,19 @@ struct BranchPage {
     return low
   }
 
-  /// Returns the bytes that make another child the open one, if they replace those from offset 1 on.
-  func opening(_ index: Int) -> Bytes {
-    let (kept, last) = (min(index, open) + 1, max(index, open))
-    return Bytes(upTo: 5 + 4 * last) { page in
-      page.append(UInt8(index))
-      page.append(string: bytes.part(from: Self.headBytes, upTo: 4 * kept))
-      for child in kept..<last + 1 {
-        let stored = UInt32(truncatingIfNeeded: bytes.littleEndian(at: Self.headBytes &+ 4 &* child))
-        page.append(littleEndian: UInt32(truncatingIfNeeded: total) &- stored)
-      }
+  /// Writes the bytes that make another child the open one, if they replace those from offset 1 on. The count of the formerly
+  /// open child becomes explicit, by moving the positions on its shorter side.
+  func write(opening index: Int, to page: inout ByteFiller) {
+    let change = UInt32(truncatingIfNeeded: total) &- (position(count) &- position(0))
+    page.append(UInt8(index))
+    if open < count / 2 {
+      page.append(littleEndian: position(count))
+      for child in 0..<open + 1 { page.append(littleEndian: position(child) &- change) }
+      return
     }
+    page.append(littleEndian: position(count) &+ change)
+    guard open + 1 < count else { return }
+    page.append(string: bytes.part(from: Self.headBytes, upTo: 4 * (open + 1)))
+    for child in open + 1..<count { page.append(littleEndian: position(child) &+ change) }
   }
 }

@@ -62,7 +62,8 @@ struct PageDraft {
 
   /// Each change rewrites a page, so pages are small. They grow beyond 1 KiB only to hold a useful number of long rows.
   static func isOverfull(rows: Int, bytes: Int, isLeaf: Bool) -> Bool {
-    rows > 96 || bytes > 960 && rows > (isLeaf ? 16 : 32) || bytes > 4_096 && rows > (isLeaf ? 1 : 3)
+    rows > (isLeaf ? 64 : 96) || bytes > 960 && rows > (isLeaf ? 16 : 32)
+      || bytes > 4_096 && rows > (isLeaf ? 1 : 3)
   }
 
   /// A collection's only leaf may be larger, so that one read finds all of a session or a cart.
@@ -154,9 +155,10 @@ struct PageDraft {
     return Bytes(upTo: size(of: part)) { page in
       page.append(UInt8(part.count))
       page.append(UInt8(open - part.lowerBound))
+      page.append(littleEndian: UInt32(truncatingIfNeeded: total))
       var (rank, end) = (0, 0)
       for index in part {
-        page.append(littleEndian: UInt32(truncatingIfNeeded: index <= open ? rank : total - rank))
+        page.append(littleEndian: UInt32(truncatingIfNeeded: rank))
         rank += rows[index].count
       }
       for index in part {

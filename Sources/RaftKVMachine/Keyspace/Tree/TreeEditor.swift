@@ -113,17 +113,22 @@ enum TreeEditor {
     var (page, rank) = (PageCopy(number: 0, count: collection.tree.count, bytes: collection.tree.page), rank)
     for depth in 0..<levels {
       if depth > 0 { page.bytes = try TreeReader.page(page.number, of: collection, &store) }
-      var (number, ranks, patch) = (UInt64(0), Range<Int>?.none, Bytes?.none)
-      page.bytes.lend { [total = page.count] in
-        guard let branch = BranchPage($0, total: total) else { return }
-        let child = branch.child(at: .rank(rank))
-        (number, ranks) = (branch.number(ofChild: child), branch.ranks(ofChild: child))
-        if child != branch.open { patch = branch.opening(child) }
+      var (number, ranks) = (UInt64(0), Range<Int>?.none)
+      // A page has room for at most one position in every twelve bytes.
+      try BorrowedBytes.borrow(upTo: 5 + page.bytes.count / 3) { patch in
+        page.bytes.lend { [total = page.count] in
+          guard let branch = BranchPage($0, total: total) else { return }
+          let child = branch.child(at: .rank(rank))
+          (number, ranks) = (branch.number(ofChild: child), branch.ranks(ofChild: child))
+          if child != branch.open { branch.write(opening: child, to: &patch) }
+        }
+      } to: { patch throws(CommandError) in
+        guard patch.count > 0 else { return }
+        try store.splice(&page, of: &collection, 1..<1 + patch.count, size: patch.count) {
+          $0.append(string: patch)
+        }
       }
       guard let ranks else { throw .damagedCollection }
-      if let patch {
-        try store.splice(&page, of: &collection, 1..<1 + patch.count, size: patch.count) { $0.append(patch) }
-      }
       (page.number, page.count, rank) = (number, ranks.count, rank - ranks.lowerBound)
     }
   }

@@ -37,7 +37,8 @@ struct TreeRoot: Hashable, Sendable {
   /// Takes the content of readable bytes.
   mutating func read(_ bytes: BorrowedBytes) {
     (height, count, lastNumber) = (Int(bytes[0]), Int(bytes.littleEndian(at: 1)), bytes.littleEndian(at: 9))
-    page = Bytes(copying: bytes.part(from: Self.fieldBytes), spare: height == 0 ? 64 : 0)
+    page.removeAll(keepingCapacity: true)
+    page.append(contentsOf: bytes.part(from: Self.fieldBytes).elements)
     (sameStart, sameEnd) = (Int32(page.count), Int32(page.count))
   }
 
