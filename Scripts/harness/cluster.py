@@ -125,6 +125,16 @@ class Node:
         with self.json() as client:
             return client.insist({"type": "status"})
 
+    def await_quiet_log(self) -> None:
+        """Waits for a pause in the ticks that do background work."""
+
+        def is_quiet() -> bool:
+            before = self.status()["applied"]
+            time.sleep(0.25)
+            return bool(self.status()["applied"] == before)
+
+        eventually("the log is quiet", is_quiet)
+
     def await_ready(self) -> None:
         """Waits until the node answers a linearizable read, so it has applied all that was acknowledged."""
 

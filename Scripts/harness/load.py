@@ -6,7 +6,7 @@ from typing import Self
 
 from .clients import Command
 from .cluster import Cluster, Node, eventually
-from .state import data_digest
+from .state import data_digest, is_converting
 
 
 class Violation(Exception):
@@ -75,7 +75,9 @@ class Load:
         digests = {}
         for node in self.cluster.nodes:
             with node.json() as client:
-                digests[node.address] = data_digest(client.snapshot()[1])
+                while is_converting(snapshot := client.snapshot()[1]):
+                    node.await_quiet_log()
+                digests[node.address] = data_digest(snapshot)
         if len(set(digests.values())) > 1:
             raise Violation(f"the replicas differ: {digests}")
         return sum(map(len, self.acknowledged))

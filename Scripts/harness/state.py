@@ -30,6 +30,13 @@ def contents(snapshot: bytes) -> tuple[object, list[tuple[bytes, bytes]]]:
     return sessions, pairs
 
 
+def is_converting(snapshot: bytes) -> bool:
+    """Whether ticks have yet to convert collections from before feature level 9."""
+    pairs = dict(contents(snapshot)[1])
+    latest, end_of_keys = bytes([0, 0, 0, 0, 10]), bytes([0, 0, 0, 0, 2])
+    return snapshot[0] & 0x3F >= 9 and latest in pairs and pairs.get(latest + b"\1") != end_of_keys
+
+
 def data_digest(snapshot: bytes) -> str:
     """Returns the SHA-256 of all that clients have stored, sessions included, at whatever time and level."""
     sessions, pairs = contents(snapshot)

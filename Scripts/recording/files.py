@@ -9,7 +9,7 @@ import tarfile
 from pathlib import Path
 
 from harness.clients import JSON, JSONClient, RedisClient
-from harness.cluster import Cluster, Node
+from harness.cluster import Cluster, Node, eventually
 from harness.state import data_digest
 
 from . import large
@@ -40,18 +40,36 @@ def commands(text: str) -> list[str]:
 
 def write(node: Node, number: int) -> None:
     with node.redis() as redis, node.json() as client:
-        redis.pipeline(command.split() for command in commands(WRITES.replace("#", str(number))))
+        redis.pipeline(
+            command.split() for command in commands(WRITES.replace("#", str(number)))
+        )
         if node.status().get("level", 0) >= 8:
-            redis.pipeline([*large.writes(number), ["FUNCTION", "LOAD", "REPLACE", DESCRIBED]])
+            redis.pipeline(
+                [*large.writes(number), ["FUNCTION", "LOAD", "REPLACE", DESCRIBED]]
+            )
         session = client.insist({"type": "session"})["session"]
-        client.insist({"type": "put", "key": f"json{number}", "value": {"a": [number]}, "session": session, "seq": 1})
+        client.insist(
+            {
+                "type": "put",
+                "key": f"json{number}",
+                "value": {"a": [number]},
+                "session": session,
+                "seq": 1,
+            }
+        )
 
 
 def answers(client: RedisClient, questions: list[str]) -> dict[str, str]:
     def brief(reply: bytes) -> str:
-        return reply.decode("latin-1") if len(reply) < 1_000 else f"SHA-256 {hashlib.sha256(reply).hexdigest()}"
+        return (
+            reply.decode("latin-1")
+            if len(reply) < 1_000
+            else f"SHA-256 {hashlib.sha256(reply).hexdigest()}"
+        )
 
-    return {question: brief(client.call(*question.split()).raw) for question in questions}
+    return {
+        question: brief(client.call(*question.split()).raw) for question in questions
+    }
 
 
 def administrator(node: Node) -> JSONClient:
@@ -63,7 +81,10 @@ def administrator(node: Node) -> JSONClient:
 
 def observe(node: Node, questions: list[str]) -> JSON:
     with node.redis() as redis, administrator(node) as client:
-        return {"replies": answers(redis, questions), "digest": data_digest(client.snapshot()[1])}
+        return {
+            "replies": answers(redis, questions),
+            "digest": data_digest(client.snapshot()[1]),
+        }
 
 
 def pack(source: Path, path: Path) -> None:
@@ -95,7 +116,9 @@ def record(executable: Path, kind: str, path: Path) -> None:
         write(node, 2)
         with node.redis() as client:
             questions = commands(READS)
-            has_users = not client.call("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all").is_error
+            has_users = not client.call(
+                "ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all"
+            ).is_error
             if has_users:
                 client.insist("FUNCTION", "LOAD", LIBRARY)
             else:
@@ -115,9 +138,19 @@ def record(executable: Path, kind: str, path: Path) -> None:
                 client.call(*many_keys(20_000))
             client.insist("SET", "after", 1)
         expected = observe(node, questions)
-        source = node.folder / {"volume": "data", "snapshot": "saved"}.get(kind, "backups")
+        source = node.folder / {"volume": "data", "snapshot": "saved"}.get(
+            kind, "backups"
+        )
         if kind == "snapshot":
-            run(executable, "snapshot", "save", source, "--ip", node.address, *["--user", "app"] * has_users)
+            run(
+                executable,
+                "snapshot",
+                "save",
+                source,
+                "--ip",
+                node.address,
+                *["--user", "app"] * has_users,
+            )
         elif kind == "backup":
             with administrator(node) as operator:
                 back_up(node, operator)
@@ -129,7 +162,9 @@ def record(executable: Path, kind: str, path: Path) -> None:
         if has_large_values:
             cluster.start()
             with node.redis() as client:
-                expected["afterwards"] = answers(client, commands(f"{large.CHANGES}; {large.READS}"))
+                expected["afterwards"] = answers(
+                    client, commands(f"{large.CHANGES}; {large.READS}")
+                )
         expectation(path).write_text(json.dumps(expected, indent=2) + "\n")
 
 
@@ -146,21 +181,69 @@ def reopen(executable: Path, path: Path) -> list[str]:
         else:
             source = content.as_uri() if content.is_dir() else content
             moment = ["--at", "latest"] if path.name.startswith("stored-log") else []
-            run(executable, "snapshot", "restore", source, *moment, "--volume", node.volume, "--ip", node.address)
-        cluster.start()
+            run(
+                executable,
+                "snapshot",
+                "restore",
+                source,
+                *moment,
+                "--volume",
+                node.volume,
+                "--ip",
+                node.address,
+            )
+        # Level 9 converts collections, which changes their records, but no reply.
+        cluster.start(extra=["--hold-level", "8"])
+        eventually("level 8", lambda: node.status()["level"] >= 8)
         found = observe(node, list(expected["replies"]))
         with node.redis() as client:
+            # The many keys that start with `k` are strings.
+            dumps = answers(
+                client,
+                [
+                    f"DUMP {key.text.decode()}"
+                    for key in client.call("KEYS", "[^k]*").items
+                ],
+            )
+        node.stop()
+        cluster.start()
+        eventually("level 9", lambda: node.status()["level"] >= 9)
+        node.await_quiet_log()
+        with node.redis() as client:
+            converted = answers(client, [*dumps, *expected["replies"]])
+        with node.redis() as client:
             later = answers(client, list(expected.get("afterwards", {})))
-    compared = [(question, reply, found["replies"][question]) for question, reply in expected["replies"].items()]
-    compared += [(f"afterwards, {words}", expected["afterwards"][words], reply) for words, reply in later.items()]
+    compared = [
+        (question, reply, found["replies"][question])
+        for question, reply in expected["replies"].items()
+    ]
+    compared += [
+        (f"afterwards, {words}", expected["afterwards"][words], reply)
+        for words, reply in later.items()
+    ]
+    compared += [
+        (f"converted, {words}", reply, converted[words])
+        for words, reply in (dumps | found["replies"]).items()
+    ]
     compared.append(("the digest of the data", expected["digest"], found["digest"]))
-    return [f"{what}: {now!r}, and was {then!r}" for what, then, now in compared if now != then]
+    return [
+        f"{what}: {now!r}, and was {then!r}"
+        for what, then, now in compared
+        if now != then
+    ]
 
 
 def run(executable: Path, *arguments: str | Path) -> None:
     environment = {**os.environ, "RAFTNODE_PASSWORD": "secret"}
     result = subprocess.run(
-        [executable, *arguments], env=environment, check=False, capture_output=True, text=True, timeout=120
+        [executable, *arguments],
+        env=environment,
+        check=False,
+        capture_output=True,
+        text=True,
+        timeout=120,
     )
     if result.returncode:
-        raise RuntimeError(f"{arguments[0]} ended with status {result.returncode}: {result.stdout}{result.stderr}")
+        raise RuntimeError(
+            f"{arguments[0]} ended with status {result.returncode}: {result.stdout}{result.stderr}"
+        )

@@ -11,7 +11,8 @@ import Testing
 struct DataLimiterTests {
   /// Each of these elements has a record of its own, so freeing them takes several ticks.
   private let push =
-    #"EVAL "local job, n = ('j'):rep(1100) for i = 1, 4000 do n = redis.call('RPUSH', 'jobs', job) end return n" 0"#
+    "EVAL for\ti=1,4000\tdo\tredis.call('RPUSH','jobs',ARGV[1])end;return(redis.call('LLEN','jobs')) 0 "
+    + String(repeating: "j", count: 1_100)
 
   @Test("a write waits for the room of a deleted list", arguments: [(50_000, "+OK"), (1, "-OOM")])
   func removedList(limit: Int, reply: String) async throws {
