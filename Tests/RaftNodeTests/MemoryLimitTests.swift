@@ -61,6 +61,16 @@ struct MemoryLimitTests {
     #expect(try limit(container) == 10_485_760)
   }
 
+  @Test("heeds the limit of a parent group that the container can't see")
+  func inherited() throws {
+    let task = [
+      "proc/self/cgroup": "4:memory:/ecs/task/container\n",
+      "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+      "sys/fs/cgroup/memory/memory.stat": "cache 4096\nhierarchical_memory_limit 41943040\ntotal_rss 8192\n",
+    ]
+    #expect(try limit(task) == 40 << 20)
+  }
+
   @Test("a memory store may use a quarter of it, unless the option says otherwise")
   func share() throws {
     #expect(try plan("--ip", "h:1").settings.replica.dataBytesMax == MemoryLimit().dataShare)

@@ -34,7 +34,7 @@ package struct MemoryLimit {
         if fields[1].isEmpty {
           [("", "memory.max"), ("", "memory.high"), ("/unified", "memory.max")]
         } else if fields[1].split(separator: ",").contains("memory") {
-          [("/memory", "memory.limit_in_bytes")]
+          [("/memory", "memory.limit_in_bytes"), ("/memory", "memory.stat")]
         } else {
           []
         }
@@ -48,7 +48,10 @@ package struct MemoryLimit {
     let names = path.split(separator: "/")
     return (0...names.count).compactMap { count in
       let group = names.prefix(count).map { "/\($0)" }.joined()
-      let text = (SystemFile.text(of: "\(folder)\(group)/\(file)") ?? "").split(separator: "\n").first
+      let lines = (SystemFile.text(of: "\(folder)\(group)/\(file)") ?? "").split(separator: "\n")
+      // Only this line shows the limit of a parent that a container can't see, such as its task on Amazon ECS.
+      let inherited = lines.first { $0.hasPrefix("hierarchical_memory_limit ") }?.split(separator: " ").last
+      let text = inherited ?? lines.first
       // "max" isn't a number. It means that there is no limit.
       return text.flatMap { Int($0) }.flatMap { $0 > 0 ? $0 : nil }
     }
