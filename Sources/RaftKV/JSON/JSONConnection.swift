@@ -74,8 +74,7 @@ package struct JSONConnection: Sendable {
   var pipeline: JSONPipeline
   /// The size from which a request is read on another thread, if the shell does that; see ``JSONPipeline/takeUnread()``.
   var unreadBytesMin = Int.max
-  /// The size from which a request gets room for the largest one, so that it's never copied again. Only the pages that it
-  /// fills take memory.
+  /// The size from which a request's buffer grows in larger steps, so that it's copied less often.
   private static let largeBytes = 4 << 20
   /// The client's watches.
   private(set) var watches: WatchTable
@@ -163,8 +162,10 @@ package struct JSONConnection: Sendable {
         guard beginRequest(unparsed[unparsedStart], at: now) else { return }
         continue
       }
-      if parser.text.count >= Self.largeBytes {
-        parser.text.reserveCapacity(min(options.requestBytesMax, 128 << 20))
+      let needed = parser.text.count + unparsed.count - unparsedStart
+      // A `ulimit -d` counts unused pages too, so the room stays in proportion to what has arrived.
+      if needed >= Self.largeBytes, needed > parser.text.capacity {
+        parser.text.reserveCapacity(min(4 * needed, options.requestBytesMax))
       }
       do throws(JSONError) {
         unparsedStart = try parser.parse(unparsed, from: unparsedStart)

@@ -39,8 +39,7 @@ struct RESPParser: Sendable {
   /// The number of unparsed bytes from which further ones wait outside the buffer. Counter-example to one buffer: a client
   /// sends 128 MiB before it reads a reply, and each time the buffer grows or shrinks, the loop copies half of that.
   private static let unparsedBytesMax = 256 << 10
-  /// The size from which a request gets room for the largest one, so that it's never copied again. Only the pages that it
-  /// fills take memory.
+  /// The size from which a request's buffer grows by the announced length, and isn't copied at the end.
   private static let largeBytes = 4 << 20
 
   /// The size up to which requests that arrive together share their memory, in bytes.
@@ -249,9 +248,7 @@ struct RESPParser: Sendable {
       return true
     }
     let count = min(length, buffer.count - start)
-    if words.count + count >= Self.largeBytes {
-      words.bytes.reserveCapacity(Self.requestBytesMax + 4 * Self.wordsMax)
-    }
+    if words.count + count >= Self.largeBytes { makeRoom(for: count, of: length) }
     words.writeRaw(buffer[start..<(start + count)])
     start += count
     self.length = length - count
@@ -260,6 +257,18 @@ struct RESPParser: Sendable {
     self.length = nil
     finishWord()
     return true
+  }
+
+  /// Grows the buffer for the arrived part of a word, to at most four times its contents. Otherwise, eight clients that
+  /// have begun large requests would exhaust a `ulimit -d` of 1 GiB, which counts unused pages too.
+  private mutating func makeRoom(for count: Int, of length: Int) {
+    let arrived = words.count + count
+    guard arrived > words.bytes.capacity else { return }
+    // Short words, such as options, often follow.
+    var capacity = words.count + length + 4_096
+    while capacity > 4 * arrived { capacity = (capacity + 3) / 4 }
+    if capacity > words.count + length, missing ?? 0 > 1 { capacity = max(capacity, 2 * words.count) }
+    words.bytes.reserveCapacity(capacity)
   }
 
   private mutating func begin(wordOf count: Int) {
