@@ -14,6 +14,8 @@ extension RESPHandler {
         if let channel = call.publishedChannel, channel != published.last { published.append(channel) }
       }
       audience = clients.channels.audience(of: published)
+      // Otherwise, the patterns of other nodes could leave no budget for counting the subscribers of this one.
+      clients.channels.renewBudget()
     }
     // This node delivers at the end of the turn. Without a wait, a SUBSCRIBE later in the pipeline would get the message.
     audience.includesOwn = client.hasUnacceptedRequests && replica.ownDeliveries.deliveredThrough() < revision
@@ -23,7 +25,6 @@ extension RESPHandler {
     ) { [self] in answer(result, at: revision, by: $0) }
     guard isAwaitingDeliveries else { return false }
     if case .success(.replies(let replies)) = result { awaitingBytes = replies.reduce(0) { $0 + $1.bytes } }
-    clients.channels.renewBudget()
     countMemory()
     return true
   }
