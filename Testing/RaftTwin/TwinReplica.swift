@@ -28,6 +28,7 @@ struct TwinReplica {
       var options = RocksDatabase.Options(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20)
       // The filter of keys and the early merges of a large node run too.
       (options.flushBytes, options.eagerFilterBytes) = (64 << 20, 64 << 10)
+      options.chunkedBytesMin = 600
       let database = try RocksDatabase(at: folder, options)
       database.leave()
       open(database)
@@ -38,6 +39,7 @@ struct TwinReplica {
 
   private mutating func open(_ database: RocksDatabase) {
     let state = MachineState(database, generation: 1)
+    state.mayChunkValues = true
     (stored, lateRecords) = ((database, state), [])
     machine = KeyValueMachine()
     machine.keep(in: state)

@@ -53,6 +53,8 @@ final class FetchPool: Sendable {
   }
 
   private func add(_ records: [WantedRecord], to cache: DeviceCache, in group: Group) -> Bool {
+    guard !records.isEmpty else { return false }
+    let threadsMax = min(Self.threadsMax, cache.concurrentFetchesMax)
     let woken = work.withLock { work -> [SerialWorker]? in
       let taken = records.prefix(Self.recordsMax - work.count)
       guard !taken.isEmpty else { return nil }
@@ -64,7 +66,7 @@ final class FetchPool: Sendable {
       }
       work.count += taken.count
       var woken: [SerialWorker] = []
-      while woken.count < work.keys.count - before, work.busyCount < Self.threadsMax {
+      while woken.count < work.keys.count - before, work.busyCount < threadsMax {
         work.busyCount += 1
         // Otherwise, each thread that wakes displaces the loop, and reads of cached keys wait for all of them. The first
         // one is exempt, because beside busy processors, giving way makes a single read four times as slow.

@@ -34,7 +34,9 @@ struct DiskWork: Sendable {
   var isWorksTurn = false
   /// The approximate memory used by state changes that aren't being written to disk yet, without ``partBytes``.
   private(set) var recentBytes = 0
-  /// The number of records in those changes.
+  /// The same for the changes that are being written.
+  var sealedBytes = 0
+  /// The number of records in the recent changes.
   var recentRecords = 0
   /// The size of the parts of large commands that wait for their last part, and that no flush covers. They cause no
   /// flush. Counter-example: a value of 64 MiB is written to the log, to the state as parts, and to the state again.
@@ -108,6 +110,7 @@ struct DiskWork: Sendable {
   /// Records that all changes are being written to disk, and returns whether the data has shrunk.
   mutating func didSeal(dataBytes: Int) -> Bool {
     (flushedPartBytes, partBytes) = (flushedPartBytes + partBytes, 0)
+    sealedBytes = recentBytes
     (recentBytes, recentRecords, applyMilliseconds, isFlushUrgent) = (0, 0, 0, false)
     let isSmaller = hasShrunk(to: dataBytes)
     peakBytes = isSmaller ? dataBytes : max(peakBytes, dataBytes)

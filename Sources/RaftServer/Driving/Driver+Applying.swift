@@ -71,6 +71,7 @@ extension Driver {
   package mutating func hasJob() -> Bool {
     guard core.obstacle == nil, !core.machine.isBusy else { return false }
     if core.disk.isFlushUrgent, core.isStateNext, isStorable { return false }
+    if core.areChangesAtLimit, freeApplier.isBetweenEntries, core.awaitFlush() { return false }
     return core.takeCommitted() != nil
   }
 

@@ -68,6 +68,7 @@ extension DriverCore {
   /// Records that the state is durable up to `index`.
   mutating func didFlush(through index: LogIndex) {
     disk.isFlushing = false
+    disk.sealedBytes = 0
     disk.flushed = max(disk.flushed ?? .zero, index)
   }
 
@@ -207,6 +208,19 @@ extension DriverCore {
       disk.hasShrunk(to: machine.dataBytes) && disk.flushed != nil && !disk.isFlushing
         && now.ticks >= disk.flushingSince + DiskWork.flushMilliseconds / 5 / options.tickMilliseconds
     }
+  }
+
+  /// Whether the unwritten changes have reached their hard limit. Short entries can create much data, so the size of the
+  /// entries that the core releases at once doesn't bound them.
+  var areChangesAtLimit: Bool {
+    mutating get { (disk.recentBytes &+ disk.sealedBytes) / 6 >= options.stateBytes }
+  }
+
+  /// Starts a flush unless one is running, and returns whether there is one to wait for. Call this between two entries.
+  mutating func awaitFlush() -> Bool {
+    beginFlush()
+    if disk.isFlushing { excuseApplierDuringFlush() }
+    return disk.isFlushing
   }
 
   private var hasCostlyChanges: Bool { options.flushes.isCostly(milliseconds: disk.applyMilliseconds) }

@@ -254,9 +254,7 @@ struct DriverCore: Sendable {
     if let applyingThrough { return (lastApplied.index, applyingThrough) }
     guard !repair.isRunning else { return nil }
     guard !disk.isFlushing || disk.recentBytes < 2 * options.stateBytes else {
-      // The state machine isn't stuck, and another node's disk is hardly faster. If the disk hangs, the time
-      // limit reveals it.
-      if now.ticks < disk.flushingSince + Self.slowFlushTicks { node.excuseApplier() }
+      excuseApplierDuringFlush()
       return nil
     }
     // Before the state can be stored, the log must catch up with it.
@@ -264,6 +262,12 @@ struct DriverCore: Sendable {
       bytesMax: options.applyBytesMax, aheadOfDisk: machine.mayRunAhead && !isStateNext && !isStopping)
     applyingThrough = range?.through
     return range
+  }
+
+  /// A state machine that waits for a flush isn't stuck, and another node's disk is hardly faster. If the disk hangs, the
+  /// time limit reveals it.
+  mutating func excuseApplierDuringFlush() {
+    if now.ticks < disk.flushingSince + Self.slowFlushTicks { node.excuseApplier() }
   }
 
   /// The time after which a flush counts as hanging, in ticks.

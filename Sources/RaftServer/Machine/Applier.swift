@@ -12,6 +12,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
   /// The remaining operations of the entry being applied; nil between entries.
   private var batch: BatchReader?
   private var underway = EntryID.zero
+  /// Whether a command of that entry has run.
+  private var hasRunCommand = false
   /// The time of the last applied command. It is part of the replicated state, so that time never runs
   /// backward for commands.
   package private(set) var time: UInt64 = 0
@@ -70,6 +72,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   package mutating func begin(_ entry: Entry<Bytes>) throws(MalformedBytes) {
     precondition(entry.id.index == last.index.next, "entries are applied in order, without a gap, each once")
     underway = entry.id
+    hasRunCommand = false
     switch entry.content {
     case .empty: last = underway
     case .configuration(let configuration):
@@ -229,6 +232,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
     context.machineVersion = Int(version)
     context.timeOffset = timeOffset
     if hasShortcuts, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
+    context.continuesEntry = hasShortcuts && hasRunCommand
+    hasRunCommand = true
     let outcome =
       if let transactions { try transactions.apply(command, at: context) } else {
         machine.apply(command, at: context)
@@ -284,6 +289,7 @@ extension Applier {
     guard (FeatureLevel.lowest...levelRead).contains(level) else {
       throw MalformedBytes(StateProgress.isTooOld(for: level, levelRead), offset: 0)
     }
+    state?.mayChunkValues = level >= FeatureLevel.ofChunkedValues
     let head = try SnapshotHead(mark: mark) { () throws(MalformedBytes) in try reader.read(UInt64.self) }
     (self.last, time, revision) = (head.last, head.time, Revision(head.revision))
     guard self.last == last else {
@@ -370,6 +376,7 @@ extension Applier {
   /// Commits everything applied since the last call to the state, atomically.
   mutating func commit() {
     guard let state else { return }
+    state.mayChunkValues = level >= FeatureLevel.ofChunkedValues
     var writer = ByteWriter(capacity: 33)
     writer.write(level)
     last.encode(into: &writer)

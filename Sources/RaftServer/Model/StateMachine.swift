@@ -128,6 +128,8 @@ public struct ApplyContext: Hashable, Sendable {
   /// Whether no observer or session gets the outcome. It differs between replicas, so it may only choose between two forms of
   /// the same outcome.
   package var isOutcomePrivate = false
+  /// Whether an earlier command of the same entry has run. A state can't be flushed between the two.
+  package var continuesEntry = false
 
   /// Creates the context of one command.
   public init(revision: UInt64, time: UInt64, level: UInt8 = FeatureLevel.highest) {

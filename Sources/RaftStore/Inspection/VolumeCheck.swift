@@ -270,8 +270,8 @@ package struct VolumeCheck {
         report.note("there is a state, and the log to which it belongs is missing")
       }
     } catch { report.note(error) }
-    scan(database, "keys of the state", from: [], to: nil) { check, _, _ throws(StoreError) in
-      check.report.stateKeys += 1
+    scan(database, "keys of the state", from: [], to: nil) { check, key, _ throws(StoreError) in
+      if key.first ?? 0 < ChunkedValue.indexMark { check.report.stateKeys += 1 }
     }
   }
 

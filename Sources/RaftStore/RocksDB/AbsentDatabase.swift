@@ -7,6 +7,7 @@ package final class RocksDatabase {
   let path = ""
   let place = DatabasePlace("", holding: nil)
   let writeBufferBytes = 0
+  let flushBytes = 0
   let copies: CopyFolders? = nil
 
   init(
@@ -16,7 +17,7 @@ package final class RocksDatabase {
   }
 
   package func write(_ changes: WriteBatch, isSynced: Bool) throws(StoreError) {}
-  func apply(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {}
+  func apply(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {}
   func withValue(
     of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(StoreError) -> Bool { false }

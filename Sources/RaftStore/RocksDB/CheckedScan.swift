@@ -19,6 +19,8 @@ struct CheckedScan {
   let instant: OpaquePointer?
   /// The exclusive upper bound, or nil for none.
   let upper: Bytes?
+  /// Whether to read a ``ChunkedValue``. If not, such a value is an error.
+  var loadsChunks = true
 
   /// Visits the pairs from `lower` on, with the first `length` bytes of each value. If it throws, the pairs
   /// visited last may have been wrong.
@@ -37,7 +39,7 @@ struct CheckedScan {
       // 64 MiB, which no cache holds. Every stretch has one key, and a scan of 100,000 keys reads terabytes.
       let end = reads.bytes + max(stretchBytes, 4 * (reads.bytes - before))
       while steps == 0 || reads.bytes < end, let key = cursor.key {
-        isWanted = visit(key, cursor.value(upTo: length))
+        isWanted = visit(key, try cursor.value(upTo: length, loadsChunks: loadsChunks))
         guard isWanted else { break }
         cursor.advance()
         steps += 1

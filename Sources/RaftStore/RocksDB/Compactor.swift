@@ -14,8 +14,10 @@ final class Compactor: Sendable {
     var removals: [(lower: Bytes, upper: Bytes)] = []
     var liveBytes: Int?
     var mergesTinyFiles = false
+    var scansSizes = false
 
-    var isEmpty: Bool { removals.isEmpty && liveBytes == nil && !mergesTinyFiles }
+    var compacts: Bool { !removals.isEmpty || liveBytes != nil || mergesTinyFiles }
+    var isEmpty: Bool { !compacts && !scansSizes }
   }
 
   /// The amount of removed data from which a compaction is worthwhile.
@@ -26,11 +28,14 @@ final class Compactor: Sendable {
 
   let files: RocksFiles
   let limits: LevelLimits
+  let longestRecord = LongestRecord()
   private let path: String
   private let settings: RocksDatabase.Options
   private let waiting = Mutex((work: Work(), isRunning: false))
   /// Whether the database is open. The thread holds this lock while it uses the database.
   private let isOpen = Mutex(true)
+  /// It ends a scan, which could otherwise take that lock again and again.
+  private let isStopping = Atomic(false)
 
   init(of handle: OpaquePointer, at path: String, _ settings: RocksDatabase.Options, limits: LevelLimits) {
     (files, self.path, self.settings) = (RocksFiles(handle: handle), path, settings)
@@ -79,6 +84,11 @@ final class Compactor: Sendable {
     return layers > 1 && (bytes <= 1 << 20 || sizes.newBytes >= bytes / 3)
   }
 
+  /// Starts the scan that ``longestRecord`` needs, or lets it go on.
+  func scanRecordSizes() {
+    if !waiting.withLock({ exchange(&$0.work.scansSizes, with: true) }) { start() }
+  }
+
   /// Notes a removed range for the next ``start(keeping:)``.
   func noteRemoval(from lower: Bytes, to upper: Bytes) {
     waiting.withLock { $0.work.removals.append((lower, upper)) }
@@ -100,6 +110,7 @@ final class Compactor: Sendable {
 
   /// Ends a running compaction, and returns once the database may be closed.
   func stop() {
+    isStopping.store(true, ordering: .relaxed)
     rocksdb_disable_manual_compaction(files.handle)
     isOpen.withLock { $0 = false }
   }
@@ -107,9 +118,23 @@ final class Compactor: Sendable {
   private func run() {
     SystemThread.name("raftnode.compact")
     while let work = takeWork() {
+      if work.scansSizes, isOpen.withLock({ $0 && scanSomeSizes() }) {
+        waiting.withLock { $0.work.scansSizes = true }
+      }
+      guard work.compacts else { continue }
       awaitOlderViews()
       isOpen.withLock { if $0 { perform(work) } }
     }
+  }
+
+  /// Scans so little that closing the database needn't wait. Returns whether the scan should go on.
+  private func scanSomeSizes() -> Bool {
+    guard !isStopping.load(ordering: .relaxed), let start = longestRecord.unscanned,
+      let found = files.longestPair(from: start, readingBytes: 16 << 20)
+    else { return false }
+    longestRecord.note(bytes: found.bytes)
+    longestRecord.didScan(upTo: found.next)
+    return found.next != nil
   }
 
   /// Waits until no view can see the removed data. Counter-example to compacting at once: a backup or a check reads the

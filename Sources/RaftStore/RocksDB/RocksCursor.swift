@@ -7,6 +7,7 @@ final class RocksCursor {
   private let database: RocksDatabase
   private let options: OpaquePointer
   private let iterator: OpaquePointer
+  private let hasInstant: Bool
   /// The bytes of the upper bound, which must live as long as the iterator.
   private let bound: UnsafeMutablePointer<CChar>?
 
@@ -23,6 +24,7 @@ final class RocksCursor {
     fillsCache: Bool = true, skipsMax: UInt64? = nil
   ) {
     self.database = database
+    hasInstant = instant != nil
     options = rocksdb_readoptions_create()
     if let instant { rocksdb_readoptions_set_snapshot(options, instant) }
     if let upper {
@@ -60,16 +62,29 @@ final class RocksCursor {
 
   /// The size of the current key and value. The cursor must be at a pair.
   var pairBytes: Int {
-    var (key, value) = (0, 0)
-    _ = (rocksdb_iter_key(iterator, &key), rocksdb_iter_value(iterator, &value))
-    return key + value
+    let record = record
+    return withKey { $0.count } + (ChunkedValue(stub: record)?.count ?? record.count)
+  }
+
+  /// The current record, which is valid until the cursor moves.
+  private var record: UnsafeRawBufferPointer {
+    var count = 0
+    let start = rocksdb_iter_value(iterator, &count)
+    return UnsafeRawBufferPointer(start: start, count: count)
   }
 
   /// Returns the first bytes of the current value. The cursor must be at a pair.
-  func value(upTo length: Int) -> ValuePart {
-    var count = 0
-    let start = rocksdb_iter_value(iterator, &count)
-    return ValuePart(0..<length, of: UnsafeRawBufferPointer(start: start, count: count))
+  func value(upTo length: Int, loadsChunks: Bool = true) throws(StoreError) -> ValuePart {
+    // The iterator owns the record.
+    defer { withExtendedLifetime(self) {} }
+    let record = record
+    // The index repeats the stubs.
+    guard let chunked = ChunkedValue(stub: record), let key, key.first != ChunkedValue.indexMark else {
+      return ValuePart(0..<length, of: record)
+    }
+    guard loadsChunks else { throw RocksDatabase.tooLongToPrefetch }
+    return try database.part(0..<length, of: key, chunked, manner: hasInstant ? options : nil)
+      ?? ValuePart(0..<length, of: record)
   }
 
   /// Moves to the first pair whose key is not less than `key`.

@@ -14,19 +14,23 @@ extension RocksDatabase {
   private static let tableBytesMin = 256 << 10
   /// The number of pairs from which even the first changes of a database get such a file.
   private static let firstTablePairsMin = 16_384
-  /// The length from which a value gets a file whose format suits it.
+  /// The length from which a value without chunks gets a file whose format suits it.
   private static let longValueBytes = 4 << 20
   /// The average size of pairs from which fetching them one by one costs no more than reading their whole file.
   private static let longPairBytes = 64 << 10
 
   /// Applies the changes of a state atomically.
   ///
-  /// - Parameter isFlush: Whether they end a stretch of the log. They then replace the record of its progress, so their
-  ///   file overlaps the others, and a compaction soon rewrites it.
-  func apply(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
+  /// - Parameters:
+  ///   - isFlush: Whether they end a stretch of the log. They then replace the record of its progress, so their
+  ///     file overlaps the others, and a compaction soon rewrites it.
+  ///   - mayChunk: See ``MachineState/mayChunkValues``.
+  func apply(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
     if isFlush { compactor.awaitRoom() }
+    let records = try records(for: changes, mayChunk: mayChunk)
     guard isWorthTable(changes), compactor.files.newFiles < compactor.limits.addedFilesMax else {
-      return try apply(changes.batch)
+      try write(records.batch, isSynced: false)
+      return noteRemovals(by: changes, records)
     }
     if !isNumbered { try beginNumbering() }
     // The library would let the file overtake earlier changes to other keys, and a crash could then lose only those.
@@ -35,8 +39,8 @@ extension RocksDatabase {
     // A former draft may be another name of a file in use, which writing to it would destroy.
     guard unlink(draft) == 0 || errno == ENOENT else { throw .file(draft, cannotBe: "removed") }
     defer { unlink(draft) }
-    let isLong = changes.longestValueCount >= Self.longValueBytes
-    try writeTable(of: changes, to: draft, isLong ? .longValue : isFlush ? .recent : .lasting)
+    let isLong = records.longestPairBytes >= Self.longValueBytes
+    try writeTable(of: records, to: draft, isLong ? .longValue : isFlush ? .recent : .lasting)
     if changes.bytes < changes.count * Self.longPairBytes { try readDraft() }
     let manner = rocksdb_ingestexternalfileoptions_create()
     defer { rocksdb_ingestexternalfileoptions_destroy(manner) }
@@ -46,7 +50,13 @@ extension RocksDatabase {
       draft.withCString { rocksdb_ingest_external_file(handle, [$0], 1, manner, &fault) }
     })
     try check(fault, "writing to")
-    for range in changes.removed.all { noteRemoval(from: range.lower, to: range.upper) }
+    noteRemovals(by: changes, records)
+  }
+
+  /// The chunks of a value that was only replaced start no compaction, which would follow every write of a long value.
+  private func noteRemovals(by changes: StateChanges, _ records: RecordChanges) {
+    guard !changes.removed.isEmpty else { return }
+    for range in records.removed { noteRemoval(from: range.lower, to: range.upper) }
   }
 
   private func isWorthTable(_ changes: StateChanges) -> Bool {
@@ -70,7 +80,7 @@ extension RocksDatabase {
   }
 
   /// Writes and syncs a table file. Its removed ranges cover only older files, not its own pairs.
-  private func writeTable(of changes: StateChanges, to file: String, _ kind: TableKind) throws(StoreError) {
+  private func writeTable(of changes: RecordChanges, to file: String, _ kind: TableKind) throws(StoreError) {
     let options: OpaquePointer = rocksdb_options_create()
     defer { rocksdb_options_destroy(options) }
     Self.setTables(of: options, kind: kind)
@@ -80,7 +90,7 @@ extension RocksDatabase {
     defer { rocksdb_sstfilewriter_destroy(writer) }
     var fault: UnsafeMutablePointer<CChar>?
     rocksdb_sstfilewriter_open(writer, file, &fault)
-    for range in changes.removed.all where fault == nil {
+    for range in changes.removed where fault == nil {
       range.lower.withUnsafeBytes { lower in
         range.upper.withUnsafeBytes {
           rocksdb_sstfilewriter_delete_range(
@@ -91,9 +101,7 @@ extension RocksDatabase {
     changes.forEachInOrder { key, value in
       guard fault == nil else { return }
       guard let value else { return rocksdb_sstfilewriter_delete(writer, key.characters, key.count, &fault) }
-      value.withMemory {
-        rocksdb_sstfilewriter_put(writer, key.characters, key.count, $0.characters, $0.count, &fault)
-      }
+      rocksdb_sstfilewriter_put(writer, key.characters, key.count, value.characters, value.count, &fault)
     }
     if fault == nil { rocksdb_sstfilewriter_finish(writer, &fault) }
     try check(fault, "writing to")

@@ -15,7 +15,21 @@ extension RocksDatabase: CachingDevice {
   var filterBytes: Int { recordBytes >= 64 << 20 ? min(recordBytes / 32, 32 << 20) : 0 }
 
   package func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
-    key.withUnsafeBytes { (try? withValue(of: $0, body)) != nil }
+    var isChunked = false
+    let isRead =
+      (try? lendRecord(of: key, nil) {
+        isChunked = ChunkedValue(stub: $0) != nil
+        if !isChunked { body($0) }
+      }) != nil
+    return isRead && !isChunked
+  }
+
+  package func viewForPrefetching() throws(StoreError) -> any OrderedView { View(self, loadsChunks: false) }
+
+  /// The threads may take twice the cache's memory, and each holds a record and its compressed form.
+  package var concurrentLoadsMax: Int {
+    if compactor.longestRecord.unscanned != nil { compactor.scanRecordSizes() }
+    return max((cacheBytes + recordBytes) / compactor.longestRecord.bytes, 1)
   }
 
   package func source(of read: () -> Void) -> ReadSource {

@@ -18,6 +18,8 @@ extension RocksDatabase {
     var bufferBytesPerFile = 4 << 20
     /// The size of a ``KeyFilter`` that every flush builds, for tests with little data; nil to build one when it pays.
     package var eagerFilterBytes: Int?
+    /// The length from which a value of a state may be a ``ChunkedValue``.
+    package var chunkedBytesMin = 2 << 20
     /// The function that measures the disk of a folder, in bytes.
     var space: @Sendable (String) -> (free: UInt64, total: UInt64)? = { SystemDisk.space(at: $0) }
     /// The text that follows each report of damage.

@@ -16,7 +16,12 @@ package final class RocksDatabase: @unchecked Sendable {
   let writeBufferBytes: Int
   let handle: OpaquePointer
   let eagerFilterBytes: Int?
-  private let remedy: String
+  let chunkedBytesMin: Int
+  /// The size that a flush of the state usually stays below.
+  let flushBytes: Int
+  /// Whether any value may be a ``ChunkedValue``; nil until the first flush has looked.
+  let hasChunks = Mutex(Bool?.none)
+  let remedy: String
   private let options: OpaquePointer
   private let writing: OpaquePointer
   private let writingSynced: OpaquePointer
@@ -41,6 +46,8 @@ package final class RocksDatabase: @unchecked Sendable {
     cacheBytes = settings.cacheBytes - settings.recordBytes
     remedy = settings.remedy
     eagerFilterBytes = settings.eagerFilterBytes
+    chunkedBytesMin = settings.chunkedBytesMin
+    flushBytes = max(settings.flushBytes, settings.writeBufferBytes)
     self.path = path
     options = rocksdb_options_create()
     rocksdb_options_set_create_if_missing(options, 1)
@@ -87,6 +94,13 @@ package final class RocksDatabase: @unchecked Sendable {
     }
     compactor = Compactor(of: handle, at: path, settings, limits: limits)
     ExitGate.install()
+    if !settings.hasLog, !settings.isReadOnly { loadLongestRecord() }
+  }
+
+  /// After a read error, the bound stays unknown, which is safe.
+  private func loadLongestRecord() {
+    guard compactor.files.bytes > 0 else { return compactor.longestRecord.didScan(upTo: nil) }
+    if let record = try? get(LongestRecord.key) { compactor.longestRecord.load(record) }
   }
 
   /// Sets the sizes of buffers, levels and files.
@@ -198,27 +212,53 @@ package final class RocksDatabase: @unchecked Sendable {
   package func get(_ key: Bytes) throws(StoreError) -> Bytes? { try part(0..<Int.max, of: key)?.bytes }
 
   package func part(_ range: Range<Int>, of key: Bytes) throws(StoreError) -> ValuePart? {
-    try part(range, of: key, reading)
+    try part(range, of: key, manner: nil)
   }
 
-  private func part(
-    _ range: Range<Int>, of key: Bytes, _ manner: OpaquePointer
-  ) throws(StoreError) -> ValuePart? {
-    var (part, failure) = (ValuePart?.none, StoreError?.none)
+  /// - Parameter loadsChunks: Whether to read a ``ChunkedValue``. If not, such a value is an error.
+  func part(_ range: Range<Int>, of key: Bytes, manner: OpaquePointer?, loadsChunks: Bool = true)
+    throws(StoreError) -> ValuePart?
+  {
+    var found: ValuePart?
+    var chunked: ChunkedValue?
+    try lendRecord(of: key, manner) {
+      found = ValuePart(range, of: $0)
+      chunked = ChunkedValue(stub: $0)
+    }
+    guard let chunked else { return found }
+    guard loadsChunks else { throw Self.tooLongToPrefetch }
+    return try part(range, of: key, chunked, manner: manner) ?? found
+  }
+
+  static var tooLongToPrefetch: StoreError { .failed("a value is too long to prefetch") }
+
+  /// Lends the value of `key`, if possible from the library's own memory. Returns false if there is none.
+  func withValue(of key: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) throws(StoreError)
+    -> Bool
+  {
+    var chunked: ChunkedValue?
+    let isFound = try withRecord(of: key, manner: nil) {
+      chunked = ChunkedValue(stub: $0)
+      if case .none = chunked { body($0) }
+    }
+    guard let chunked else { return isFound }
+    (try part(0..<Int.max, of: Bytes(key), chunked, manner: nil)?.bytes ?? chunked.stub).withUnsafeBytes(body)
+    return true
+  }
+
+  /// Lends the record of `key` if there is one.
+  func lendRecord(of key: Bytes, _ manner: OpaquePointer?, _ body: (UnsafeRawBufferPointer) -> Void)
+    throws(StoreError)
+  {
+    var failure: StoreError?
     key.withUnsafeBytes { key in
-      do throws(StoreError) {
-        _ = try withValue(of: key, manner: manner) { part = ValuePart(range, of: $0) }
-      } catch {
-        failure = error
-      }
+      do throws(StoreError) { _ = try withRecord(of: key, manner: manner, body) } catch { failure = error }
     }
     if let failure { throw failure }
-    return part
   }
 
-  /// Lends the value of `key` from the library's own memory. Returns false if there is none.
-  func withValue(
-    of key: UnsafeRawBufferPointer, manner: OpaquePointer? = nil, _ body: (UnsafeRawBufferPointer) -> Void
+  private func withRecord(
+    of key: UnsafeRawBufferPointer, manner: OpaquePointer?, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(StoreError) -> Bool {
     var fault: UnsafeMutablePointer<CChar>?
     let slice = rocksdb_get_pinned(handle, manner ?? reading, key.characters, key.count, &fault)
@@ -366,45 +406,5 @@ extension RocksDatabase: StateDevice {
 
   /// Removes the folder once the database is no longer used.
   package func leave() { place.leave() }
-
-  /// The database at one instant.
-  ///
-  /// `@unchecked Sendable` because all threads may use the library's handles.
-  private final class View: OrderedView, @unchecked Sendable {
-    private let database: RocksDatabase
-    private let instant: OpaquePointer
-    private let reading: OpaquePointer
-
-    init(_ database: RocksDatabase) {
-      self.database = database
-      instant = rocksdb_create_snapshot(database.handle)
-      reading = rocksdb_readoptions_create()
-      rocksdb_readoptions_set_snapshot(reading, instant)
-    }
-
-    deinit {
-      rocksdb_readoptions_destroy(reading)
-      rocksdb_release_snapshot(database.handle, instant)
-    }
-
-    func get(_ key: Bytes) throws(StoreError) -> Bytes? { try part(0..<Int.max, of: key)?.bytes }
-
-    func part(_ range: Range<Int>, of key: Bytes) throws(StoreError) -> ValuePart? {
-      try database.part(range, of: key, reading)
-    }
-
-    func scan(
-      from lower: Bytes, to upper: Bytes?, _ visit: (Bytes, Bytes) -> Bool
-    ) throws(StoreError) {
-      try scan(from: lower, to: upper, upTo: .max) { visit($0, $1.bytes) }
-    }
-
-    func scan(
-      from lower: Bytes, to upper: Bytes?, upTo length: Int, _ visit: (Bytes, ValuePart) -> Bool
-    ) throws(StoreError) {
-      try CheckedScan(database: database, instant: instant, upper: upper).run(
-        from: lower, upTo: length, visit)
-    }
-  }
 }
 #endif

@@ -58,6 +58,34 @@ struct RocksFiles: @unchecked Sendable {
     return Int(clamping: bytes)
   }
 
+  /// Returns the size of the longest of some pairs from a key on, and the key after them if there is one. Returns nil after a
+  /// read error.
+  func longestPair(from start: Bytes, readingBytes: Int) -> (bytes: Int, next: Bytes?)? {
+    let options = rocksdb_readoptions_create()
+    defer { rocksdb_readoptions_destroy(options) }
+    rocksdb_readoptions_set_fill_cache(options, 0)
+    // Only such an iterator reports all damage; see `CheckedScan`.
+    rocksdb_readoptions_set_ignore_range_deletions(options, 1)
+    let iterator = rocksdb_create_iterator(handle, options)
+    defer { rocksdb_iter_destroy(iterator) }
+    start.withUnsafeBytes { rocksdb_iter_seek(iterator, $0.characters, $0.count) }
+    var longest = 0
+    var left = readingBytes
+    while rocksdb_iter_valid(iterator) != 0 {
+      var (keyBytes, valueBytes) = (0, 0)
+      let key = rocksdb_iter_key(iterator, &keyBytes)
+      guard left > 0 else { return (longest, Bytes(UnsafeRawBufferPointer(start: key, count: keyBytes))) }
+      _ = rocksdb_iter_value(iterator, &valueBytes)
+      longest = max(longest, keyBytes + valueBytes)
+      left -= keyBytes + valueBytes
+      rocksdb_iter_next(iterator)
+    }
+    var fault: UnsafeMutablePointer<CChar>?
+    rocksdb_iter_get_error(iterator, &fault)
+    defer { free(fault) }
+    return fault == nil ? (longest, nil) : nil
+  }
+
   /// Runs `change`, which adds a file, and then has the library remove the files that compactions have replaced. Otherwise,
   /// those that a lookup used as their compaction ended would stay until the next one, which may be days away.
   ///

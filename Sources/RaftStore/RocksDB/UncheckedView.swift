@@ -26,7 +26,7 @@ final class UncheckedView: OrderedView {
     let fillsCache = scans.add(1, ordering: .relaxed).newValue > Self.uncachedMax
     let cursor = RocksCursor(database, at: nil, before: upper, fillsCache: fillsCache)
     cursor.seek(lower)
-    while let key = cursor.key, visit(key, cursor.value(upTo: length)) { cursor.advance() }
+    while let key = cursor.key, visit(key, try cursor.value(upTo: length)) { cursor.advance() }
     try cursor.check()
   }
 }

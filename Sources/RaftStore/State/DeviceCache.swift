@@ -5,10 +5,20 @@ import RaftSystem
 package protocol CachingDevice: StateDevice {
   /// The memory for the values that were written last, and that for other records, in bytes.
   var cacheShares: (written: Int, records: Int) { get }
-  /// Lends the value of a key to a fetch. Returns false after a failure, which the state's own read then reports.
+  /// Lends the value of a key to a fetch. Returns false if the value is too long for that, and after a failure, which the
+  /// state's own read then reports.
   func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool
   /// Runs a read, and returns where its data came from.
   func source(of read: () -> Void) -> ReadSource
+  /// Returns a view whose reads may fail instead of loading a long value.
+  func viewForPrefetching() throws(StoreError) -> any OrderedView
+  /// The number of threads that may load records at once, so that those fit into memory; 1 or more.
+  var concurrentLoadsMax: Int { get }
+}
+
+extension CachingDevice {
+  package func viewForPrefetching() throws(StoreError) -> any OrderedView { try view() }
+  package var concurrentLoadsMax: Int { .max }
 }
 
 /// The slowest place that a read has needed.
@@ -64,6 +74,9 @@ package final class DeviceCache: Sendable {
 
   var writtenBytesMax: Int { device.cacheShares.written }
 
+  /// The number of fetches that may run at once.
+  package var concurrentFetchesMax: Int { device.concurrentLoadsMax }
+
   /// Whether the reads that miss the caches have lately waited for the disk.
   package var isDiskSlow: Bool { evidence.withLock { $0.isEnough } }
 
@@ -97,7 +110,9 @@ package final class DeviceCache: Sendable {
   package func fetch(_ record: WantedRecord) -> FetchedRecord {
     var fetched = FetchedRecord()
     if let (topic, run) = record.rehearsal {
-      let source = useDevice { if let view = try? device.view() { run(MachineStateView(view, below: [])) } }
+      let source = useDevice {
+        if let view = try? device.viewForPrefetching() { run(MachineStateView(view, below: [])) }
+      }
       needless.withLock { counts in
         if counts.count >= Self.notesMax { counts.removeAll() }
         counts[topic] = source == .slowFile ? nil : counts[topic, default: 0] + 1
@@ -113,7 +128,7 @@ package final class DeviceCache: Sendable {
         if isShort { (value, fetched.further) = (Bytes(found), record.records(behind: found)) }
       }
     }
-    if !isShort { noteLong(record.hash) } else if isRead { fetched.found = (record.key, value, edition) }
+    if !isShort || !isRead { noteLong(record.hash) } else { fetched.found = (record.key, value, edition) }
     return fetched
   }
 

@@ -30,7 +30,9 @@ extension MachineState {
     cursor.seek(StateKey.Owner.machine.stored(lower))
     while cursor.isValid {
       if isWanted(cursor.pairBytes), let key = cursor.key {
-        guard visit(StateKey.content(of: key), cursor.value(upTo: length)) else { return }
+        guard let value = try? cursor.value(upTo: length), visit(StateKey.content(of: key), value) else {
+          return
+        }
       }
       cursor.advance()
     }

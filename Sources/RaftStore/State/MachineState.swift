@@ -53,6 +53,8 @@ public final class MachineState: @unchecked Sendable {
   package var indexBytes: Int?
   /// The size up to which those indexes don't count as data. It is stored with them.
   package var exemptIndexBytes = 0
+  /// Whether a database may store long values in chunks, which releases before 0.7 can't read.
+  package var mayChunkValues = false
   /// The failure that makes the device unreliable, or nil if there is none.
   public private(set) var failure: StoreError?
   /// The first failure to write sealed changes. Nothing is written after it. Otherwise, the record of the
@@ -62,6 +64,7 @@ public final class MachineState: @unchecked Sendable {
   /// Changes to write to the device.
   package struct Sealed: Sendable {
     fileprivate let changes: StateChanges
+    fileprivate let mayChunk: Bool
     /// The values that were written before; nil if the state won't be read again.
     fileprivate var written: StateChanges?
     /// The size of the data with these changes, if it has shrunk.
@@ -251,7 +254,9 @@ public final class MachineState: @unchecked Sendable {
     (sealed, isSealed) = (recent, true)
     recent = StateChanges()
     defer { misses = 0 }
-    return Sealed(changes: sealed, written: written, liveBytes: liveBytes, filter: filter, misses: misses)
+    return Sealed(
+      changes: sealed, mayChunk: mayChunkValues, written: written, liveBytes: liveBytes, filter: filter,
+      misses: misses)
   }
 
   /// Writes sealed changes to the device. Returns when everything is on stable storage. Can be called from
@@ -264,7 +269,7 @@ public final class MachineState: @unchecked Sendable {
     // This comes first, so that the scan needn't pass these changes.
     database?.build(&filter, afterMisses: sealed.misses)
     do throws(StoreError) {
-      if !sealed.changes.isEmpty { try write(sealed.changes, isFlush: true) }
+      if !sealed.changes.isEmpty { try write(sealed.changes, isFlush: true, mayChunk: sealed.mayChunk) }
       try device.flush()
     } catch {
       flushFailure.note(error)
@@ -274,14 +279,22 @@ public final class MachineState: @unchecked Sendable {
     guard let written = sealed.written else { return }
     database?.mergeTinyFiles()
     if sealed.liveBytes != nil { cache?.records.sweep() }
-    let next = sealed.changes.cache(
-      above: written, bytesMax: cache?.writtenBytesMax ?? 3 << 19, overflow: cache?.records)
+    // Otherwise, the result of one huge command would stay in memory while the next one runs.
+    let isKept = sealed.changes.bytes <= max(6 * (database?.flushBytes ?? 0), 64 << 20)
+    let bytesMax = cache?.writtenBytesMax ?? 3 << 19
+    let next =
+      isKept
+      ? sealed.changes.cache(above: written, bytesMax: bytesMax, overflow: cache?.records) : StateChanges()
     filter.add(sealed.changes)
     successors.withLock { [filter] in $0 = (next, filter) }
   }
 
-  private func write(_ changes: StateChanges, isFlush: Bool) throws(StoreError) {
-    if let database { try database.apply(changes, isFlush: isFlush) } else { try device.apply(changes.batch) }
+  private func write(_ changes: StateChanges, isFlush: Bool, mayChunk: Bool) throws(StoreError) {
+    if let database {
+      try database.apply(changes, isFlush: isFlush, mayChunk: mayChunk)
+    } else {
+      try device.apply(RecordChanges(changes, chunkingFrom: nil).batch)
+    }
     cache?.records.didWrite(changes)
   }
 
@@ -289,7 +302,7 @@ public final class MachineState: @unchecked Sendable {
   /// sealed before.
   package func leftover() -> Sealed {
     storeCounts()
-    return Sealed(changes: recent)
+    return Sealed(changes: recent, mayChunk: mayChunkValues)
   }
 
   /// Records that the sealed changes are on the device.
@@ -306,7 +319,7 @@ public final class MachineState: @unchecked Sendable {
     storeCounts()
     let changes = recent
     (recent, written, filter) = (StateChanges(), StateChanges(), KeyFilter())
-    attempt { _ throws(StoreError) in try write(changes, isFlush: false) }
+    attempt { _ throws(StoreError) in try write(changes, isFlush: false, mayChunk: mayChunkValues) }
   }
 
   /// Spills once the changes fill a file of the usual size. Counter-example to spilling each chunk of a snapshot: its

@@ -41,9 +41,10 @@ struct StateChanges: Sendable {
   /// The approximate memory used by the changes, in bytes.
   var bytes: Int { arena.bytes + count * Self.pairBytes + order.bytes + removedBytes }
 
-  /// The length of the longest value.
-  var longestValueCount: Int {
-    pairs.reduce(0) { $1.hasValue ? max($0, arena.withBytes(at: $1.value) { $0.count }) : $0 }
+  /// Visits the lengths of each key that has a value, and of that value.
+  @inline(__always)
+  func forEachSize(_ visit: (_ keyBytes: Int, _ valueBytes: Int) -> Void) {
+    for pair in pairs where pair.hasValue { visit(arena.count(at: pair.key), arena.count(at: pair.value)) }
   }
 
   /// The number of changes to single keys.
@@ -84,6 +85,15 @@ struct StateChanges: Sendable {
   @inline(__always)
   func hides(_ key: StateKey) -> Bool {
     !removed.isEmpty && removed.containsKey { $0.withUnsafeBytes(key.compare) < 0 }
+  }
+
+  /// Returns whether a key has a change, or lies in a removed range.
+  func affects(stored: Bytes) -> Bool {
+    stored.withUnsafeBytes { stored in
+      guard !stored.isEmpty else { return false }
+      let key = StateKey(stored: stored, hash: StateKey.hash(ofStored: stored))
+      return place(of: key) != nil || hides(key)
+    }
   }
 
   /// Brings the changes to some keys into the processor's cache, and leaves the hashes of the other keys. A lookup waits
@@ -298,20 +308,6 @@ struct StateChanges: Sendable {
       if end - start > 1 { sort(&items, start..<end, from: offset + 8) }
       start = end
     }
-  }
-
-  /// All changes as one batch.
-  var batch: WriteBatch {
-    var batch = WriteBatch()
-    for range in removed.all { batch.deleteRange(from: range.lower, to: range.upper) }
-    forEachInOrder { key, value in
-      if let value {
-        batch.put(value.bytes, for: LentBytes(key).bytes)
-      } else {
-        batch.delete(LentBytes(key).bytes)
-      }
-    }
-    return batch
   }
 
   // MARK: - As a cache
