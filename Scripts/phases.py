@@ -23,6 +23,8 @@ SLOWEST = "Alert Credential DamagedState Deployment Following Newcomer ProvidedV
 PHASE_OF_SUITE |= {f"{name}Tests": "processes-more" for name in SLOWEST.split()}
 # Of the suites that are heavy as a whole, these also run with the memory store.
 BOTH_STORES = ("FailoverTests", "RealSizeTests")
+# It writes gigabytes, which would stall the syncs of other checks.
+MEMORY_LIMIT = "test_memory_limit"
 IMPORTS = (
     "appendonlydir single_aof base_alone gzipped old_groups odd_values standard_output replica lost_primary shards "
     "busy full_buffer crash functions high_database dead_leader cut_load planted early_client shards_in_turn "
@@ -112,6 +114,11 @@ def scenario(name: str, command: str, seconds_max: int = 600) -> Check:
     return Check(name, f"Scripts/python.sh Tests/Scenarios/{command}".split(), seconds_max=seconds_max)
 
 
+def pytest(name: str) -> Check:
+    command = ["Scripts/python.sh", "-m", "pytest", f"Tests/Scenarios/{name}.py"]
+    return Check(name, command, {"RAFTNODE": str(ROOT / RELEASE)})
+
+
 def build(_: list[Test]) -> list[Check]:
     return [
         tool("debug build", "Scripts/build.sh --build-tests", is_calm=False),
@@ -146,10 +153,7 @@ def processes(tests: list[Test]) -> list[Check]:
     return [
         scenario("history", f"test-history.py {RELEASE} --count 4 --only moments accident damage rotation fewer"),
         scenario("imports", f"test-importing.py {RELEASE} {IMPORTS}"),
-        *(
-            Check(path.stem, ["Scripts/python.sh", "-m", "pytest", str(path)], {"RAFTNODE": str(ROOT / RELEASE)})
-            for path in sorted(ROOT.glob("Tests/Scenarios/test_*.py"))
-        ),
+        *(pytest(path.stem) for path in sorted(ROOT.glob("Tests/Scenarios/test_*.py")) if path.stem != MEMORY_LIMIT),
         *suites((test for test in own if test.has_processes), "database"),
         *suites(test for test in own if test.is_long and not test.has_processes),
         *suites((test for test in shells if not test.is_long), sockets="dispatch"),
@@ -208,7 +212,10 @@ def soaks(tests: list[Test]) -> list[Check]:
     """They run alone. A restart takes some twenty syncs, and each would wait for the writes of other checks."""
     own = [test for test in tests if test.phase == "soaks"]
     first = suites(own, "database")
-    return first + suites(own, "memory", after=first[0].name)
+    second = suites(own, "memory", after=first[0].name)
+    last = pytest(MEMORY_LIMIT)
+    last.after = second[0].name
+    return [*first, *second, last]
 
 
 PHASES = {

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shlex
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -14,15 +13,6 @@ from harness.cluster import Cluster, eventually
 MIB = 1 << 20
 VALUE = b"v" * MIB
 TIMEOUT = ["--request-timeout", "2"]
-
-
-@pytest.fixture(scope="module")
-def small(raftnode, tmp_path_factory):
-    """The executable with 1 GiB of memory, of which clients may use 128 MiB."""
-    path = tmp_path_factory.mktemp("small") / "raftnode"
-    path.write_text(f'#!/bin/sh\nulimit -d {MIB}\nexec {shlex.quote(str(raftnode))} "$@"\n')
-    path.chmod(0o755)
-    return path
 
 
 @pytest.fixture

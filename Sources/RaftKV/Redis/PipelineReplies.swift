@@ -33,6 +33,8 @@ final class PipelineReplies {
   ) {
     switch result {
     case .success(.replies(let replies)) where !step.work.isAlone:
+      // Other clients have filled the entry, so the same step runs again.
+      if replies.isEmpty, step.work.isWrite, level >= FeatureLevel.ofBackpressure { return }
       answerSlots(replies, sharedFrom: start, level, &tally)
     case .success(let outcome) where step.work.isAlone: answerTransaction(outcome, level, &tally)
     case .success: fail(.unknown(.unreadable), isShared: false, &tally)
@@ -65,7 +67,7 @@ final class PipelineReplies {
     let first = min(start ?? 0, replies.count)
     let end = min(first + step.work.callCount, replies.count)
     // Unless the step may stop early, writes without a reply may have run, and must not run again.
-    let mayStop = step.stopsAtWait || level >= FeatureLevel.ofBackpressure && !replies.isEmpty
+    let mayStop = step.stopsAtWait || level >= FeatureLevel.ofBackpressure
     guard end - first == step.work.callCount || !step.work.isWrite || mayStop else {
       return fail(.unknown(.unreadable), isShared: false, &tally)
     }

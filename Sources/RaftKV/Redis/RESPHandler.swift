@@ -20,7 +20,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   private var arrival: UInt64 = 0
   private var laterArrival: UInt64?
   /// The feature level by which the replies of the step in progress are read.
-  private var stepLevel = FeatureLevel.highest
+  var stepLevel = FeatureLevel.highest
   private var isPumping = false
   private var transfer: RDBTransfer?
   private var waiter: WaitingClients.Waiter?
@@ -394,23 +394,19 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
     }
   }
 
-  /// Proposes a transaction. Below feature level 6, the log has no form for it, and it goes as a pipeline in one entry.
-  private func transact(_ calls: [KeyValueCall], watched: [WatchedKey], as login: Login) {
-    stepLevel = FeatureLevel.ofReservedCalls
-    propose(login.marking(.run(calls, watched: watched, marks: .transaction))) { [self] result in
-      // A pipeline would run only the calls outside of bundles.
-      guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
-        return answered(result)
-      }
-      stepLevel = FeatureLevel.lowest
-      propose(login.marking(.run(calls, watched: watched)), for: .step)
-    }
-  }
-
   override func answered(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
   ) {
+    if Self.isPostponed(result), client.step.work.isWrite, !client.step.work.isAlone {
+      return retryInLaterEntry { $0.take(result, sharedFrom: start, at: nil) }
+    }
     if client.step.work.publishes, !isAwaitingDeliveries, awaitsDeliveries(before: result) { return }
+    take(result, sharedFrom: start, at: end)
+  }
+
+  @inline(__always)
+  private func take(_ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int?, at end: UInt64?)
+  {
     var revision: UInt64?
     if trackers.isFollowing, case .success = result {
       if tracking.isNoLoop { revision = replica.revisionOfOutcome ?? channels.reported?.revision }

@@ -38,6 +38,8 @@ public final class CommandInfo: Sendable {
   /// Whether it only inspects keys. As in Redis, that doesn't save them from eviction.
   let isInspecting: Bool
   let replyLength: ReplyLength
+  /// Whether it may write far more than its request holds, for example by copying a long value.
+  let mayAmplify: Bool
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)
@@ -56,6 +58,13 @@ public final class CommandInfo: Sendable {
   private static let count = Atomic(0)
   private static let inspecting = [
     "exists", "type", "ttl", "pttl", "expiretime", "pexpiretime", "object", "memory", "scan", "randomkey",
+  ]
+
+  /// The frequent writes whose changes stay in proportion to their requests.
+  private static let proportional: Set = [
+    "decr", "decrby", "del", "hdel", "hincrby", "hmset", "hset", "incr", "incrby", "lpush", "mset", "psetex",
+    "publish", "rpush", "sadd", "set", "setex", "setnx", "srem", "unlink", "xack", "xadd", "zadd", "zincrby",
+    "zrem",
   ]
 
   typealias Body = @Sendable (CommandCall, inout Keyspace) throws(CommandError) -> Reply
@@ -87,6 +96,7 @@ public final class CommandInfo: Sendable {
       keys.first > 0 && !isConnection && !isBlocking && subcommands.isEmpty && (isShort || !isWrite)
     isInspecting = Self.inspecting.contains(name)
     replyLength = ReplyLength(of: name)
+    mayAmplify = isWrite && !Self.proportional.contains(name)
     let effects = KeyEffect.of(name, isWrite: isWrite)
     access = (effects.first.access, effects.others.access)
     formerAccess = User.KeyAccess.formerlyNeeded(by: name, isWrite: isWrite)

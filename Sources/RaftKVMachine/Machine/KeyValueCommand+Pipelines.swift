@@ -7,21 +7,24 @@ extension KeyValueCommand {
   /// Returns the command for the pipelined calls of connections, which propose the unanswered calls again.
   ///
   /// The command stops once its replies are long. Otherwise, 200 short requests could produce more replies at once than the
-  /// node may hold, and their client would lose the replies to committed writes.
+  /// node may hold, and their client would lose the replies to committed writes. It also stops once its entry has created
+  /// much data.
   ///
   /// - Parameter level: The committed feature level.
   @inline(__always)
   package static func pipeline(_ calls: consuming [KeyValueCall], at level: UInt8) -> Self {
-    if calls.count > 1, level >= FeatureLevel.ofBackpressure { markIfNeeded(&calls) }
+    if level >= FeatureLevel.ofBackpressure { markIfNeeded(&calls) }
     return .run(calls)
   }
 
   /// Leaves out the mark where it can have no effect, because every replica has to decode it.
   private static func markIfNeeded(_ calls: inout [KeyValueCall]) {
     let last = calls.count - 1
-    guard calls[0].transactionCount != last, (0..<last).contains(where: { calls[$0].mayHaveLongReply }) else {
-      return
+    let hasParts = last > 0 && calls[0].transactionCount != last
+    let isNeeded = calls.indices.contains { place in
+      calls[place].info?.mayAmplify == true || hasParts && place < last && calls[place].mayHaveLongReply
     }
+    guard isNeeded else { return }
     if let marks = calls[0].marks {
       calls[0] = ReservedCall.marks(marks.union(.resumable)).call
     } else {

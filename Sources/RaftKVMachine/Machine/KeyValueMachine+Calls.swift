@@ -27,6 +27,7 @@ extension KeyValueMachine {
   private mutating func perform(
     _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
   ) -> KeyValueOutcome {
+    if marks.contains(.resumable), keyspace.rules.hasBackpressure, isEntryFull { return .replies([]) }
     logContext = logContext.limited(to: rights)
     var step = Step(calls, from: first, in: logContext)
     // All rights are charged before any command.
@@ -80,7 +81,7 @@ extension KeyValueMachine {
       }
       guard isResumable else { continue }
       if keyspace.meter.answeredBytes >= AnswerLimit.pipelineBytes { return }
-      if keyspace.meter.units >= WorkMeter.pipelineUnits { return }
+      if keyspace.meter.units >= WorkMeter.pipelineUnits || isEntryFull { return }
     }
   }
 

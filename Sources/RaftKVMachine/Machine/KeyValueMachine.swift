@@ -39,6 +39,13 @@ public struct KeyValueMachine: StateMachine {
   var readContext: CommandContext
   /// Whether only the proposer gets the outcome of the current command.
   private(set) var isOutcomePrivate = false
+  /// The memory that the earlier commands of the current entry have taken.
+  private var entryBytes = 0
+
+  /// Whether the current entry has created so much data that resumable commands leave their calls to a later one.
+  var isEntryFull: Bool {
+    mutating get { entryBytes &+ keyspace.meter.heldBytes >= WorkMeter.entryMemoryBytes }
+  }
 
   /// Creates an empty store in memory.
   public init() { self.init(backend: NodeBackend()) }
@@ -73,6 +80,8 @@ public struct KeyValueMachine: StateMachine {
     } else {
       keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
     }
+    if !context.continuesEntry { entryBytes = 0 }
+    defer { entryBytes &+= keyspace.meter.heldBytes }
     if context.time > keyspace.time {
       keyspace.time = context.time
       keyspace.storeTime()

@@ -137,8 +137,9 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   /// If a blocking command outside of a transaction finds nothing, the calls after it neither run nor get a reply. It
   /// needs feature level 8.
   package static let stopsAtWait = RunMarks(rawValue: 4)
-  /// Once the replies have ``AnswerLimit/pipelineBytes``, or the work has ``WorkMeter/pipelineUnits``, the calls after the
-  /// current command or transaction neither run nor get a reply. It needs feature level 9.
+  /// Once the replies have ``AnswerLimit/pipelineBytes``, the work has ``WorkMeter/pipelineUnits``, or the entry has taken
+  /// ``WorkMeter/entryMemoryBytes``, the calls after the current command or transaction neither run nor get a reply. If
+  /// earlier commands have taken that memory, there are no replies at all. It needs feature level 9.
   package static let resumable = RunMarks(rawValue: 8)
 }
 

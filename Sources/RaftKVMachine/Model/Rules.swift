@@ -165,7 +165,7 @@ struct Rules: Hashable, Sendable {
 
   /// Whether replies have the details that version 0.6 left out, such as the descriptions and flags in FUNCTION LIST.
   var completesReplies: Bool { level >= 9 }
-  /// Whether a pipeline can stop once its replies are long, and a ``LoggedRead`` can have a rank.
+  /// Whether a pipeline can stop once its replies are long or its entry has created much data, and a ``LoggedRead`` can have a rank.
   var hasBackpressure: Bool { level >= 9 }
   /// Whether collections that aren't packed get a tree, ticks convert the older ones, and commands avoid scans. Before,
   /// each member had a record. Reads follow the log in this, so that a leader proposes such ticks only when they work.

@@ -16,6 +16,9 @@ package struct WorkMeter: Hashable, Sendable {
   /// The work after which the rest of a pipeline runs as a new entry or query, with a new time. Otherwise, a GET after a slow
   /// script would return a key that has expired meanwhile. A new value needs a new feature level.
   static let pipelineUnits = 64 << 20
+  /// The memory that the commands of an entry may take before its resumable ones stop. Otherwise, thirty short requests could
+  /// each create 50 MB, which no flush can separate. A new value needs a new feature level.
+  static let entryMemoryBytes = 32 << 20
   /// The memory that a changed record takes beyond its key and value, until its command ends.
   static let recordBytes = 96
 
@@ -182,6 +185,9 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// Whether the running command has read data that counts toward its memory.
   var hasGathered: Bool { gatheredBytes > 0 }
+
+  /// The memory that the commands have taken so far.
+  var heldBytes: Int { (limits.memoryBytes ?? .max) &- memoryBytesLeft }
 
   /// The size of the answers so far.
   var answeredBytes: Int { limits.answerBytes &- answerBytesLeft }

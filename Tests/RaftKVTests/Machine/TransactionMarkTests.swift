@@ -73,6 +73,31 @@ struct TransactionMarkTests {
     #expect(KeyValueCommand.pipeline(short, at: 9) == .run(short))
   }
 
+  @Test("from level 9, marked steps wait for a later entry once theirs has created much data")
+  func fullEntry() {
+    var machine = KeyValueMachine()
+    var revision: UInt64 = 1
+    func count(_ lines: [String], marks: RunMarks = .resumable, continuesEntry: Bool = true) -> Int? {
+      revision += 1
+      var context = ApplyContext(revision: revision, time: 1_000)
+      context.continuesEntry = continuesEntry
+      let outcome = machine.apply(.run(Self.calls(lines), marks: marks), at: context)
+      return if case .replies(let replies) = outcome { replies.count } else { nil }
+    }
+    let words = [Bytes("SET".utf8), Bytes("a".utf8), Bytes(repeating: 0, count: 18 << 20)]
+    let first = KeyValueCall(namespace: MachineLog.namespace, arguments: words)
+    _ = machine.apply(.run([first]), at: ApplyContext(revision: 1, time: 1_000))
+    #expect(count(["COPY a b", "INCR n"]) == 1)
+    #expect(count(["COPY a c"]) == 0)
+    #expect(count(["COPY a c"], marks: [.transaction, .resumable]) == 0)
+    #expect(count(["INCR n"], marks: []) == 1)
+    #expect(count(["COPY a c", "INCR n"], continuesEntry: false) == 2)
+    for line in ["COPY a c", "SETBIT k 400000000 1", "EXPIRE a 9", Self.endless] {
+      let calls = Self.calls([line])
+      #expect(KeyValueCommand.pipeline(calls, at: 9) == .run(calls, marks: .resumable))
+    }
+  }
+
   @Test("a step can end at a command that has to wait, but not inside a transaction")
   func waiting() {
     var log = MachineLog()

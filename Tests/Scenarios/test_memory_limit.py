@@ -1,0 +1,139 @@
+"""Requests within the documented limits must not crash a node that has 1 GiB of memory."""
+
+import json
+import random
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from harness.clients import framed
+from harness.cluster import Cluster
+
+MIB = 1 << 20
+BIT = 400_000_000
+# These tests write gigabytes, so a node may have to wait long for the disk.
+PATIENT = ["--election-timeout", "10", "--request-timeout", "300"]
+
+
+@pytest.fixture(scope="module")
+def slow_disk(tmp_path_factory):
+    """The environment in which each read of a file waits a millisecond."""
+    library = tmp_path_factory.mktemp("library") / "slow_disk.so"
+    source = Path(__file__).parents[2] / "Benchmarks/sizes/slow_disk.c"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
+    return {"LD_PRELOAD": str(library)}
+
+
+def expect_bits(cluster, count):
+    for node in cluster.nodes:
+        with node.redis(600) as client:
+            assert [client.insist("GETBIT", f"k{n}", BIT).text for n in range(count)] == [b"1"] * count
+
+
+@pytest.mark.parametrize("is_whole", [False, True], ids=["in chunks", "as level 8 stores them"])
+def test_deleting_cold_long_values(raftnode, small, slow_disk, is_whole):
+    keys = [f"k{n}" for n in range(32)]
+    chance = random.Random(1)
+    long, short = chance.randbytes(32 * MIB), chance.randbytes(4_000)
+    with Cluster(raftnode, 1, arguments=PATIENT, starts=False) as cluster:
+        node = cluster.nodes[0]
+        cluster.start(extra=["--hold-level", "8"] if is_whole else [])
+        with node.redis(600) as client:
+            for number in range(300):
+                client.insist("SET", f"a{number}", short)
+            for key in keys:
+                client.insist("SET", key, long)
+        assert node.stop() == 0
+        node.environment.update(slow_disk)
+        cluster.start(small)
+        with node.redis(600) as client:
+            # These reads show the node that its disk is slow, so it starts to prefetch.
+            for number in range(300):
+                assert client.insist("GET", f"a{number}").text == short
+            assert client.insist("DEL", *keys).text == b"32"
+            assert client.insist("DBSIZE").text == b"300"
+
+
+def test_pipeline_of_transactions_that_create_much_data(small):
+    with Cluster(small, 3, arguments=PATIENT) as cluster:
+        commands = [words for n in range(30) for words in (["MULTI"], ["SETBIT", f"k{n}", BIT, 1], ["EXEC"])]
+        with cluster.await_leader().redis(600) as client:
+            assert [reply.raw for reply in client.pipeline(commands)[2::3]] == [b"*1\r\n:0\r\n"] * 30
+        cluster.kill()
+        cluster.start()
+        expect_bits(cluster, 30)
+
+
+@pytest.mark.parametrize("form", ["command", "script", "watched transaction"])
+def test_many_clients_that_create_much_data(small, form):
+    def create(number, client):
+        key = f"k{number}"
+        commands = {
+            "command": [["SETBIT", key, BIT, 1]],
+            "script": [["EVAL", "return redis.call('setbit', KEYS[1], ARGV[1], 1)", 1, key, BIT]],
+            "watched transaction": [["MULTI"], ["SETBIT", key, BIT, 1], ["EXEC"]],
+        }
+        return client.pipeline(commands[form])[-1].raw
+
+    with Cluster(small, 1, arguments=PATIENT) as cluster, ExitStack() as stack, ThreadPoolExecutor(30) as pool:
+        clients = [stack.enter_context(cluster.nodes[0].redis(600)) for _ in range(30)]
+        for client in clients:
+            client.insist("WATCH", "unchanged")
+        # A command that ran twice would reply with the bit that it has set.
+        assert all(reply.endswith(b":0\r\n") for reply in pool.map(create, range(30), clients))
+        expect_bits(cluster, 30)
+
+
+@pytest.mark.parametrize("is_transaction", [False, True])
+def test_pipeline_that_creates_much_data_starves_no_client(small, is_transaction):
+    with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster:
+        with cluster.nodes[0].redis(600) as hog, cluster.nodes[0].redis(600) as other:
+            hog.insist("SETBIT", "long", BIT, 1)
+            other.insist("WATCH", "unchanged")
+            hog.send([["COPY", "long", "copy", "REPLACE"], ["INCR", "copies"]] * 100)
+            hog.read()
+            count = ["EVAL", "return tonumber(redis.call('get', 'copies') or 0)", 0]
+            reply = other.transaction([count]).items[0] if is_transaction else other.insist(*count)
+            assert int(reply.text) < 50
+
+
+def test_in_memory_node_stops_a_pipeline_at_its_data_limit(small):
+    with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:
+        replies = client.pipeline(["SETBIT", f"k{n}", BIT, 1] for n in range(30))
+        stored = sum(reply.raw == b":0\r\n" for reply in replies)
+        assert 5 <= stored <= 6
+        assert all(reply.raw.startswith(b"-OOM") for reply in replies[stored:])
+        expect_bits(cluster, stored)
+
+
+def test_long_values_that_compress_well(small):
+    value = bytes(50_000_000)
+    with Cluster(small, 1, arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:
+        for number in range(30):
+            client.insist("SET", f"k{number}", value)
+        assert client.insist("DBSIZE").text == b"30"
+        assert client.insist("GET", "k0").text == value
+
+
+@pytest.mark.parametrize("protocol", ["redis", "json"])
+def test_many_large_requests_arrive_at_once(small, protocol):
+    value = "v" * 6 * MIB
+    with Cluster(small, 1, arguments=PATIENT) as cluster, ExitStack() as stack:
+        node = cluster.nodes[0]
+        clients = [stack.enter_context(node.redis(600)) for _ in range(12)]
+        requests = [
+            framed(["SET", f"k{n}", value])
+            if protocol == "redis"
+            else json.dumps({"type": "put", "key": f"k{n}", "value": value}).encode() + b"\n"
+            for n in range(12)
+        ]
+        for client, request in zip(clients, requests, strict=True):
+            client.socket.sendall(request[:-100])
+        for client, request in zip(clients, requests, strict=True):
+            client.socket.sendall(request[-100:])
+            reply = client.read_line()
+            assert reply == b"+OK\r\n" if protocol == "redis" else "error" not in json.loads(reply)
+        with node.redis() as client:
+            assert client.insist("DBSIZE").text == b"12"
