@@ -156,7 +156,7 @@ fuzz: ## Run each parser on COUNT (10,000,000) mutated inputs, with the address 
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/fuzz.sh $(or $(COUNT),10000000) $(or $(SEED),1) $(PARSERS)
 
-fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alongside a well-behaved client; SEED; LIMITS tight or default
+fuzz-cluster: ## Attack three nodes with hostile commands for SECONDS (600), alongside a well-behaved client; SEED; LIMITS tight, default or memory
 	@Scripts/prerequisites.sh
 	@Scripts/fuzz/cluster.sh $(or $(SECONDS),600) $(or $(SEED),1)
 

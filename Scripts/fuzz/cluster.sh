@@ -3,6 +3,7 @@
 #
 # With LIMITS=tight, work and replies have the limits for untrusted clients. The leader must stay, and an honest client must be
 # served in time. With LIMITS=default, that client may have to wait. In both cases, no node may die or exceed MEMORY_MIB.
+# With LIMITS=memory, hungry.py runs instead, with the words in ARGUMENTS.
 # PROGRAMS names a folder with raftnode and raftfuzz, which are then not built.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -10,8 +11,8 @@ seconds=$1 seed=$2
 configuration=${CONFIGURATION:-release}
 limits=${LIMITS:-tight}
 case $limits in
-  tight | default) ;;
-  *) echo "LIMITS is tight or default" >&2 && exit 2 ;;
+  tight | default | memory) ;;
+  *) echo "LIMITS is tight, default or memory" >&2 && exit 2 ;;
 esac
 # The sum of a node's limits in MiB: its data, its log, its clients, and a command's records, reads, script and reply.
 data=256 log=128
@@ -21,6 +22,10 @@ folder=${PROGRAMS:-}
 if [ -z "$folder" ]; then
   for product in raftnode raftfuzz; do Scripts/build.sh --configuration "$configuration" --product "$product"; done
   folder=$(swift build --configuration "$configuration" --show-bin-path)
+fi
+if [ "$limits" = memory ]; then
+  read -ra arguments <<<"${ARGUMENTS:-}"
+  exec Scripts/python.sh Scripts/fuzz/hungry.py "$folder/raftnode" --seconds "$seconds" --seed "$seed" ${arguments[@]+"${arguments[@]}"}
 fi
 logs=$(mktemp -d)
 pids=()

@@ -8,6 +8,7 @@
 """
 
 import os
+import shlex
 import socket
 import subprocess
 import sys
@@ -51,6 +52,14 @@ def free_ports(count: int) -> list[int]:
     if sys.platform == "linux":
         RESERVATIONS.extend(holders)
     return [holder.getsockname()[1] for holder in holders]
+
+
+def with_memory(executable: Path, mebibytes: int, directory: Path) -> Path:
+    """Returns a script in a directory, which runs the executable under `ulimit -d`."""
+    path = directory / "raftnode"
+    path.write_text(f'#!/bin/sh\nulimit -d {mebibytes << 10}\nexec {shlex.quote(str(executable))} "$@"\n')
+    path.chmod(0o755)
+    return path
 
 
 class Node:

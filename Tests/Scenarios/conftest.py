@@ -1,10 +1,10 @@
 """The fixtures of the files `test_*.py`. `Scripts/python.sh -m pytest FILE` runs one of them."""
 
 import os
-import shlex
 from pathlib import Path
 
 import pytest
+from harness.cluster import with_memory
 
 
 @pytest.fixture(scope="session")
@@ -19,7 +19,4 @@ def raftnode() -> Path:
 @pytest.fixture(scope="session")
 def small(raftnode: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The executable with 1 GiB of memory, of which clients may use 128 MiB."""
-    path = tmp_path_factory.mktemp("small") / "raftnode"
-    path.write_text(f'#!/bin/sh\nulimit -d {1 << 20}\nexec {shlex.quote(str(raftnode))} "$@"\n')
-    path.chmod(0o755)
-    return path
+    return with_memory(raftnode, 1_024, tmp_path_factory.mktemp("small"))
