@@ -108,6 +108,9 @@ final class Pipeline {
     slots.append(.call(work))
   }
 
+  /// Lets the latest call wait for a later entry if it runs alone. That needs feature level 9.
+  func makeLastCallResumable() { calls[calls.count - 1].isResumableAlone = true }
+
   private func reserve() {
     calls.reserveCapacity(usualCount)
     slots.reserveCapacity(exchange(&usualCount, with: 0))

@@ -132,6 +132,7 @@ final class RESPClientState {
       isCached: session.tracking.isOn && useCachingMark(),
       publishes: !info.mayShareStep && CommandRole(info) == .publishing)
     pipeline.append(request, info, in: session.namespace, work)
+    if info.mayAmplify, level >= FeatureLevel.ofBackpressure { pipeline.makeLastCallResumable() }
   }
 
   /// Whether a request has the same reply and effect now as after the requests in the pipeline.

@@ -39,7 +39,7 @@ public final class CommandInfo: Sendable {
   let isInspecting: Bool
   let replyLength: ReplyLength
   /// Whether it may write far more than its request holds, for example by copying a long value.
-  let mayAmplify: Bool
+  package let mayAmplify: Bool
   /// The access that a user needs to its first key, and to the others.
   let access: (first: User.KeyAccess, others: User.KeyAccess)
   let formerAccess: (first: User.KeyAccess, others: User.KeyAccess)

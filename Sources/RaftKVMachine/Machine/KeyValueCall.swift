@@ -13,6 +13,9 @@ public struct KeyValueCall: ByteCodable, Hashable {
   @usableFromInline package private(set) var info: CommandInfo?
   /// Whether a query may answer it with a ``FlatReply``. This isn't part of its value.
   let takesFlatReply: Bool
+  /// Whether a command of only this call counts as ``RunMarks/resumable``. A mark would add a twentieth to the cost of a
+  /// script. It needs feature level 9.
+  package var isResumableAlone = false
 }
 
 // Only the memberwise initializer builds a value of this size without copying it, and counting all its references.
@@ -149,6 +152,9 @@ extension KeyValueCall {
 extension [KeyValueCall] {
   /// The length of their encodings.
   package var bytes: Int { indices.reduce(0) { $0 + self[$1].bytes } }
+
+  /// Whether it is one call that ``KeyValueCall/isResumableAlone``.
+  var isResumableCall: Bool { count == 1 && self[0].isResumableAlone }
 
   /// The calls that get a reply, which are all but the ``RunMarks``.
   package var answered: ArraySlice<KeyValueCall> {

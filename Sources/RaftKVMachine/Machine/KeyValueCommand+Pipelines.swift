@@ -13,18 +13,17 @@ extension KeyValueCommand {
   /// - Parameter level: The committed feature level.
   @inline(__always)
   package static func pipeline(_ calls: consuming [KeyValueCall], at level: UInt8) -> Self {
-    if level >= FeatureLevel.ofBackpressure { markIfNeeded(&calls) }
+    if calls.count > 1, level >= FeatureLevel.ofBackpressure { markIfNeeded(&calls) }
     return .run(calls)
   }
 
   /// Leaves out the mark where it can have no effect, because every replica has to decode it.
   private static func markIfNeeded(_ calls: inout [KeyValueCall]) {
     let last = calls.count - 1
-    let hasParts = last > 0 && calls[0].transactionCount != last
-    let isNeeded = calls.indices.contains { place in
-      calls[place].info?.mayAmplify == true || hasParts && place < last && calls[place].mayHaveLongReply
+    let lastPart = calls[0].transactionCount == last ? 0 : last
+    guard (0..<calls.count).contains(where: { calls[$0].needsMark(isFollowed: $0 < lastPart) }) else {
+      return
     }
-    guard isNeeded else { return }
     if let marks = calls[0].marks {
       calls[0] = ReservedCall.marks(marks.union(.resumable)).call
     } else {
@@ -34,14 +33,16 @@ extension KeyValueCommand {
 }
 
 extension KeyValueCall {
+  /// Returns whether it may create much data, or have a long reply before which later calls could stop.
   @inline(__always)
-  fileprivate var mayHaveLongReply: Bool {
-    switch info?.replyLength {
+  fileprivate func needsMark(isFollowed: Bool) -> Bool {
+    guard let info else { return isFollowed && transactionCount == nil }
+    guard isFollowed, !info.mayAmplify else { return info.mayAmplify }
+    return switch info.replyLength {
     case .short: false
     case .shortWithoutGet:
       arguments.count > 3 && (3..<arguments.count).contains { arguments.has("GET", at: $0) }
     case .unbounded: true
-    case nil: transactionCount == nil
     }
   }
 }

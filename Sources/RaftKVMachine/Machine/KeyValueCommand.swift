@@ -6,7 +6,7 @@ import struct RaftSystem.ByteFiller
 /// A command that changes the key-value store.
 ///
 /// Layout, integers little-endian: format (1 byte, 1) and operation (1 byte: 1 put, 2 delete, 3 run, 4 tick,
-/// 5 change, 6 users, 7 by, 8 backup), followed by the operation's fields. Byte strings and lists have a
+/// 5 change, 6 users, 7 by, 8 backup, 9 run of one resumable call), followed by the operation's fields. Byte strings and lists have a
 /// 4-byte length prefix.
 ///
 /// - Put and delete: namespace, key and, for a put, the value.
@@ -69,7 +69,7 @@ public enum KeyValueCommand: ByteCodable, Hashable {
       writer.write(namespace)
       writer.write(key)
     case .run(let calls, let watched):
-      writer.write(3 as UInt8)
+      writer.write(calls.isResumableCall ? 9 : 3 as UInt8)
       writer.write(UInt32(watched.count))
       for key in watched { key.encode(into: &writer) }
       writer.write(UInt32(calls.count))
@@ -132,11 +132,13 @@ public enum KeyValueCommand: ByteCodable, Hashable {
         value: try reader.readField())
     case 2:
       self = .delete(namespace: try reader.readBytes(usually: Databases.first), key: try reader.readField())
-    case 3:
+    case 3, 9:
       var watched: [WatchedKey] = []
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       let count = try reader.readCount(elementBytes: 8)
-      self = .run(try KeyValueCall.read(count, from: &reader), watched: watched)
+      var calls = try KeyValueCall.read(count, from: &reader)
+      if operation == 9, count == 1 { calls[0].isResumableAlone = true }
+      self = .run(calls, watched: watched)
     case 4: self = .tick
     case 5:
       var changes: [KeyChange] = []

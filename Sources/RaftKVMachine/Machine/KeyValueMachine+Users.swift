@@ -17,7 +17,7 @@ extension KeyValueMachine {
     case .users(let changes): changes.reduce(2) { max($0, $1.user?.level ?? $0) }
     case .backup(let change): change.level
     case .run(let calls, _):
-      calls.indices.reduce(FeatureLevel.lowest) {
+      calls.indices.reduce(calls.isResumableCall ? FeatureLevel.ofBackpressure : FeatureLevel.lowest) {
         max($0, calls[$1].info?.level ?? ReservedCall.level(of: calls[$1]))
       }
     case .put, .delete, .tick, .change: FeatureLevel.lowest

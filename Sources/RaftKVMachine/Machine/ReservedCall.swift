@@ -169,7 +169,7 @@ enum RunForm {
   @inline(__always)
   init(_ calls: [KeyValueCall]) {
     let isOrdinary = calls.isEmpty || !calls[0].namespace.isEmpty || calls[0].transactionCount != nil
-    self = isOrdinary ? .commands(from: 0, []) : Self.read(calls)
+    self = isOrdinary ? .commands(from: 0, calls.isResumableCall ? .resumable : []) : Self.read(calls)
   }
 
   private static func read(_ calls: [KeyValueCall]) -> Self {

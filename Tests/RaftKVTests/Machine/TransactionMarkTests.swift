@@ -74,7 +74,7 @@ struct TransactionMarkTests {
   }
 
   @Test("from level 9, marked steps wait for a later entry once theirs has created much data")
-  func fullEntry() {
+  func fullEntry() throws {
     var machine = KeyValueMachine()
     var revision: UInt64 = 1
     func count(_ lines: [String], marks: RunMarks = .resumable, continuesEntry: Bool = true) -> Int? {
@@ -91,9 +91,16 @@ struct TransactionMarkTests {
     #expect(count(["COPY a c"]) == 0)
     #expect(count(["COPY a c"], marks: [.transaction, .resumable]) == 0)
     #expect(count(["INCR n"], marks: []) == 1)
+    var alone = MachineLog.call("COPY a c")
+    alone.isResumableAlone = true
+    let logged = try KeyValueCommand(decoding: KeyValueCommand.run([alone]).encoded())
+    var context = ApplyContext(revision: revision, time: 1_000)
+    context.continuesEntry = true
+    #expect(machine.apply(logged, at: context) == .replies([]))
+    #expect(KeyValueMachine.level(of: logged) == 9)
     #expect(count(["COPY a c", "INCR n"], continuesEntry: false) == 2)
     for line in ["COPY a c", "SETBIT k 400000000 1", "EXPIRE a 9", Self.endless] {
-      let calls = Self.calls([line])
+      let calls = Self.calls(["INCR n", line])
       #expect(KeyValueCommand.pipeline(calls, at: 9) == .run(calls, marks: .resumable))
     }
   }
