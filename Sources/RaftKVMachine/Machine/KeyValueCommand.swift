@@ -137,7 +137,10 @@ public enum KeyValueCommand: ByteCodable, Hashable {
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       let count = try reader.readCount(elementBytes: 8)
       var calls = try KeyValueCall.read(count, from: &reader)
-      if operation == 9, count == 1 { calls[0].isResumableAlone = true }
+      if operation == 9 {
+        guard count == 1 else { throw MalformedBytes("\(count) calls instead of one", offset: reader.offset) }
+        calls[0].isResumableAlone = true
+      }
       self = .run(calls, watched: watched)
     case 4: self = .tick
     case 5:
