@@ -162,7 +162,8 @@ def main() -> int:
         executable = with_memory(options.executable, options.mebibytes, Path(directory))
         with Cluster(executable, store=options.store, arguments=["--election-timeout", "3"]) as cluster:
             run = Run(cluster, options)
-            run.operate("backup", "schedule", f"{directory}/backups", "--every", "1m", "--keep", "1")
+            Path(directory, "backups").mkdir()
+            run.operate("backup", "schedule", f"file://{directory}/backups", "--every", "1m", "--keep", "3")
             try:
                 with Load(cluster) as load:
                     run.during_traffic(run.disturb)
