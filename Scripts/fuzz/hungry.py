@@ -1,110 +1,82 @@
 """Sends legal, memory-hungry traffic to three nodes under `ulimit -d`, while followers restart and backups run.
 
-It fails if a node crashes, or if the cluster loses a write that it has acknowledged to a well-behaved client."""
+It fails if a node crashes or closes a connection without a reply, if the well-behaved clients lose a write or aren't
+served, or if the components in `INFO memory` explain too little of the resident memory."""
 
 import argparse
+import os
 import random
 import re
+import statistics
 import subprocess
 import sys
 import tempfile
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from harness.clients import Command
 from harness.cluster import Cluster, NeverHappened, Node, with_memory
 from harness.load import Load
+from hungry_traffic import Traffic
 
 MIB = 1 << 20
-KEYS = 16
-
-
-class Traffic:
-    """One client's requests. A seed repeats them, but not their timing."""
-
-    def __init__(self, seed: int, value_bytes: int) -> None:
-        self.chance = random.Random(seed)
-        self.value_bytes = value_bytes
-
-    def size(self) -> int:
-        return max(int(self.value_bytes / 2 ** self.chance.uniform(0, 6)) - 8, 1)
-
-    def key(self, kind: str = "string") -> str:
-        return f"hungry:{kind}:{self.chance.randrange(KEYS)}"
-
-    def value(self) -> bytes:
-        return bytes(self.size()) if self.chance.random() < 0.5 else self.chance.randbytes(self.size())
-
-    def short_command(self) -> Command:
-        """Returns a short request that may read or create much data."""
-        key, other, size = self.key(), self.key(), self.size()
-        commands: list[Command] = [
-            ["SETBIT", key, 8 * size, 1],
-            ["SETRANGE", key, size, "x"],
-            ["APPEND", key, "x"],
-            ["COPY", key, other, "REPLACE"],
-            ["RENAME", key, other],
-            ["EXPIRE", key, 3_600],
-            ["BITOP", "OR", key, other, self.key()],
-            ["EVAL", "return redis.call('set', KEYS[1], string.rep('x', ARGV[1]))", 1, key, size],
-            ["GET", key],
-            ["MGET", key, other],
-            ["DUMP", key],
-            ["DEL", *(self.key(kind) for kind in ("string", "list") for _ in range(self.chance.randint(1, KEYS // 2)))],
-            ["COPY", self.key("list"), self.key("list"), "REPLACE"],
-            ["LRANGE", self.key("list"), 0, -1],
-        ]
-        return self.chance.choice(commands)
-
-    def pipeline(self) -> list[Command]:
-        form = self.chance.randrange(6)
-        if form == 0:
-            return [["SET", self.key(), self.value()]]
-        if form == 1:
-            key, count = self.key("list"), 2 ** self.chance.randrange(14)
-            return [["DEL", key], ["RPUSH", key, *[bytes(self.size() // count)] * count]]
-        commands = [self.short_command() for _ in range(2 ** self.chance.randrange(5))]
-        return [["MULTI"], *commands[:4], ["EXEC"]] if form == 2 else commands
-
-    def send(self, nodes: list[Node]) -> Iterator[str]:
-        """Runs a pipeline, and yields the kind of each result."""
-        try:
-            with self.chance.choice(nodes).redis(60) as client:
-                count = client.send(self.pipeline())
-                if self.chance.random() < 0.1:
-                    time.sleep(self.chance.uniform(0, 5))
-                for _ in range(count):
-                    reply = client.read()
-                    yield re.sub(r"\d+", "N", reply.text[:80].decode(errors="replace")) if reply.is_error else "served"
-        except OSError as error:
-            yield f"no reply: {type(error).__name__}"
+UNANSWERED = "closed without a reply"
+# Twice the default request timeout.
+PAUSE_SECONDS_MAX = 20
+EXPLAINED_MIN = 0.8
 
 
 class Run:
-    def __init__(self, cluster: Cluster, options: argparse.Namespace) -> None:
+    def __init__(self, cluster: Cluster, load: Load, options: argparse.Namespace, slow_disk: Path) -> None:
         self.cluster = cluster
+        self.load = load
         self.options = options
+        self.slow_disk = slow_disk
         self.results: Counter[str] = Counter()
         self.peak_bytes = 0
+        self.explained: list[float] = []
+        self.longest_pause = 0.0
+        self.restarts = 0
+        self.restarting: Node | None = None
         self.is_over = threading.Event()
         self.lock = threading.Lock()
 
     def be_hungry(self, number: int) -> None:
         traffic = Traffic(self.options.seed * 1_000 + number, self.options.value_mebibytes * MIB)
         while not self.is_over.wait(0.05):
-            results = list(traffic.send(self.cluster.nodes))
+            node = traffic.chance.choice([node for node in self.cluster.nodes if node is not self.restarting])
+            process, results = node.process, []
+            try:
+                for result in traffic.send(node):
+                    results.append(result)
+            except OSError as error:
+                was_killed = node is self.restarting or node.process is not process
+                results.append("the node was killed" if was_killed else f"{UNANSWERED}: {type(error).__name__}")
             with self.lock:
                 self.results.update(results)
 
-    def watch(self, seconds: float, stopped: Node | None = None) -> None:
+    def follow_writes(self) -> None:
+        count, since = 0, time.monotonic()
+        while not self.is_over.wait(0.05):
+            self.longest_pause = max(self.longest_pause, time.monotonic() - since)
+            if (latest := sum(map(len, self.load.acknowledged))) > count:
+                count, since = latest, time.monotonic()
+
+    def follow_components(self) -> None:
+        while not self.is_over.wait(1):
+            with suppress(OSError), random.choice(self.cluster.nodes).redis(60) as client:
+                fields = dict(re.findall(rb"(\w+):(\d+)\r", client.call("INFO", "memory").text))
+                if b"raft_mem_other" in fields:
+                    self.explained.append(1 - int(fields[b"raft_mem_other"]) / int(fields[b"used_memory_rss"]))
+
+    def watch(self, seconds: float) -> None:
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             for node in self.cluster.nodes:
-                if node is stopped or not node.process:
+                if not node.process:
                     continue
                 if not node.is_running:
                     raise NeverHappened(f"{node.address} crashed with status {node.await_end()}")
@@ -114,22 +86,27 @@ class Run:
                         self.peak_bytes = max(self.peak_bytes, 1_024 * int(kibibytes))
             time.sleep(0.2)
 
-    def operate(self, *words: str) -> None:
-        node = self.cluster.await_leader()
-        subprocess.run([self.options.executable, *words, "--ip", node.address], check=True, stdout=subprocess.DEVNULL)
-
     def restart_follower(self) -> None:
         """An in-memory node returns empty, so the others must be complete before it stops."""
         if not self.cluster.is_settled():
             return
         leader = self.cluster.await_leader()
-        node = random.choice([node for node in self.cluster.nodes if node is not leader])
+        node = self.restarting = random.choice([node for node in self.cluster.nodes if node is not leader])
         node.kill()
-        self.watch(5, stopped=node)
+        node.process = None
+        for path in node.volume.rglob("*.sst"):
+            with path.open("rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        self.watch(5)
+        node.environment["LD_PRELOAD"] = str(self.slow_disk) if random.random() < 0.3 else ""
         node.start()
+        self.watch(3)
+        self.restarting = None
+        self.restarts += 1
 
     def during_traffic(self, action: Callable[[], None]) -> None:
         threads = [threading.Thread(target=self.be_hungry, args=(n,), daemon=True) for n in range(self.options.clients)]
+        threads += [threading.Thread(target=job, daemon=True) for job in (self.follow_writes, self.follow_components)]
         for thread in threads:
             thread.start()
         try:
@@ -143,38 +120,73 @@ class Run:
         end = time.monotonic() + self.options.seconds
         while (left := end - time.monotonic()) > 0:
             self.watch(min(left, 30))
-            if left > 40:
+            if left > 45:
                 self.restart_follower()
 
+    def report(self) -> list[str]:
+        """Prints the results, and returns the promises that were broken."""
+        for result, count in self.results.most_common():
+            print(f"{count:8} {result}")
+        explained = statistics.mean(self.explained or [0])
+        print(f"{self.restarts} restarts; a node's peak was {self.peak_bytes // MIB} of {self.options.mebibytes} MiB")
+        print(f"the components explained {explained:.0%} of the resident memory, over {len(self.explained)} samples")
+        writes = sum(map(len, self.load.acknowledged))
+        print(f"well-behaved clients had {writes} writes acknowledged, with pauses up to {self.longest_pause:.1f} s")
+        checks = {
+            "a connection was closed without a reply": any(kind.startswith(UNANSWERED) for kind in self.results),
+            "the well-behaved clients weren't served": self.longest_pause > PAUSE_SECONDS_MAX,
+            "the components explain too little": explained < EXPLAINED_MIN,
+        }
+        return [problem for problem, is_present in checks.items() if is_present]
 
-def main() -> int:
+
+def limits(mebibytes: int) -> list[str]:
+    """Returns the options that the manual gives for a node with less than 1 GiB."""
+    shares = {"work-memory-limit": 2, "reply-limit": 4, "proto-max-bulk-len": 16}
+    return [f"--{name}={mebibytes // share}MiB" for name, share in shares.items()] if mebibytes < 1_024 else []
+
+
+def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("executable", type=lambda name: Path(name).resolve())
     parser.add_argument("--seconds", type=int, default=600)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--store", choices=["database", "memory"], default="database")
     parser.add_argument("--mebibytes", type=int, default=1_024, help="the memory of each node")
-    parser.add_argument("--value-mebibytes", type=int, default=64, help="the size of the longest value")
+    parser.add_argument("--value-mebibytes", type=int, help="the size of the longest value; by default, the limit")
     parser.add_argument("--clients", type=int, default=8)
     options = parser.parse_args()
+    options.value_mebibytes = options.value_mebibytes or min(options.mebibytes // 16, 64)
+    return options
+
+
+def main() -> int:
+    options = parse_options()
     random.seed(options.seed)
-    with tempfile.TemporaryDirectory(prefix="raftnode-") as directory:
-        executable = with_memory(options.executable, options.mebibytes, Path(directory))
-        with Cluster(executable, store=options.store, arguments=["--election-timeout", "3"]) as cluster:
-            run = Run(cluster, options)
-            Path(directory, "backups").mkdir()
-            run.operate("backup", "schedule", f"file://{directory}/backups", "--every", "1m", "--keep", "3")
+    with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
+        directory = Path(name)
+        executable, slow_disk = with_memory(options.executable, options.mebibytes, directory), directory / "slow.so"
+        source = Path(__file__).parents[2] / "Benchmarks/sizes/slow_disk.c"
+        subprocess.run(["clang", "-shared", "-fPIC", "-o", slow_disk, source], check=True)
+        arguments = ["--election-timeout", "3", *limits(options.mebibytes)]
+        with Cluster(executable, store=options.store, arguments=arguments) as cluster:
+            (directory / "backups").mkdir()
+            schedule = ["backup", "schedule", f"file://{directory}/backups", "--every", "1m", "--keep", "2"]
+            address = cluster.await_leader().address
+            subprocess.run([options.executable, *schedule, "--ip", address], check=True, stdout=subprocess.DEVNULL)
+            run = Run(cluster, Load(cluster), options, slow_disk)
             try:
-                with Load(cluster) as load:
+                with run.load:
                     run.during_traffic(run.disturb)
+                run.watch(1)
                 for node in cluster.nodes:
                     node.await_ready()
-                    load.check_writes(node)
+                    run.load.check_writes(node)
             finally:
-                for result, count in run.results.most_common():
-                    print(f"{count:8} {result}")
-                print(f"the highest resident memory of a node was {run.peak_bytes // MIB} of {options.mebibytes} MiB")
-    print(f"the well-behaved clients had {sum(map(len, load.acknowledged))} writes acknowledged, and none was lost")
+                problems = run.report()
+            if problems:
+                raise NeverHappened("; ".join(problems))
+    print("no node crashed, and no acknowledged write was lost")
     return 0
 
 

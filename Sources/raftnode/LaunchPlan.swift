@@ -74,7 +74,7 @@ struct NodeSettings: Settings, Hashable {
   }
 
   /// Derives the settings that depend on others.
-  fileprivate mutating func complete(memory: Int) throws(UsageError) {
+  fileprivate mutating func complete() throws(UsageError) {
     replica.version = RaftNodeCommand.versionNumber
     if let level = Environment.value(of: "RAFTNODE_FEATURE_LEVEL").flatMap({ UInt8($0) }) {
       replica.featureLevel = max(level, FeatureLevel.lowest)
@@ -102,9 +102,6 @@ struct NodeSettings: Settings, Hashable {
     // A command contains a value with its key and namespace. Up to the largest value of version 0.3, it fits into one
     // entry, so that it also works below feature level 6.
     if value <= 16 << 20 { replica.makeRoom(forCommandsOf: value + key + clients.namespaceBytesMax + 1024) }
-    // The largest request still fits, because one client and one write may exceed these.
-    clients.clientBytesMax = min(clients.clientBytesMax, memory / 8)
-    replica.requestBytesMax = min(replica.requestBytesMax, memory / 16)
   }
 }
 
@@ -155,7 +152,7 @@ struct LaunchPlan: Hashable, Sendable {
     if let disk, options.writeBufferBytes == nil {
       settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
     }
-    try settings.complete(memory: memory)
+    try settings.complete()
   }
 
   private static func peers(_ list: String?, own: Endpoint) throws(UsageError) -> [Endpoint] {

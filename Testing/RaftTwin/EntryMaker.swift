@@ -76,6 +76,8 @@ struct EntryMaker {
   private mutating func anyEntry(for machine: KeyValueMachine) -> KeyValueCommand {
     switch random.below(40) {
     case 0: return .tick
+    case 1 where level >= FeatureLevel.ofBackpressure && machine.keyspace.revision.isMultiple(of: 3):
+      return .run([ReservedCall.limitMemory(random.one(of: 0, 1 << 20, 4 << 20)).call])
     case 1: return limits() ?? .tick
     case 2: return eviction(for: machine)
     case 3: return userChange(for: machine)
@@ -144,7 +146,9 @@ struct EntryMaker {
       if level >= FeatureLevel.ofSharedSteps {
         if random.isOne(in: 3) { calls = withTransactions(calls) }
         if random.isOne(in: 10) { marks.insert(.stopsAtWait) }
-        if level >= FeatureLevel.ofBackpressure, calls.count > 2 { marks.insert(.resumable) }
+        if level >= FeatureLevel.ofBackpressure, calls.count > 2 {
+          marks.formUnion(calls.count.isMultiple(of: 4) ? [.resumable, .retry] : .resumable)
+        }
       }
     } else if level == 5, random.isOne(in: 10) {
       // The budget is fixed. These calls take no time, and leave about a sixtieth of it.

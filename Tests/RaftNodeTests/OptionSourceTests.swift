@@ -164,7 +164,7 @@ struct OptionSourceTests {
     }
     let small = try settings(256 << 20)
     #expect(small.replica.logBytesMax == 32 << 20 && small.volume.cacheBytes == 16 << 20)
-    #expect(small.clients.clientBytesMax == 32 << 20)
+    #expect(small.replica.requestBytesMax == 16 << 20 && small.replica.raft.uncommittedBytesMax == 16 << 20)
     _ = try small.replica.validated()
     #expect(try settings(256 << 20, "--log-bytes-max=1GB").replica.logBytesMax == 1 << 30)
     #expect(try settings(64 << 30).replica.logBytesMax == 1 << 30)

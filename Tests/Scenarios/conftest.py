@@ -18,5 +18,5 @@ def raftnode() -> Path:
 
 @pytest.fixture(scope="session")
 def small(raftnode: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The executable with 1 GiB of memory, of which clients may use 128 MiB."""
+    """The executable with 1 GiB of memory."""
     return with_memory(raftnode, 1_024, tmp_path_factory.mktemp("small"))

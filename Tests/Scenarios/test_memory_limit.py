@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -9,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from harness.clients import framed
-from harness.cluster import Cluster
+from harness.cluster import Cluster, eventually, with_memory
 
 MIB = 1 << 20
 BIT = 400_000_000
@@ -137,3 +138,71 @@ def test_many_large_requests_arrive_at_once(small, protocol):
             assert reply == b"+OK\r\n" if protocol == "redis" else "error" not in json.loads(reply)
         with node.redis() as client:
             assert client.insist("DBSIZE").text == b"12"
+
+
+def memory_of(node):
+    with node.redis() as client:
+        return {name.decode(): int(value) for name, value in re.findall(rb"(\w+):(\d+)\r", client.insist("INFO").text)}
+
+
+def test_many_clients_stop_near_the_data_limit_of_in_memory_nodes(small):
+    def create(number):
+        # The requests arrive one after the other, so each gets an entry of its own.
+        with cluster.nodes[number % 3].redis(600) as client:
+            return client.call("SETBIT", f"k{number}", BIT, 1).raw
+
+    with Cluster(small, 3, store="memory", arguments=PATIENT) as cluster, ThreadPoolExecutor(45) as pool:
+        replies = list(pool.map(create, range(45)))
+        assert all(reply == b":0\r\n" or reply.startswith(b"-OOM") for reply in replies)
+        # Six values exceed the limit, and each other node may have had one under way.
+        assert 6 <= replies.count(b":0\r\n") <= 8
+        assert all(node.is_running for node in cluster.nodes)
+
+
+def test_largest_requests_take_turns(small):
+    def store(number):
+        with cluster.nodes[number % 3].redis(600) as client:
+            return client.call("SET", f"k{number}", value).raw
+
+    value = bytes(64 * MIB)
+    with Cluster(small, 3, arguments=PATIENT) as cluster, ThreadPoolExecutor(12) as pool:
+        assert list(pool.map(store, range(12))) == [b"+OK\r\n"] * 12
+
+
+def test_long_replies_wait_for_slow_readers(small):
+    value = bytes(60 * MIB)
+    with Cluster(small, 1, arguments=PATIENT) as cluster, ExitStack() as stack, ThreadPoolExecutor(20) as pool:
+        node = cluster.nodes[0]
+        clients = [stack.enter_context(node.redis(600)) for _ in range(20)]
+        clients[0].insist("SET", "long", value)
+        for client in clients:
+            client.send([["GET", "long"]])
+        eventually("the unread replies hold much memory", lambda: memory_of(node)["raft_mem_replies"] > 256 * MIB)
+        with node.redis() as other:
+            assert other.insist("INCR", "short").text == b"1"
+        assert all(pool.map(lambda client: client.read().text == value, clients))
+
+
+def test_smallest_member_limits_commands(raftnode, tmp_path):
+    def transaction():
+        with cluster.nodes[0].redis(600) as client:
+            return client.transaction([["SETBIT", f"k{n}", BIT, 1] for n in range(4)])
+
+    def status():
+        command = [raftnode, "status", "--ip", cluster.nodes[0].address]
+        return subprocess.run(command, capture_output=True, text=True, check=False).stdout
+
+    def limit():
+        return memory_of(cluster.nodes[0])["raft_command_memory_limit"]
+
+    with Cluster(raftnode, 3, arguments=["--request-timeout", "300"], starts=False) as cluster:
+        tiny = cluster.nodes[2]
+        tiny.executable = with_memory(Path(raftnode).resolve(), 256, tmp_path)
+        cluster.start()
+        eventually("the leader limits commands", lambda: 0 < limit() < 128 * MIB)
+        assert b"set by the memory of the smallest member" in transaction().text
+        eventually("status warns", lambda: f"{tiny.address} has 256" in status())
+        assert tiny.stop() == 0
+        tiny.start(Path(raftnode).resolve())
+        eventually("the limit rises", lambda: not 0 < limit() < 512 * MIB)
+        assert len(transaction().items) == 4

@@ -5,6 +5,9 @@ extension RaftNode {
   /// and sizes.
   @inlinable package var loadedBase: LogIndex { tail.base }
 
+  /// The size of the entries that are in memory, in bytes.
+  package var loadedBytes: UInt64 { engine.log.bytes(after: tail.base, through: engine.log.lastIndex) }
+
   /// Frees the entries through `index`, as far as they are applied and durable. They stay in the log, so messages still
   /// name them.
   @specialized(where Payload == Bytes)

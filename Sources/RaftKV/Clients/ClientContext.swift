@@ -21,6 +21,8 @@ final class ClientContext: @unchecked Sendable {
   let outage = Outage()
   let census = ClientCensus()
   private var turn: TurnRequests?
+  /// The link to the memory budget; nil if the replica has none.
+  private(set) var backpressure: ClientBackpressure?
   private(set) weak var replica: KeyValueReplica?
   /// The start time by the loop's clock, in milliseconds.
   let startedAt = SystemClock.microseconds(SystemClock.continuous) / 1_000
@@ -31,9 +33,13 @@ final class ClientContext: @unchecked Sendable {
 
   /// - Parameter bytesMax: The maximum memory for all clients together.
   init(bytesMax: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
-    // A program that has lowered the limit, or a small machine, has no memory to spare for the largest requests.
+    // A program that has lowered the limit has no memory to spare for the largest requests.
     let isLowered = bytesMax < ClientMemory.defaultBytesMax
-    memory = ClientMemory(bytesMax: bytesMax, extraBytesMax: isLowered ? 0 : 512 << 20)
+    // On a small node, the budget runs out before the default limit could protect anything.
+    let isLeftToBudget = bytesMax == ClientMemory.defaultBytesMax && MemoryBudget.shared.bytes < 2 << 30
+    memory = ClientMemory(
+      bytesMax: isLeftToBudget ? MemoryBudget.shared.bytes : bytesMax,
+      extraBytesMax: isLowered ? 0 : 512 << 20)
     self.process = process
   }
 
@@ -47,6 +53,11 @@ final class ClientContext: @unchecked Sendable {
     if let turn, replica === self.replica { return turn }
     let turn = TurnRequests(of: replica)
     (self.turn, self.replica) = (turn, replica)
+    backpressure = ClientBackpressure(memory, of: replica.memory, on: replica.loop)
+    replica.memory.clients = { [weak memory] in
+      let replies = memory?.holders.reduce(0) { $0 + (($1 as? ClientHandler)?.replyBytes ?? 0) } ?? 0
+      return (max((memory?.bytes ?? 0) - replies, 0), replies)
+    }
     return turn
   }
 

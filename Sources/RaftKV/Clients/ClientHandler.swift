@@ -31,6 +31,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   private var timer: LoopTimer?
   private var timerDeadline: UInt64?
   private(set) var isReadingPaused = false
+  /// Whether its large request waits for a turn in ``ClientBackpressure``.
+  final var awaitsMemory = false
   /// The time at which reading was last resumed, in milliseconds.
   private(set) var readingSince: UInt64 = 0
   /// Whether the client has disconnected, or is no longer served.
@@ -67,6 +69,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
 
   /// The memory that the node holds for the client, in bytes.
   var heldBytes: Int { connection.pendingBytes }
+  /// The part of that memory which is output.
+  var replyBytes: Int { connection.pendingBytes }
   /// Whether all requests of the client are answered.
   var isIdle: Bool { true }
   /// Whether the client gets output that it hasn't requested one by one, such as messages or changes.
@@ -174,10 +178,15 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
   private func forsakeRead() { if let ticket = latestRead.take() { replica.forsake(read: ticket) } }
 
   /// Updates the memory that the client uses. This may close the connection.
-  func countMemory() { memory.note(heldBytes, for: account) }
+  func countMemory() {
+    memory.note(heldBytes, for: account)
+    if memory.bytes >= ClientBackpressure.largeBytes { context.backpressure?.note(account.bytes, of: self) }
+  }
 
   /// Pauses or resumes reading, and sets the timer.
   func settle(wantsReading: Bool, deadline: UInt64?) {
+    let isLarge = account.bytes >= ClientBackpressure.largeBytes
+    let wantsReading = wantsReading && (!isLarge || context.backpressure?.admitsInput(of: self) ?? true)
     if wantsReading == isReadingPaused {
       isReadingPaused.toggle()
       readingSince = connection.loop.milliseconds
@@ -329,8 +338,13 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     _ command: KeyValueCommand, once stamp: SessionStamp,
     for recipient: Recipient
   ) {
+    let size = command.payloadBytes
+    // Every replica holds the request and its values before the command can be rejected.
+    if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueShortcuts)?.commandBytesMax ?? .max {
+      return pass(.failure(.notExecuted(.tooLarge)), to: recipient)
+    }
     // The replica has a budget of its own for larger writes, and small ones must pass them.
-    let bytes = min(command.payloadBytes, writes.bytesMax / 4)
+    let bytes = min(size, writes.bytesMax / 4)
     if writes.admit(bytes, from: quota) {
       return submit(command, once: stamp, bytes: bytes, for: recipient)
     }

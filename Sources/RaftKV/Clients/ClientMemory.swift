@@ -113,12 +113,21 @@ final class ClientMemory: @unchecked Sendable {
       }
     }
     if isOverLimit { closeStalled() }
-    while isOverLimit {
-      guard let origin = origins.values.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
-        let account = origin.accounts.max(by: { $0.bytes < $1.bytes }), account.bytes > 0
-      else { return }
-      evict(account)
-    }
+    while isOverLimit, evictLargest() {}
+  }
+
+  /// Closes connections until they have released some memory.
+  func shrink(by wanted: Int) {
+    let target = bytes - wanted
+    while bytes > target, evictLargest() {}
+  }
+
+  private func evictLargest() -> Bool {
+    guard let origin = origins.values.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
+      let account = origin.accounts.max(by: { $0.bytes < $1.bytes }), account.bytes > 0
+    else { return false }
+    evict(account)
+    return true
   }
 
   /// Stalled clients go first. Otherwise, abandoned requests could fill the memory, and each active client would be the largest.

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftSystem
 import RaftTransport
 
 /// The entry point for a node's clients. It detects the protocol of each client from the first bytes, and
@@ -28,7 +29,8 @@ public final class ClientPort: @unchecked Sendable {
     context = ClientContext(bytesMax: json.clientBytesMax, process: process)
     jsonClients = JSONClients(options: json, feed: context.feed)
     redisClients = RedisClients(
-      options: resp ?? RESPOptions(like: json), feed: context.feed, trackedBytesMax: json.clientBytesMax / 4)
+      options: resp ?? RESPOptions(like: json), feed: context.feed,
+      trackedBytesMax: min(json.clientBytesMax / 4, MemoryBudget.shared.bytes / 32))
     page = PageSources(context) { [settings = redisClients.settings] in settings.slow }
     redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }

@@ -9,7 +9,8 @@ import RaftTransport
 /// The log's time never goes back, stalls, or jumps, whichever node leads. If there is a leader, a key
 /// is removed within some tens of milliseconds of its expiry. A linearizable read that comes sooner proposes its own tick.
 ///
-/// On every node, it also evicts keys while the data is too large, if the cluster's `maxmemory-policy` allows it.
+/// On every node, it also evicts keys while the data is too large, if the cluster's `maxmemory-policy` allows it. And it
+/// keeps commands within the memory of the members.
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 public final class ExpiryClock: @unchecked Sendable {
@@ -25,6 +26,7 @@ public final class ExpiryClock: @unchecked Sendable {
   /// The time before which the clock isn't read again.
   private var nextRead: UInt64 = 0
   private let evictor = Evictor()
+  private let limiter = MemoryLimiter()
   private let reporter: ReadReporter
 
   /// Starts to advance the clock of a replica, for as long as the replica exists.
@@ -47,6 +49,7 @@ public final class ExpiryClock: @unchecked Sendable {
     if evictor.settings.policy.followsUse { reporter.report(to: replica) }
     evictor.start(on: replica)
     replica.dataPolicy = evictor.policy
+    limiter.look(at: replica)
     // An eviction that fails or waits changes nothing, so nothing else would start the next one.
     if evictor.hasWork { task?.runSoon() }
     guard replica.isLeader else { return }

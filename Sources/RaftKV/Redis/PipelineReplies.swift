@@ -33,8 +33,6 @@ final class PipelineReplies {
   ) {
     switch result {
     case .success(.replies(let replies)) where !step.work.isAlone:
-      // Other clients have filled the entry, so the same step runs again.
-      if replies.isEmpty, step.work.isWrite, level >= FeatureLevel.ofBackpressure { return }
       answerSlots(replies, sharedFrom: start, level, &tally)
     case .success(let outcome) where step.work.isAlone: answerTransaction(outcome, level, &tally)
     case .success: fail(.unknown(.unreadable), isShared: false, &tally)

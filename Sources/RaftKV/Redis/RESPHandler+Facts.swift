@@ -64,6 +64,10 @@ extension RESPHandler {
   private func details(_ status: NodeStatus) -> ServerInfo.Details {
     var details = ServerInfo.Details()
     (details.peakDataBytes, details.clientBytes) = (replica.dataSize.peakBytes, context.memory.bytes)
+    details.memory = { [replica] in
+      let limit = (replica.shortcuts as? KeyValueShortcuts)?.commandBytesMax ?? .max
+      return (replica.memoryUsage, limit == .max ? 0 : limit)
+    }
     details.droppedClients = replica.droppedClients.counts
     details.awaitedKeys = clients.waiting.keyCount
     details.leaderSilenceSeconds = status.silenceMilliseconds.map { $0 / 1_000 }

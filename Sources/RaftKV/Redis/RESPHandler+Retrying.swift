@@ -11,9 +11,7 @@ extension RESPHandler {
     let isResumable = client.state.level >= FeatureLevel.ofBackpressure && !calls.isEmpty
     let marks: RunMarks = isResumable ? [.transaction, .resumable] : .transaction
     propose(login.marking(.run(calls, watched: watched, marks: marks))) { [self] result in
-      if isResumable, Self.isPostponed(result) {
-        return retryInLaterEntry { $0.transact(calls, watched: watched, as: login) }
-      }
+      if isResumable, Self.isPostponed(result) { return retry(calls, watched: watched, marks) }
       // A pipeline would run only the calls outside of bundles.
       guard result == .failure(.notExecuted(.notSupportedYet)), !calls.contains(where: \.isBundle) else {
         return answered(result)
@@ -23,15 +21,33 @@ extension RESPHandler {
     }
   }
 
-  /// Whether a write hasn't started, because other clients have filled its entry.
+  /// Whether a write hasn't started, because other clients have created much data.
   @inline(__always)
   static func isPostponed(_ result: Result<KeyValueOutcome, ReplicaError>) -> Bool {
     if case .success(.replies(let replies)) = result { replies.isEmpty } else { false }
   }
 
-  /// Waits until the current batch has left. Otherwise, the client that has filled the entry would come first again and again.
+  /// Proposes the calls of a postponed step again.
   @inline(never)
-  func retryInLaterEntry(_ retry: @escaping (RESPHandler) -> Void) {
-    connection.loop.schedule(after: 15) { [weak self] in if let self, !isOver { retry(self) } }
+  func retryStep() {
+    guard !isOver, let calls = client.calls else { return }
+    let marks: RunMarks = client.step.stopsAtWait ? [.resumable, .stopsAtWait] : .resumable
+    // These calls were only postponed together with those of other clients.
+    guard calls.mayAmplify else {
+      return propose(client.state.session.login.marking(.run(calls, marks: marks)), for: .step)
+    }
+    retry(calls, watched: [], marks)
+  }
+
+  private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: RunMarks) {
+    let login = client.state.session.login
+    clients.postponed.add(for: self) { [self] isMarked in
+      propose(login.marking(.run(calls, watched: watched, marks: isMarked ? marks.union(.retry) : marks))) {
+        [self] result in
+        if Self.isPostponed(result) { return retry(calls, watched: watched, marks) }
+        clients.postponed.end(of: self)
+        answered(result)
+      }
+    }
   }
 }

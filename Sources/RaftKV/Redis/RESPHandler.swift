@@ -57,6 +57,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   }
 
   override var heldBytes: Int { client.heldBytes + connection.pendingBytes + awaitingBytes + messages.count }
+  override var replyBytes: Int { state.writer.heldBytes + connection.pendingBytes + awaitingBytes }
   override var isIdle: Bool { client.isIdle }
   override var isListening: Bool { state.subscriptions.isListening || state.wantsFile }
   override var mayPause: Bool { access.isLoggedIn(state.session.login) }
@@ -100,6 +101,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
 
   override func forget() {
     clients.confirmations.take(of: state)
+    clients.postponed.end(of: self)
     client.removeAll()
     (awaitingBytes, messages) = (0, [])
     endAsking()
@@ -397,9 +399,7 @@ final class RESPHandler: ClientHandler, @unchecked Sendable {
   override func answered(
     _ result: Result<KeyValueOutcome, ReplicaError>, sharedFrom start: Int? = nil, at end: UInt64? = nil
   ) {
-    if Self.isPostponed(result), client.step.work.isWrite, !client.step.work.isAlone {
-      return retryInLaterEntry { $0.take(result, sharedFrom: start, at: nil) }
-    }
+    if Self.isPostponed(result), client.step.work.isWrite, !client.step.work.isAlone { return retryStep() }
     if client.step.work.publishes, !isAwaitingDeliveries, awaitsDeliveries(before: result) { return }
     take(result, sharedFrom: start, at: end)
   }

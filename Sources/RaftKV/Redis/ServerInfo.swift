@@ -69,6 +69,8 @@ package struct ServerInfo: Sendable {
     var peakDataBytes = 0
     /// The memory that all clients hold.
     var clientBytes = 0
+    /// Returns the memory by component, and the most that one command may take; 0 if only the settings limit that.
+    var memory: @Sendable () -> (usage: MemoryUsage, commandBytesMax: Int)? = { nil }
     /// The number of dropped clients for each reason.
     var droppedClients: [(String, UInt64)] = []
     /// The number of keys that clients wait for.
@@ -104,7 +106,7 @@ extension ServerInfo {
     let all: [(String, Lines)] = [
       ("Server", server(usage, topology.mode)),
       ("Clients", clients(statistics, details)),
-      ("Memory", memory(usage, details)),
+      ("Memory", wants("memory") ? memory(usage, details) : []),
       ("Persistence", persistence(usage, details)),
       (
         "Stats",
@@ -172,7 +174,12 @@ extension ServerInfo {
       lines.append(("mem_fragmentation_ratio", Self.ratio(resident, dataBytes)))
       lines.append(("mem_fragmentation_bytes", "\(resident - dataBytes)"))
     }
-    return lines + [("mem_clients_normal", "\(details.clientBytes)"), ("active_defrag_running", "0")]
+    lines += [("mem_clients_normal", "\(details.clientBytes)"), ("active_defrag_running", "0")]
+    guard let (parts, commandBytesMax) = details.memory() else { return lines }
+    lines += [
+      ("raft_memory_limit", "\(parts.limit ?? 0)"), ("raft_command_memory_limit", "\(commandBytesMax)"),
+    ]
+    return lines + parts.components.map { ("raft_mem_\($0.0)", "\($0.1)") }
   }
 
   /// Returns the section in which a scheduled backup is a save, and the log is the append-only file. A node never rewrites

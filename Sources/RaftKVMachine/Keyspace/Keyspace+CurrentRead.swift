@@ -10,12 +10,14 @@ struct CurrentRead: Sendable {
   fileprivate var seed: UInt64 = 0
   private var notesOverdue = false
   private(set) var hasSeenOverdue = false
+  private(set) var isMemoryTight = false
 
   init() {}
 
   init(_ moment: ReadMoment, after logTime: UInt64) {
     time = moment.time
     seed = moment.seed
+    isMemoryTight = moment.isMemoryTight
     notesOverdue = moment.mayAwaitTick && moment.time > logTime
   }
 

@@ -18,6 +18,9 @@ extension KeyValueMachine {
       return .replies([change(settings: changes.filter { !settings.isSet($0.setting) })])
     case .reserved(.query(let read)) where keyspace.rules.sharesSteps:
       return perform(read, with: rights)
+    case .reserved(.limitMemory(let bytes)) where keyspace.rules.hasBackpressure:
+      memory.limitCommands(to: bytes, in: &keyspace.backend)
+      return .done
     case .reserved: return perform(calls, from: 0, watched: watched, [], with: rights)
     case .commands(let first, let marks):
       return perform(calls, from: first, watched: watched, marks, with: rights)
@@ -27,7 +30,12 @@ extension KeyValueMachine {
   private mutating func perform(
     _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
   ) -> KeyValueOutcome {
-    if marks.contains(.resumable), keyspace.rules.hasBackpressure, isEntryFull { return .replies([]) }
+    let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
+    if isResumable {
+      guard !isEntryFull, memory.admits(calls, isRetry: marks.contains(.retry), in: &keyspace.backend) else {
+        return .replies([])
+      }
+    }
     logContext = logContext.limited(to: rights)
     var step = Step(calls, from: first, in: logContext)
     // All rights are charged before any command.
@@ -38,6 +46,9 @@ extension KeyValueMachine {
       keyspace.reclaimExpired(limit: reclaimedWithCommand)
       keyspace.reclaimMembers(limit: membersWithCommand)
       keyspace.isFull = false
+      if isResumable, keyspace.meter.heldBytes >= MemoryGuard.countedBytesMin {
+        memory.note(keyspace.meter.heldBytes, of: calls, in: &keyspace.backend)
+      }
     }
     if marks.contains(.transaction) {
       let denial = transact(&step, upTo: calls.count)

@@ -23,7 +23,7 @@ extension KeyValueMachine {
   @inline(__always)
   private mutating func reading(_ body: (inout Self) -> KeyValueAnswer) -> KeyValueAnswer {
     let (rules, tally) = (keyspace.rules, keyspace.tally)
-    keyspace.meter.restart(with: settings)
+    keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
     keyspace.rules = rules.forReads
     keyspace.touched.isWanted = settings.policy.followsUse
     let answer = body(&self)
@@ -108,8 +108,8 @@ extension KeyValueMachine {
       {
         return .replies(isBrief ? [] : [NamespaceSize.reply(from: machine.keyspace)])
       }
-      if isBrief { machine.keyspace.meter.leave(min(2 * Self.briefUnits, machine.keyspace.meter.unitsLeft)) }
-      let reserve = isBrief ? Self.briefUnits : 0
+      let reserve = isBrief ? machine.briefUnits : 0
+      if isBrief { machine.keyspace.meter.leave(min(2 * reserve, machine.keyspace.meter.unitsLeft)) }
       if let watched { return machine.answer(transaction: calls, watched: watched, leaving: reserve) }
       return .replies(machine.replies(to: calls, leaving: reserve))
     }

@@ -18,6 +18,12 @@ package final class KeyValueShortcuts: MachineShortcuts {
   package private(set) var use: KeyUse?
   /// Whether ticks may free the members of removed collections.
   package private(set) var hasGarbage = false
+  package private(set) var historyBytes = 0
+  private var memory = MemoryGuard(in: NodeBackend())
+
+  /// The most memory that one command may take, and whether writes that may create much data are postponed.
+  package var commandBytesMax: Int { memory.commandBytesMax }
+  package var isPostponing: Bool { memory.isPostponing }
 
   /// The users and the settings that the node has applied; nil if it doesn't know them yet.
   package var users: UserTable? { isAvailable ? latestUsers : nil }
@@ -36,6 +42,7 @@ package final class KeyValueShortcuts: MachineShortcuts {
     }
     (latestSettings, revision) = (machine.settings, machine.keyspace.revision)
     hasGarbage = machine.keyspace.garbage.isPending
+    (memory, historyBytes) = (machine.memory, machine.keyspace.history.bytes)
     if use !== machine.use { use = machine.use }
   }
 
@@ -115,11 +122,11 @@ package final class KeyValueShortcuts: MachineShortcuts {
 }
 
 extension KeyValueMachine: MachineWithShortcuts {
-  /// The budget of a read on the loop's thread, about 3 ms on a slow processor.
+  /// The budget of a read on the loop's thread, about 3 ms on a slow processor. It also bounds the reply.
   ///
   /// A read gets twice as much, and counts as too long if it uses more than this. Counter-example to waiting for a
   /// refusal: some commands visit only as many records as the budget allows, and would answer with fewer.
-  static var briefUnits: Int { 8 << 20 }
+  var briefUnits: Int { mutating get { keyspace.reading.isMemoryTight ? 512 << 10 : 8 << 20 } }
 
   package static func makeShortcuts() -> any MachineShortcuts<Self> { KeyValueShortcuts() }
 

@@ -8,7 +8,7 @@ extension KeyValueMachine {
     keyspace.backend.scan(from: [], to: nil) { key, value in
       writer.write(true)
       writer.write(key)
-      writer.write(value)
+      writer.write(sharing: value)
       return !writer.isAbandoned
     }
   }
@@ -28,6 +28,7 @@ extension KeyValueMachine {
     keyspace.loadTime()
     users = UserTable(in: keyspace.backend)
     settings = StoredSettings.read(from: keyspace.backend)
+    memory = MemoryGuard(in: keyspace.backend)
     keepCounts()
   }
 }

@@ -68,7 +68,7 @@ extension KeyValueMachine {
   /// Answers a query other than a list of commands, if the rights allow it or are nil.
   mutating func answer(_ query: KeyValueQuery, checking rights: Rights?) -> KeyValueAnswer {
     guard let rights, query.isOfClient, !rights.isUnrestricted else { return answer(query) }
-    keyspace.meter.restart(with: settings)
+    keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
     do throws(Denial) { try rights.check(query, &keyspace.meter) } catch {
       return .forbidden(needsLogin: rights.needsLogin)
     }

@@ -29,6 +29,7 @@ public struct KeyValueMachine: StateMachine {
   var users: UserTable
   /// The settings of the cluster, as stored.
   package internal(set) var settings: ClusterSettings
+  var memory: MemoryGuard
   var victims = VictimChooser()
   let use = KeyUse()
   /// The latest notable changes, which the replica logs.
@@ -60,6 +61,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace = Keyspace(backend: backend)
     users = UserTable(in: backend)
     settings = StoredSettings.read(from: backend)
+    memory = MemoryGuard(in: backend)
     readContext = logContext.forReads()
     keyspace.history = history
     keyspace.loadTime()
@@ -76,7 +78,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.history.begin(context.revision)
     (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
     if keyspace.rules.takesLimitsFromSettings {
-      keyspace.meter.restart(with: settings)
+      keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
     } else {
       keyspace.meter = keyspace.rules.limitsWork ? WorkMeter() : .unlimited
     }

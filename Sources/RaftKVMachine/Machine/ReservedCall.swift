@@ -5,7 +5,7 @@ import RaftServer
 /// enum can't grow. Clients can't send one, since no command has such a name.
 ///
 /// Layout: an empty namespace, and one word. It has a byte 0, the kind (1 byte: 1 marks, 2 set, 3 evict, 4 used,
-/// 5 victims, 7 start, 9 reads, 10 query), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
+/// 5 victims, 7 start, 9 reads, 10 query, 11 limit memory), and the fields of that kind, with integers little-endian. Kind 6 is a ``CallBundle``,
 /// and kind 8 is ``KeyValueCall/transaction(of:)``.
 package enum ReservedCall: Hashable, Sendable {
   /// Says how to run the calls after it (1 byte). It has no reply of its own.
@@ -25,12 +25,15 @@ package enum ReservedCall: Hashable, Sendable {
   case reads(watched: [WatchedKey])
   /// Answers a read of a JSON client.
   indirect case query(LoggedRead)
+  /// Sets the most memory that one command may take (8 bytes); 0 for no limit. It needs feature level 9.
+  case limitMemory(Int)
 
   /// The reply to a query for victims whose search continues with the next such query.
   package static var undecided: Reply { .integer(1) }
 
   private static var startKind: UInt8 { 7 }
   private static var queryKind: UInt8 { 10 }
+  private static var memoryKind: UInt8 { 11 }
 
   /// Returns the lowest feature level at which a log may contain a call that names no command.
   static func level(of call: KeyValueCall) -> UInt8 {
@@ -38,6 +41,7 @@ package enum ReservedCall: Hashable, Sendable {
     if kind == queryKind, call.arguments.withWord(0, { $0.count > 2 && $0[2] == LoggedRead.rankKind }) {
       return FeatureLevel.ofBackpressure
     }
+    if kind == memoryKind { return FeatureLevel.ofBackpressure }
     if kind == KeyValueCall.transactionKind || kind == queryKind { return FeatureLevel.ofSharedSteps }
     if let marks = call.marks {
       if marks.contains(.resumable) { return FeatureLevel.ofBackpressure }
@@ -83,6 +87,9 @@ package enum ReservedCall: Hashable, Sendable {
     case .query(let read):
       writer.write(Self.queryKind)
       read.encode(into: &writer)
+    case .limitMemory(let bytes):
+      writer.write(Self.memoryKind)
+      writer.write(UInt64(truncatingIfNeeded: bytes))
     }
     return writer.bytes
   }
@@ -119,6 +126,7 @@ package enum ReservedCall: Hashable, Sendable {
       for _ in 0..<(try reader.readCount(elementBytes: 16)) { watched.append(try WatchedKey(from: &reader)) }
       return .reads(watched: watched)
     case queryKind: return try LoggedRead.read(from: &reader).map { .query($0) }
+    case memoryKind: return .limitMemory(Int(clamping: try reader.readUInt64()))
     default: return nil
     }
   }
@@ -139,8 +147,11 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   package static let stopsAtWait = RunMarks(rawValue: 4)
   /// Once the replies have ``AnswerLimit/pipelineBytes``, the work has ``WorkMeter/pipelineUnits``, or the entry has taken
   /// ``WorkMeter/entryMemoryBytes``, the calls after the current command or transaction neither run nor get a reply. If
-  /// earlier commands have taken that memory, there are no replies at all. It needs feature level 9.
+  /// earlier commands have taken that memory, or the ``MemoryGuard`` postpones the calls, there are no replies at all. It
+  /// needs feature level 9.
   package static let resumable = RunMarks(rawValue: 8)
+  /// The resumable calls were postponed, and their node has no other retry under way.
+  package static let retry = RunMarks(rawValue: 16)
 }
 
 extension KeyValueCall {

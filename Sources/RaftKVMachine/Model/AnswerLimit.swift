@@ -24,13 +24,22 @@ struct ByteLimit {
   let bytesMax: Int
   private let setting: ClusterSetting
   private let settings: ClusterSettings?
+  /// The limit on all memory of a command, if the bytes are what is left of that; otherwise 0.
+  private var totalBytes = 0
 
   init(bytesMax: Int, _ setting: ClusterSetting, of settings: ClusterSettings?) {
     (self.bytesMax, self.setting, self.settings) = (bytesMax, setting, settings)
   }
 
-  func check(_ bytes: Int) throws(CommandError) {
-    guard bytes <= bytesMax else { throw settings.map { .over(setting, of: $0) } ?? AnswerLimit.tooLong }
+  init(bytesMax: Int, ofTotal totalBytes: Int) {
+    (self.bytesMax, setting, settings, self.totalBytes) = (bytesMax, .workMemoryLimit, nil, totalBytes)
+  }
+
+  func check(_ bytes: Int) throws(CommandError) { if bytes > bytesMax { throw error } }
+
+  private var error: CommandError {
+    guard totalBytes == 0 else { return .overMemory(of: totalBytes) }
+    return settings.map { .over(setting, of: $0) } ?? AnswerLimit.tooLong
   }
 }
 

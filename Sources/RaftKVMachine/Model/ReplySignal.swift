@@ -51,6 +51,18 @@ extension CommandError {
         + "\(what) (the limit is \(limit), set by raftnode config set \(setting.name))")
   }
 
+  /// Returns the error for the limit on all memory of a command.
+  static func overMemory(of bytes: Int) -> Self {
+    Self(
+      ReplySignal.overSettingCode
+        + "it needs too much memory (the limit is \(bytes) bytes, set by the memory of the smallest member)")
+  }
+
+  /// The error for a read that has given way to other work.
+  static var noFreeMemory: Self {
+    Self(ReplySignal.overSettingCode + "the node has too little free memory (try again, or ask for less)")
+  }
+
   /// The error for ``ReplySignal/wrongType``.
   static var wrongType: Self { wrongType("Operation against a key holding the wrong kind of value") }
 

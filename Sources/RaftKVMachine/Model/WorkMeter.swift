@@ -1,5 +1,7 @@
 import RaftCore
 
+import class RaftSystem.MemoryBudget
+
 /// The budget for the work of one log entry or one batch of reads.
 ///
 /// Every replica applies every entry, both immediately and again after a restart, and does nothing else in
@@ -19,6 +21,8 @@ package struct WorkMeter: Hashable, Sendable {
   /// The memory that the commands of an entry may take before its resumable ones stop. Otherwise, thirty short requests could
   /// each create 50 MB, which no flush can separate. A new value needs a new feature level.
   static let entryMemoryBytes = 32 << 20
+  /// The memory after which a command's sum is checked again. A new value needs a new feature level.
+  private static let drawBytes = 1 << 20
   /// The memory that a changed record takes beyond its key and value, until its command ends.
   static let recordBytes = 96
 
@@ -86,6 +90,11 @@ package struct WorkMeter: Hashable, Sendable {
   /// The data that the running command has read, and that earlier ones have, in bytes.
   private var gatheredBytes = 0
   private var gatheredEarlier = 0
+  /// The limit on the sum of all that memory and the answers, and the bytes that are left until its next check.
+  private var totalBytesMax = Int.max
+  private var bytesUntilDraw = drawBytes
+  /// The memory of the running script.
+  var scriptBytes = 0
   private var longValues = LongValueReads()
   /// The texts of the scripts that this budget has most recently paid to compile.
   var compiledScripts: [Bytes] = []
@@ -115,7 +124,10 @@ package struct WorkMeter: Hashable, Sendable {
 
   /// Starts a new budget with the limits of a cluster.
   @inline(never)
-  mutating func restart(with settings: ClusterSettings) { self = WorkMeter(limits: .of(settings)) }
+  mutating func restart(with settings: ClusterSettings, totalBytesMax: Int) {
+    self = WorkMeter(limits: .of(settings))
+    self.totalBytesMax = totalBytesMax
+  }
 
   /// Everything that was counted. The recorded logs of each release pin these numbers, in this order.
   var counters: [Int] {
@@ -124,12 +136,24 @@ package struct WorkMeter: Hashable, Sendable {
   }
 
   /// The limit on the reply to one command.
-  var replyLimit: ByteLimit {
-    ByteLimit(bytesMax: limits.replyBytes, .replyLimit, of: settings)
-  }
+  var replyLimit: ByteLimit { limit(limits.replyBytes, .replyLimit) }
 
   /// The limit on what a command may gather in memory.
-  var memoryLimit: ByteLimit { ByteLimit(bytesMax: memoryBytesLeft, .workMemoryLimit, of: settings) }
+  var memoryLimit: ByteLimit { limit(memoryBytesLeft, .workMemoryLimit) }
+
+  @inline(__always)
+  private func limit(_ bytes: Int, _ setting: ClusterSetting) -> ByteLimit {
+    guard totalBytesMax < .max, totalBytesLeft < bytes else {
+      return ByteLimit(bytesMax: bytes, setting, of: settings)
+    }
+    return ByteLimit(bytesMax: totalBytesLeft, ofTotal: totalBytesMax)
+  }
+
+  /// The memory that the running command may still take on the smallest member.
+  var totalBytesLeft: Int { totalBytesMax &- heldBytes &- answeredBytes &- scriptBytes }
+
+  /// Whether the members have less memory than the settings allow a command.
+  var hasTotal: Bool { totalBytesMax < .max }
 
   /// Charges work before it's done.
   ///
@@ -156,6 +180,26 @@ package struct WorkMeter: Hashable, Sendable {
     guard limits.memoryBytes != nil else { return }
     guard bytes <= memoryBytesLeft else { throw refuse(over: .workMemoryLimit, or: .tooMuchWork) }
     memoryBytesLeft -= bytes
+    bytesUntilDraw &-= bytes
+    if bytesUntilDraw < 0 { try draw() }
+  }
+
+  /// Checks the sum of the command's memory, and takes it from the budget of the process.
+  @inline(never)
+  private mutating func draw() throws(CommandError) {
+    bytesUntilDraw = Self.drawBytes
+    guard gatheredBytes <= totalBytesLeft else { throw refuse(with: .overMemory(of: totalBytesMax)) }
+    guard MemoryBudget.shared.draw(heldBytes + answeredBytes + scriptBytes + gatheredBytes) else {
+      throw refuse(with: .noFreeMemory)
+    }
+  }
+
+  /// Rejects a script that has used up its memory.
+  ///
+  /// - Parameter isOfTotal: Whether it got less than the settings allow.
+  mutating func refuseScript(isOfTotal: Bool) throws(CommandError) {
+    if isOfTotal { throw refuse(with: .overMemory(of: totalBytesMax)) }
+    try hold(.max)
   }
 
   /// Gives back a part of the memory that was just held.
@@ -167,6 +211,8 @@ package struct WorkMeter: Hashable, Sendable {
     guard let gatheredBytesMax = limits.memoryBytes else { return }
     gatheredBytes += bytes
     guard gatheredBytes <= gatheredBytesMax else { throw refuse(over: .workMemoryLimit, or: .tooMuchWork) }
+    bytesUntilDraw &-= bytes
+    if bytesUntilDraw < 0 { try draw() }
   }
 
   /// Charges for starting a command, in a script or outside of one.
@@ -235,7 +281,10 @@ package struct WorkMeter: Hashable, Sendable {
   /// Rejects this command and all later ones. `fixed` is the error if the limit isn't a setting.
   @inline(never)
   private mutating func refuse(over setting: ClusterSetting, or fixed: CommandError) -> CommandError {
-    let error = settings.map { CommandError.over(setting, of: $0) } ?? fixed
+    refuse(with: settings.map { CommandError.over(setting, of: $0) } ?? fixed)
+  }
+
+  private mutating func refuse(with error: CommandError) -> CommandError {
     (refusal, hasRefused) = (error, true)
     return error
   }

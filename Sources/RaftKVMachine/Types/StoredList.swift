@@ -176,7 +176,7 @@ struct StoredList: PackableType {
   {
     var (found, index) = ([Int](), range.lowerBound)
     let goesOn = try element.borrow { sought throws(CommandError) in
-      try TreeReader.visit(range, in: record, units: WorkMeter.wordUnits, &store) { _, other in
+      try TreeReader.visit(range, in: record, units: WorkMeter.wordUnits, isKept: false, &store) { _, other in
         if other.equals(sought) { found.append(index) }
         index += 1
         return found.count < limit

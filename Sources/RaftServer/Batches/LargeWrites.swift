@@ -23,12 +23,17 @@ struct LargeWrites: Sendable {
   private var cursor = CommandPieces.Cursor()
   private let partBytes: Int
   private let bytesMax: Int
+  private let sharedBytesMax: Int
+  private(set) var race = ChainRace()
+  /// The time until which the next part waits for the chain of another node; nil if it doesn't.
+  private var yieldsUntil: Ticks?
 
   /// - Parameter boot: A random number for this process, so that it continues no chain of an earlier one.
   init(boot: UInt64, options: ReplicaOptions) {
     chain = boot &* 0x9E37_79B9_7F4A_7C15
     partBytes = min(Self.partBytesMax, options.commandBytesMax)
     bytesMax = max(2 * min(options.largeCommandBytesMax, Int(UInt32.max)), options.requestBytesMax)
+    sharedBytesMax = options.chainBytesMax
   }
 
   var isEmpty: Bool { waiting.isEmpty }
@@ -49,9 +54,17 @@ struct LargeWrites: Sendable {
     return true
   }
 
+  /// Lets the longest chain finish first if all of them together are large. Otherwise, every replica would hold a command of
+  /// the largest size for each node.
+  mutating func follow(_ race: ChainRace, until end: Ticks) {
+    self.race = race
+    yieldsUntil = race.bytesAhead > 0 && race.bytes > sharedBytesMax ? end : nil
+  }
+
   /// Adds the next parts to the node's writes.
-  mutating func feed(_ writes: inout ClientWrites) {
+  mutating func feed(_ writes: inout ClientWrites, at now: Ticks) {
     if isCutUp, !writes.hasOpenPart { removeFirst() }
+    if let yieldsUntil, now < yieldsUntil { return }
     while let write = waiting.first, !isCutUp, writes.partCount < Self.partsAheadMax {
       let (total, offset) = (write.pieces.bytes, cursor.offset)
       let count = min(partBytes, total - offset)

@@ -23,11 +23,16 @@ final class StateReader: Sendable {
     read(state) { [self] state in
       guard wanted.load(ordering: .relaxed) == number else { return }
       let start = thread.milliseconds
-      var result = Result { () throws(StoreError) in
-        try state.digest { [self] bytes throws(StoreError) in
-          try wait(until: start + bytes * 1_000 / options.bytesPerSecond, number)
+      // A state in memory keeps every value that is replaced meanwhile, so its scan hurries when memory is short.
+      let budget = state.view == nil && thread.world == nil ? MemoryBudget.shared : nil
+      func hash() -> Result<Bytes, StoreError> {
+        Result { () throws(StoreError) in
+          try state.digest { [self] bytes throws(StoreError) in
+            try wait(until: start + bytes * 1_000 / options.bytesPerSecond, number, within: budget)
+          }
         }
       }
+      var result = budget?.scanning(hash) ?? hash()
       // An error stops the node. Unless its disk has failed, a check that only reports has an empty digest instead.
       if case .failure = result, !options.stopsOutvotedReplica, state.view?.failure == nil {
         result = .success([])
@@ -36,11 +41,12 @@ final class StateReader: Sendable {
     }
   }
 
-  private func wait(until instant: UInt64, _ number: UInt64) throws(StoreError) {
+  private func wait(until instant: UInt64, _ number: UInt64, within budget: MemoryBudget?) throws(StoreError)
+  {
     while wanted.load(ordering: .relaxed) == number {
       let now = thread.milliseconds
       // A simulated clock stands still during this call.
-      guard now < instant, thread.world == nil else { return }
+      guard now < instant, thread.world == nil, budget?.hasPlenty ?? true else { return }
       usleep(UInt32(min(instant - now, 50)) * 1_000)
     }
     throw .failed("the check is abandoned")

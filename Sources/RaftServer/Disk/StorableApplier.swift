@@ -106,6 +106,7 @@ extension Applier: StorableApplier {
       // The chunks can be written early because nothing uses them before the progress record exists, which is
       // written last.
       state?.spillIfFull()
+      (store as? MemoryLogStore)?.discardInstalled(fingerprint: snapshot.fingerprint, upTo: offset)
       return try store.read(fingerprint: snapshot.fingerprint, offset: offset, count: count)
     }
     var reader = SnapshotReader(source)

@@ -106,6 +106,7 @@ extension Driver {
     settle(&job.work)
     if let fault = job.work.fault { core.stop(at: job.work.last.index.next, because: "\(fault)") }
     core.machine.dataBytes = job.work.dataBytes
+    if job.work.race != core.largeWrites.race { core.follow(job.work.race) }
     // A state machine in the middle of a long entry isn't stuck.
     if !job.work.isBetweenEntries { core.node.excuseApplier() }
     guard job.work.endedCount > 0 else { return true }

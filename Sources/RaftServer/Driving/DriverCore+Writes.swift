@@ -96,7 +96,7 @@ extension DriverCore {
   mutating func sendWrites() {
     appendHeld()
     if writes.hasSent, lastApplied.term > writes.term { writes.takeBack() }
-    if !largeWrites.isEmpty { largeWrites.feed(&writes) }
+    if !largeWrites.isEmpty { largeWrites.feed(&writes, at: now.ticks) }
     suspectLoss()
     guard writes.hasWaiting || resend.due != nil, let leader = node.leader, lastApplied.term == node.term,
       leader == id || links.isUp(leader, .bulk), let configuration = ownConfiguration
@@ -269,6 +269,13 @@ extension DriverCore {
     guard isApplyingOwn else { return nil }
     defer { positionInOwn += 1 }
     return writes.end(positionInOwn)
+  }
+
+  /// Notes the progress of all nodes' large commands. Waiting for another node's doesn't count toward a deadline.
+  @inline(never)
+  mutating func follow(_ race: ChainRace) {
+    if race.bytesAhead > largeWrites.race.bytesAhead { largeWrites.didProgress(until: deadline(in: nil)) }
+    largeWrites.follow(race, until: now.ticks + 2_000 / options.tickMilliseconds)
   }
 
   /// Records that the current batch has been applied completely.

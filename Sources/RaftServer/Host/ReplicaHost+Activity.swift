@@ -8,7 +8,10 @@ extension ReplicaHost {
   /// Records the last second of this node and of the members that it hears from.
   func recordActivity(_ status: NodeStatus) {
     let now = loop.milliseconds
-    if let load = activity.gauge?.measure(at: now) { tellFellows(.processLoad) { load.encode(into: &$0) } }
+    if var load = activity.gauge?.measure(at: now) {
+      load.commandBytesMax = ownCommandBytesMax.map { UInt64($0) }
+      tellFellows(.processLoad) { load.encode(into: &$0) }
+    }
     var traffic = measurements.traffic.map { [$0] } ?? []
     let freeBytes = space.volume?.freeBytes
     var members = [Timeline.Member(address: address, load: activity.gauge?.load, freeBytes: freeBytes)]

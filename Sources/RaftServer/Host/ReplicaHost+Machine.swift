@@ -1,4 +1,6 @@
 import RaftCore
+import RaftStore
+import RaftSystem
 import RaftTransport
 
 // The state machine's work. The loop's thread does it, but steps aside for it, so that a stand-in runs the loop if
@@ -40,6 +42,7 @@ extension ReplicaHost {
     isMachineBusy = true
     loop.stepAside(for: work)
     isMachineBusy = false
+    memory.budget?.endCommands()
     if isStopped { noticeMachine() }
   }
 
@@ -71,6 +74,7 @@ extension ReplicaHost {
     guard running.isRareSummaryOld, now >= running.nextRareSummary else { return }
     (running.isRareSummaryOld, running.nextRareSummary) = (false, now + Self.summaryMilliseconds)
     machine.summarizeRarely(&running.driver.ownApplier)
+    memory.state = running.driver.ownApplier.state
   }
 
   /// Handles the beginning or the end of a driver, or of reapplying the log.

@@ -127,7 +127,7 @@ extension ReplicaHost {
     let waiter = waiter(for: ticket)
     summarizeRarely(running, at: now / 1_000_000)
     var moment = running.driver.core.readMoment()
-    moment.mayAwaitTick = waiter.mayAwaitTick
+    (moment.mayAwaitTick, moment.isMemoryTight) = (waiter.mayAwaitTick, memory.isTight)
     var attempt = ReadAttempt.tooLong
     running.driver.lend(forQuery: &running.job)
     useMachine { attempt = waiter.run(on: &running.job.applier, at: moment) }
@@ -176,9 +176,9 @@ extension ReplicaHost {
       longReads.idle.popLast()
       ?? EventLoop.inBackground(label: "raftnode.read", isAwaited: true, beside: loop)
     longReads.running.append((ticket, long))
-    thread.async { [self, driver = driversEnded] in
+    thread.async { [self, driver = driversEnded, budget = memory.budget] in
       let failure = frozen.open().flatMap { query, view -> StoreError? in
-        query()
+        if let budget { budget.reading(while: { long.isWanted }, query) } else { query() }
         return view?.failure
       }
       loop.async { [self] in

@@ -57,6 +57,7 @@ final class ReplicaHost: @unchecked Sendable {
   /// The time of that timer, in milliseconds.
   var nextBeat: UInt64 = 0
   let space: DiskSpace
+  let memory: ReplicaMemory
   /// The committed ``FeatureLevel`` as of the last flush.
   var committedLevel = FeatureLevel.lowest
   var dataPolicy = DataPolicy()
@@ -125,6 +126,7 @@ final class ReplicaHost: @unchecked Sendable {
     transport = DispatchTransport(loop: loop, options: options.transport, seed: self.random.next())
     self.memberFile = memberFile
     readAhead = ReadAhead(beside: loop)
+    memory = ReplicaMemory(on: loop)
     space = DiskSpace(options, loop: loop, report: self.report)
     held = HeldSnapshots(disk, loop: loop, notices: observers.checks)
     held.whenStoreFails = { [weak self] in self?.fail($0) }

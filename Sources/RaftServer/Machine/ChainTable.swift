@@ -1,6 +1,12 @@
 import RaftCore
 import RaftStore
 
+/// The size of all parts in a ``ChainTable``, and of those chains that are longer than a node's own.
+struct ChainRace: Hashable, Sendable {
+  var bytes = 0
+  var bytesAhead = 0
+}
+
 /// The parts of large commands whose last part hasn't been applied yet. The table is replicated state, the same
 /// on every node.
 ///
@@ -53,6 +59,14 @@ struct ChainTable: Sendable {
   var isEmpty: Bool { buffers.isEmpty }
   /// The size of all parts.
   var bytes: Int { buffers.reduce(0) { $0 + $1.bytes } }
+
+  /// Compares a node's chain with those of the others. A chain that has stood still for two seconds is no rival.
+  func race(of node: NodeID, at time: UInt64) -> ChainRace {
+    let own = buffers.first { $0.head.node == node.rawValue }?.bytes ?? 0
+    let rivals = buffers.filter { $0.head.node != node.rawValue && time - min(time, $0.head.time) < 2_000 }
+    let ahead = rivals.filter { ($0.bytes, $0.head.node) > (own, node.rawValue) }
+    return ChainRace(bytes: bytes, bytesAhead: ahead.reduce(0) { $0 + $1.bytes })
+  }
 
   /// Applies a part. One that doesn't continue its node's buffer changes nothing.
   ///

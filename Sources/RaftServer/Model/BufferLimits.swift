@@ -32,7 +32,13 @@ package struct BufferLimits {
     Self.lower(&options.snapshotBytes, from: usual.snapshotBytes, to: entries)
     Self.lower(&options.stateBytes, from: usual.stateBytes, to: writeBuffer)
     // A follower that waits for compactions keeps twice this much in its log.
-    Self.lower(&options.raft.unappliedBytesMax, from: usual.raft.unappliedBytesMax, to: disk / 32)
+    let pending = max(memory / 16, 8 << 20)
+    Self.lower(
+      &options.raft.unappliedBytesMax, from: usual.raft.unappliedBytesMax, to: min(pending, disk / 32))
+    Self.lower(&options.raft.uncommittedBytesMax, from: usual.raft.uncommittedBytesMax, to: pending)
+    Self.lower(&options.raft.inflightBytesMax, from: usual.raft.inflightBytesMax, to: pending / 4)
+    Self.lower(&options.requestBytesMax, from: usual.requestBytesMax, to: pending)
+    options.chainBytesMax = memory / 32
     options.areBuffersFitted = true
   }
 

@@ -9,6 +9,8 @@ package protocol MachineShortcuts<Machine>: AnyObject {
 
   /// Whether the summary may be used. It may not while the replica has no state, or reapplies its log.
   var isAvailable: Bool { get set }
+  /// The memory of the changes that the machine remembers for its watchers.
+  var historyBytes: Int { get }
 
   /// Copies the parts of the summary that must be current. It is called after every change, so it must be cheap.
   func summarize(_ machine: borrowing Machine)
@@ -44,6 +46,7 @@ package protocol MachineShortcuts<Machine>: AnyObject {
 }
 
 extension MachineShortcuts {
+  package var historyBytes: Int { 0 }
   package var tick: Machine.Command? { nil }
   package func read(_ machine: Machine, _ query: Machine.Query, at moment: ReadMoment) -> Machine.Answer {
     machine.read(query)

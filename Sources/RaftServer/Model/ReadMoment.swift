@@ -6,6 +6,8 @@ package struct ReadMoment: Sendable {
   package var seed: UInt64
   /// Whether the attempt may end as ``ReadAttempt/needsTick``.
   package var mayAwaitTick: Bool
+  /// Whether only a short answer counts as brief, so that longer ones wait for memory.
+  package var isMemoryTight = false
 
   package init(time: UInt64 = 0, seed: UInt64 = 0, mayAwaitTick: Bool = false) {
     self.time = time

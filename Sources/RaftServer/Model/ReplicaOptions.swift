@@ -56,6 +56,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// on disk writes them, 1 or more. The hard limit is six times as much, without the parts of large
   /// commands. Default 16 MiB.
   public var stateBytes = 16 << 20
+  /// The size of all nodes' incomplete large commands beyond which they take turns, in bytes.
+  package var chainBytesMax = Int.max
   /// Whether the sizes are final. An operator may have chosen one that equals its default.
   var areBuffersFitted = false
   /// The rules for writing changes before they reach ``stateBytes``.

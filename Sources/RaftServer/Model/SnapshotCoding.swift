@@ -25,6 +25,15 @@ public struct SnapshotWriter: Sendable {
     if outlet != nil, writer.count >= Self.pieceBytes { finish() }
   }
 
+  /// Writes bytes like any other value. Long ones aren't copied, so a snapshot in memory shares them with the state.
+  package mutating func write(sharing bytes: Bytes) {
+    guard let outlet, bytes.count >= Self.pieceBytes / 4 else { return write(bytes) }
+    writer.write(UInt32(bytes.count))
+    finish()
+    outlet.add(bytes)
+    bytesGone += bytes.count
+  }
+
   /// Writes the number of elements, followed by the elements.
   public mutating func write<Element: ByteCodable>(contentsOf elements: some Collection<Element>) {
     write(UInt64(elements.count))

@@ -3,6 +3,7 @@ import RaftCore
 /// A replica as its operations see it, whatever its state machine is. Use it on its loop.
 package protocol OperatedReplica: BackupSource {
   var currentMetrics: ReplicaMetrics { get }
+  var memoryUsage: MemoryUsage { get }
   var recentActivity: RecentActivity { get }
   var unreadyReason: String? { get }
   var isProtected: Bool { get }

@@ -54,6 +54,7 @@ package enum ProblemKind: String, CaseIterable, Sendable {
   case notServing = "not_serving"
   case dataFull = "data_full"
   case diskAlmostFull = "disk_almost_full"
+  case lowMemory = "low_memory"
   case clientsRejected = "clients_rejected"
   case writesFailing = "writes_failing"
   case mixedStores = "mixed_stores"

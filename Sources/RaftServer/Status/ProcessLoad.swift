@@ -13,16 +13,20 @@ struct ProcessLoad: Hashable, Sendable {
   var thousandths: UInt64
   /// The resident memory in bytes; 0 if the system doesn't tell.
   var residentBytes: UInt64
+  /// The most that one command may take on the node; nil before version 0.7.
+  var commandBytesMax: UInt64?
 }
 
 extension ProcessLoad: ByteCodable {
   func encode(into writer: inout ByteWriter) {
     writer.write(thousandths)
     writer.write(residentBytes)
+    if let commandBytesMax { writer.write(commandBytesMax) }
   }
 
   init(from reader: inout ByteReader) throws(MalformedBytes) {
     self.init(thousandths: try reader.readUInt64(), residentBytes: try reader.readUInt64())
+    if reader.remaining > 0 { commandBytesMax = try reader.readUInt64() }
   }
 }
 

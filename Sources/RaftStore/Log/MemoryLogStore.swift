@@ -13,10 +13,10 @@ public struct MemoryLogStore: LogStore, SnapshotStore, Sendable {
   /// The number of entries at the front of `log` that are already compacted.
   private var head = 0
   /// The snapshots, newest last.
-  private var snapshots: [(snapshot: Snapshot, bytes: Bytes)] = []
+  private var snapshots: [(snapshot: Snapshot, bytes: MemorySnapshot)] = []
   /// The snapshots held for callers that asked for a copy.
-  private var held: [(snapshot: Snapshot, bytes: Bytes)] = []
-  private var reception: (progress: SnapshotReception, bytes: Bytes)?
+  private var held: [(snapshot: Snapshot, bytes: MemorySnapshot)] = []
+  private var reception: (progress: SnapshotReception, bytes: MemorySnapshot)?
 
   /// Creates an empty store.
   public init() {}
@@ -122,13 +122,13 @@ extension MemoryLogStore {
 
   /// Begins a snapshot.
   public func beginSnapshot() -> SnapshotDraft {
-    let content = DraftContent()
-    return SnapshotDraft(generation: 0, content: content) { _, bytes in content.bytes += bytes }
+    let content = MemorySnapshot()
+    return SnapshotDraft(generation: 0, content: content) { _, bytes in content.append(bytes) }
   }
 
   /// Keeps a snapshot.
   public mutating func save(_ snapshot: Snapshot, _ draft: SnapshotDraft) {
-    let bytes = draft.content?.bytes ?? []
+    let bytes = draft.content ?? MemorySnapshot()
     // A snapshot that was installed in the meantime reaches further, and remains the node's own.
     guard snapshot.last.index > snapshots.last?.snapshot.last.index ?? .zero else { return }
     snapshots.append((snapshot, bytes))
@@ -136,7 +136,7 @@ extension MemoryLogStore {
 
   /// Holds a snapshot until it is released.
   public mutating func hold(_ snapshot: Snapshot, _ draft: SnapshotDraft) {
-    held.append((snapshot, draft.content?.bytes ?? []))
+    held.append((snapshot, draft.content ?? MemorySnapshot()))
   }
 
   /// Releases one held snapshot with this fingerprint.
@@ -150,14 +150,19 @@ extension MemoryLogStore {
   public mutating func receive(_ piece: InstallSnapshot, bytes: Bytes) -> Bool {
     if piece.offset == 0 {
       // This store cannot give a state machine the files of a database. The leader will find that out too.
-      reception = FolderReception.isMeant(by: bytes) ? nil : (SnapshotReception(piece), [])
+      reception = FolderReception.isMeant(by: bytes) ? nil : (SnapshotReception(piece), MemorySnapshot())
     }
     guard reception?.progress.continues(with: piece, bytes) == true else {
       reception = nil
       return false
     }
     reception?.progress.add(bytes)
-    reception?.bytes += bytes
+    // Copies of a store are independent.
+    if var current = reception.take() {
+      if !isKnownUniquelyReferenced(&current.bytes) { current.bytes = current.bytes.copy() }
+      current.bytes.append(bytes)
+      reception = current
+    }
     guard let progress = reception?.progress, progress.isComplete, !progress.isSound else { return true }
     reception = nil
     return false
@@ -172,10 +177,13 @@ extension MemoryLogStore {
   /// shorter.
   public func read(fingerprint: UInt64, offset: UInt64, count: Int) -> Bytes? {
     let saved = (snapshots + held).last { $0.snapshot.fingerprint == fingerprint }?.bytes
-    guard let bytes = saved ?? (reception?.progress.fingerprint == fingerprint ? reception?.bytes : nil),
-      offset <= UInt64(bytes.count), count <= bytes.count - Int(offset)
-    else { return nil }
-    return Bytes(bytes[Int(offset)..<(Int(offset) + count)])
+    let bytes = saved ?? (reception?.progress.fingerprint == fingerprint ? reception?.bytes : nil)
+    return bytes?.read(count, from: offset)
+  }
+
+  /// Frees the start of a received snapshot that is being installed. Otherwise, the node would hold its data twice.
+  package func discardInstalled(fingerprint: UInt64, upTo offset: UInt64) {
+    if reception?.progress.fingerprint == fingerprint { reception?.bytes.discard(upTo: offset) }
   }
 
   /// Discards a snapshot that will no longer be sent to other nodes.

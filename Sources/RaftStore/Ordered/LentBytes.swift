@@ -29,6 +29,16 @@ struct LentBytes {
     return copy
   }
 
+  /// Replaces an array with these bytes. It keeps its memory if they nearly fill that, because allocating a few KiB is slow.
+  func copy(over target: inout Bytes) {
+    guard case .none = array, count <= target.capacity, target.capacity - count <= count / 4 else {
+      target = bytes
+      return
+    }
+    target.removeAll(keepingCapacity: true)
+    target.append(contentsOf: memory)
+  }
+
   /// Returns the bytes in `range`, as far as they reach.
   func part(_ range: Range<Int>) -> ValuePart {
     if let array { return ValuePart(range, of: array) }

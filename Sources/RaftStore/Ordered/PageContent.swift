@@ -293,13 +293,44 @@ struct PageContent {
     LentBytes(value).copy(to: record.value)
   }
 
-  /// Replaces a value if both it and the new one are long. Returns whether it did.
-  func exchangeLongValue(at position: Int, with value: LentBytes) -> Bool {
-    let field = record(at: position).valueField
-    guard field >= Self.longMark, !value.isShort else { return false }
-    header.pointee.weight += Self.weight(of: value.count) - Self.weight(of: drop(field))
-    header.pointee.longs[field - Self.longMark] = value.bytes
+  /// Replaces the value of a leaf's pair, unless it needs more room, or only one of the values is long. Returns whether it did.
+  func replace(at position: Int, with value: LentBytes) -> Bool {
+    let record = record(at: position)
+    guard record.valueField < Self.longMark else {
+      guard !value.isShort else { return false }
+      let place = record.valueField - Self.longMark
+      header.pointee.weight +=
+        Self.weight(of: value.count) - Self.weight(of: header.pointee.longs[place].count)
+      value.copy(over: &header.pointee.longs[place])
+      return true
+    }
+    let growth = value.count - record.valueField
+    guard value.isShort, growth <= room else { return false }
+    // The value keeps its end, so its key and all lower records move.
+    let lowest = header.pointee.end - header.pointee.recordBytes
+    memmove(lowest - growth, lowest, record.value - lowest)
+    (record.start - growth + 2).storeBytes(of: UInt16(truncatingIfNeeded: value.count), as: UInt16.self)
+    value.copy(to: record.value - growth)
+    if lowest == record.start {
+      slots[position] &+= UInt64(truncatingIfNeeded: growth)
+    } else {
+      moveSlots(beyond: slots[position] & Self.distanceMask &- 1, by: growth)
+    }
+    header.pointee.recordBytes += growth
+    header.pointee.weight += Self.weight(of: value.count) - Self.weight(of: record.valueField)
     return true
+  }
+
+  /// Changes the distance of all records that are farther from the end than a distance.
+  @inline(__always)
+  private func moveSlots(beyond distance: UInt64, by change: Int) {
+    let (slots, count, change) = (slots, count, UInt64(truncatingIfNeeded: change))
+    // The compiler can work on several slots at once, because the sign of the difference replaces a comparison.
+    var next = 0
+    while next < count {
+      slots[next] &+= (0 &- (distance &- slots[next] & Self.distanceMask) >> 63) & change
+      next &+= 1
+    }
   }
 
   /// Removes a pair, and closes the gap.
@@ -308,17 +339,12 @@ struct PageContent {
     let keyCount = record.keyField < Self.longMark ? prefix.count + record.keyField : drop(record.keyField)
     let valueCount = record.valueField < Self.longMark ? record.valueField : drop(record.valueField)
     if isLeaf { header.pointee.weight -= Self.weight(of: keyCount) + Self.weight(of: valueCount) }
-    let (distance, size) = (slots[position] & Self.distanceMask, UInt64(truncatingIfNeeded: record.size))
+    let distance = slots[position] & Self.distanceMask
     let lowest = header.pointee.end - header.pointee.recordBytes
     memmove(lowest + record.size, lowest, record.start - lowest)
     memmove(slots + position, slots + position + 1, 8 * (left - position))
-    // The compiler can work on several slots at once, because the sign of the difference replaces a comparison.
-    var next = 0
-    while next < left {
-      slots[next] &-= (distance &- slots[next] & Self.distanceMask) >> 48 & size
-      next &+= 1
-    }
     header.pointee.count = left
+    if lowest != record.start { moveSlots(beyond: distance, by: -record.size) }
     header.pointee.recordBytes -= record.size
   }
 

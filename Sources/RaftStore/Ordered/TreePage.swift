@@ -126,9 +126,10 @@ struct TreePage: @unchecked Sendable {
   @inline(never)
   mutating func replace(at position: Int, with value: LentBytes, for key: LentBytes) {
     makeUnique()
-    guard !content.exchangeLongValue(at: position, with: value) else { return }
-    content.remove(at: position)
-    insert(value, for: key, at: position)
+    if !content.replace(at: position, with: value) {
+      content.remove(at: position)
+      insert(value, for: key, at: position)
+    }
     trim()
   }
 

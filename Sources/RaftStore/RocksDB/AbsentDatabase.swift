@@ -8,6 +8,7 @@ package final class RocksDatabase {
   let place = DatabasePlace("", holding: nil)
   let writeBufferBytes = 0
   let flushBytes = 0
+  let memoryBytes = 0
   let copies: CopyFolders? = nil
 
   init(

@@ -14,6 +14,13 @@ extension RocksDatabase: CachingDevice {
   /// it loads long values too.
   var filterBytes: Int { recordBytes >= 64 << 20 ? min(recordBytes / 32, 32 << 20) : 0 }
 
+  /// The memory of the library's cache, write buffers and open files.
+  var memoryBytes: Int {
+    ["block-cache-usage", "size-all-mem-tables", "estimate-table-readers-mem"].reduce(0) {
+      $0 + compactor.files.number($1)
+    }
+  }
+
   package func load(_ key: Bytes, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
     var isChunked = false
     let isRead =

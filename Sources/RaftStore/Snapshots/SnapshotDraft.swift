@@ -15,14 +15,14 @@ public final class SnapshotDraft: @unchecked Sendable {
   /// chunk.
   public var isBroken: @Sendable () -> Bool = { false }
   /// The written bytes, if they stay in memory.
-  let content: DraftContent?
+  let content: MemorySnapshot?
   /// Whether the state machine has failed to write its state, while the store is sound.
   package var hasMachineFailed = false
   /// Removes the chunks of a draft that will not be finished.
   package internal(set) var discard: () throws(StoreError) -> Void = {}
 
   init(
-    generation: UInt64, content: DraftContent? = nil,
+    generation: UInt64, content: MemorySnapshot? = nil,
     put: @escaping (UInt64, Bytes) throws(StoreError) -> Void
   ) {
     self.generation = generation
@@ -48,9 +48,4 @@ public final class SnapshotDraft: @unchecked Sendable {
     running.add(piece)
     bytes += UInt64(piece.count)
   }
-}
-
-/// The bytes of a snapshot that is written in memory.
-final class DraftContent {
-  var bytes: Bytes = []
 }

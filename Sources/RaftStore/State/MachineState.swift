@@ -35,7 +35,10 @@ public final class MachineState: @unchecked Sendable {
   private var isSealed = false
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
-  private var written = StateChanges()
+  private var written = StateChanges() {
+    didSet { writtenBytes.store(written.bytes, ordering: .relaxed) }
+  }
+  let writtenBytes = Atomic(0)
   /// The keys on the device, except for the ``sealed`` ones.
   private(set) var filter = KeyFilter()
   /// The number of keys that the device was asked for in vain since the last seal, or would have been without a removed range.

@@ -33,6 +33,9 @@ final class RecordCache: Sendable {
   /// A number that changes after each write to the device. Take it before reading from there.
   var edition: Int { writes.load(ordering: .sequentiallyConsistent) }
 
+  /// The memory in use.
+  var bytes: Int { parts.reduce(0) { sum, part in sum + part.withLock { $0.liveBytes + $0.wastedBytes } } }
+
   /// Chooses by the high bits, because a shard's index uses the low ones.
   @inline(__always)
   private func part(_ hash: UInt32) -> Part { parts[(Int(hash) &* parts.count) >> 32] }

@@ -32,7 +32,7 @@ struct RecordShard: Sendable {
 
   init(bytesMax: Int) { self.bytesMax = bytesMax }
 
-  private var liveBytes: Int { arena.bytes + index.count * Self.recordBytes }
+  var liveBytes: Int { arena.bytes + index.count * Self.recordBytes }
   /// The last fifth is for waste.
   private var liveBytesMax: Int { bytesMax / 5 * 4 }
   var wastedBytes: Int { arena.wasted + unused.count * Self.recordBytes }

@@ -12,6 +12,18 @@
 // Names the calling thread for debuggers, by the first 15 bytes of the name.
 static inline void csystem_name_thread(const char *name) { prctl(PR_SET_NAME, name, 0, 0, 0); }
 
+// Reports the bytes in the allocator's used and free blocks. Returns 0 if the C library can't count beyond 2 GiB.
+static inline int csystem_measure_heap(size_t *used, size_t *unused) {
+#if defined(__GLIBC__) && (__GLIBC__ > 2 || __GLIBC_MINOR__ >= 33)
+  struct mallinfo2 heap = mallinfo2();
+  *used = heap.uordblks + heap.hblkhd;
+  *unused = heap.fordblks;
+  return 1;
+#else
+  return 0;
+#endif
+}
+
 // Swift can't call `prctl`, which is variadic.
 static inline int csystem_control_process(int option, unsigned long value) { return prctl(option, value, 0, 0, 0); }
 

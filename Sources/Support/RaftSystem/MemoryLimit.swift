@@ -6,10 +6,14 @@ package struct MemoryLimit {
   package init(root: String = "/") { self.root = root }
 
   /// The limit in bytes.
-  package var bytes: Int { ([machineBytes] + groupLimits + processLimits).min() ?? machineBytes }
+  package var bytes: Int { min(residentBytes, dataBytes ?? .max) }
 
-  /// The part of it that the data of a memory store may use by default. The rest is for the log, clients, and
-  /// a snapshot, which is as long as the data, and needs twice that while it is assembled.
+  /// The limit of the machine and the control groups, and that of `ulimit -d`.
+  var residentBytes: Int { groupLimits.reduce(machineBytes, min) }
+  var dataBytes: Int? { processLimits.min() }
+
+  /// The part of it that the data of a memory store may use by default. The rest is for the log, clients,
+  /// commands, and a snapshot.
   package var dataShare: Int { bytes / 4 }
 
   package var machineBytes: Int {

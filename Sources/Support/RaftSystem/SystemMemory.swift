@@ -30,6 +30,17 @@ package enum SystemMemory {
     releasing.asyncAfter(deadline: .now() + 1) { withExtendedLifetime(value) {} }
   }
 
+  /// The bytes in the allocator's used and free blocks; nil if it doesn't tell. It blocks every allocation while it counts.
+  package static var heap: (usedBytes: Int, freeBytes: Int)? {
+    #if os(Linux)
+    var (used, free) = (0, 0)
+    // A sanitizer or a preloaded allocator leaves the library's own heap empty.
+    return csystem_measure_heap(&used, &free) == 0 || used == 0 ? nil : (used, free)
+    #else
+    return nil
+    #endif
+  }
+
   /// Returns the pages that the allocator holds but doesn't use to the system.
   package static func returnFreed() {
     #if canImport(Glibc)

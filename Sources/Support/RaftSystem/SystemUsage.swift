@@ -21,13 +21,19 @@ package enum SystemUsage {
   }
 
   /// The memory in use; 0 if the system doesn't tell.
-  package static var residentBytes: Int {
+  package static var residentBytes: Int { memory?.resident ?? 0 }
+
+  /// The resident memory, the part of it that files back, and the memory that `ulimit -d` counts; nil if the system
+  /// doesn't tell.
+  package static var memory: (resident: Int, files: Int, data: Int)? {
     #if canImport(Darwin)
-    return Int(clamping: csystem_resident_bytes())
+    return (Int(clamping: csystem_resident_bytes()), 0, 0)
     #else
-    let sizes = SystemFile.text(of: "/proc/self/statm")?.split(separator: " ")
-    let pages = sizes?.dropFirst().first.flatMap { Int($0) }
-    return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
+    let text = SystemFile.text(of: "/proc/self/statm", upTo: 256) ?? ""
+    let sizes = text.utf8.split(separator: 0x20).map { Int(Substring($0)) ?? 0 }
+    guard sizes.count >= 6 else { return nil }
+    let page = sysconf(Int32(_SC_PAGESIZE))
+    return (sizes[1] * page, sizes[2] * page, sizes[5] * page)
     #endif
   }
 

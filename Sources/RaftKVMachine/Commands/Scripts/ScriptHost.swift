@@ -25,6 +25,8 @@ final class ScriptHost {
   var clockReadings = 0
   /// Whether registered functions get their descriptions. Each FCALL registers all functions, and needs none.
   var keepsDescriptions = false
+  /// The memory that the script may take in all, and whether the members' memory has lowered that.
+  private var grant = (bytes: 0, isLowered: false)
 
   var rules: Rules { keyspace.rules }
 
@@ -125,13 +127,16 @@ final class ScriptHost {
       host: self)
     defer { spare.keep(run) }
     run.bytesLeft = keyspace.meter.memoryBytesLeft
+    grant = (run.bytesLeft, false)
+    if keyspace.meter.hasTotal { shareMemory(with: run) }
+    defer { keyspace.meter.scriptBytes = 0 }
     run.limitsLists = keyspace.rules.countsPassingMemory
     let reply: Reply
     do throws(LuaError) {
       reply = try body(run)
     } catch {
       guard case .thrown(let value) = error else {
-        if run.bytesLeft < 0 { try keyspace.meter.hold(.max) }
+        if run.bytesLeft < 0 { try keyspace.meter.refuseScript(isOfTotal: grant.isLowered) }
         keyspace.meter.leave(0)
         try keyspace.meter.charge(1)
         return .null
@@ -148,6 +153,16 @@ final class ScriptHost {
     // In a transaction, the connection would take this error for a stream without entries.
     if reply.isWaiting, case .error(let text) = reply { return .error("ERR " + text) }
     return reply
+  }
+
+  /// Counts the script's memory together with that of its commands, and leaves it only the rest.
+  @inline(never)
+  private func shareMemory(with run: LuaRun) {
+    keyspace.meter.scriptBytes = grant.bytes - run.bytesLeft
+    let excess = run.bytesLeft - keyspace.meter.totalBytesLeft
+    guard excess > 0 else { return }
+    run.bytesLeft -= excess
+    grant = (grant.bytes - excess, true)
   }
 
   /// Returns the text of a raised error. It's cut off, because decoding it isn't charged.
@@ -210,13 +225,15 @@ final class ScriptHost {
       return .error(CommandError.dataFull.text)
     }
     if !mayAddData, info.flags.contains("write") { mayAddData = true }
-    let mark = keyspace.mark
+    let (mark, hasTotal) = (keyspace.mark, keyspace.meter.hasTotal)
+    if hasTotal { shareMemory(with: run) }
     do throws(CommandError) {
       let reply = try CommandInterpreter.run(words, info, namespace: namespace, in: context, on: &keyspace) {
         keyspace throws(CommandError) in try checkRights(words, info, &keyspace)
       }
       keyspace.makeChanges()
       run.bytesLeft -= reply.bytes
+      if hasTotal { shareMemory(with: run) }
       return reply.withoutWaiting
     } catch {
       keyspace.goBack(to: mark)

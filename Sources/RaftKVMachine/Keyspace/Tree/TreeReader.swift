@@ -157,11 +157,13 @@ enum TreeReader {
   @discardableResult
   static func visit(
     _ ranks: Range<Int>, in collection: StoredCollection, units: Int = WorkMeter.visitUnits,
+    isKept: Bool = true,
     _ source: inout some PageSource, _ body: Visitor
   ) throws(CommandError) -> Bool {
     guard !ranks.isEmpty, ranks.lowerBound < collection.tree.count else { return true }
     let start = try seek(.rank(ranks.lowerBound), in: collection, &source)
-    return try visit(from: start, before: ranks.upperBound, in: collection, units: units, &source, body)
+    return try visit(
+      from: start, before: ranks.upperBound, in: collection, units: units, isKept: isKept, &source, body)
   }
 
   /// Visits the entries from a cursor up to a rank. Returns false if `visit` has.
@@ -170,16 +172,16 @@ enum TreeReader {
   ///   - upper: A key at which `visit` will stop, so that no value from there on is needed.
   ///   - loadsValues: Whether values in overflow records are needed. If not, they appear empty.
   ///   - units: The charge for each entry.
+  ///   - isKept: Whether the entries count toward the memory of the command.
   @discardableResult
   static func visit(
     from start: consuming TreeCursor, before end: Int = .max, below upper: BorrowedBytes? = nil,
     in collection: StoredCollection, loadsValues: Bool = true,
-    units: Int = WorkMeter.visitUnits, _ source: inout some PageSource, _ body: Visitor
+    units: Int = WorkMeter.visitUnits, isKept: Bool = true, _ source: inout some PageSource, _ body: Visitor
   ) throws(CommandError) -> Bool {
     var cursor = consume start
     var (rank, isWanted) = (cursor.rank, true)
-    // Commands search through lists without keeping their elements.
-    let (end, isKept) = (min(end, collection.tree.count), collection.kind != .list)
+    let end = min(end, collection.tree.count)
     while isWanted, rank < end {
       if rank == cursor.endRank {
         cursor.leaf.bytes = []

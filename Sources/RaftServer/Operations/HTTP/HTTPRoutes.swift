@@ -70,6 +70,7 @@ extension OperatedReplica {
     text.write(status)
     if let checks = status.checks { text.write(checks) }
     text.write(metrics)
+    text.write(memoryUsage)
     text.write(problems: verdict.problems)
     if let backups = latestBackups { text.write(report(of: backups)) }
     if let clients { clients(&text) } else { text.write(callsOf: metrics) }

@@ -10,6 +10,13 @@ extension MetricsText {
       filesMax: OpenFileLimit.current?.now)
   }
 
+  mutating func write(_ usage: MemoryUsage) {
+    write(
+      "raftnode_memory_bytes", .gauge, "Memory of the process by component.", by: "component",
+      usage.components)
+    write("raftnode_memory_limit_bytes", .gauge, "Memory that the process may use.", usage.limit)
+  }
+
   package mutating func writeProcess(microseconds: UInt64, residentBytes: Int, files: Int?, filesMax: UInt64?)
   {
     write(

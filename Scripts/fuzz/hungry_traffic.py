@@ -1,0 +1,115 @@
+"""Legal requests that take much memory: long values, short commands that create or read them, and slow readers."""
+
+import random
+import re
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+from harness.clients import Command, RedisClient
+from harness.cluster import Node
+
+KEYS = 16
+SERVED = "served"
+
+
+def kind_of(error: str) -> str:
+    return re.sub(r"\d+", "N", error[:110])
+
+
+class Traffic:
+    """One client's requests. A seed repeats them, but not their timing."""
+
+    def __init__(self, seed: int, value_bytes: int) -> None:
+        self.chance = random.Random(seed)
+        self.value_bytes = value_bytes
+        self.is_full = False
+
+    def size(self) -> int:
+        return max(int(self.value_bytes / 2 ** self.chance.uniform(0, 6)) - 8, 1)
+
+    def key(self, kind: str = "string") -> str:
+        return f"hungry:{kind}:{self.chance.randrange(KEYS)}"
+
+    def value(self) -> bytes:
+        return bytes(self.size()) if self.chance.random() < 0.5 else self.chance.randbytes(self.size())
+
+    def deletion(self) -> Command:
+        return ["DEL", *(self.key(kind) for kind in ("string", "list") for _ in range(self.chance.randint(1, KEYS)))]
+
+    def short_command(self) -> Command:
+        """Returns a short request that may read or create much data."""
+        key, other, size = self.key(), self.key(), self.size()
+        commands: list[Command] = [
+            ["SETBIT", key, 8 * size, 1],
+            ["SETRANGE", key, size, "x"],
+            ["APPEND", key, "x"],
+            ["COPY", key, other, "REPLACE"],
+            ["RENAME", key, other],
+            ["EXPIRE", key, 3_600],
+            ["BITOP", "OR", key, other, self.key()],
+            ["EVAL", "return redis.call('set', KEYS[1], string.rep('x', ARGV[1]))", 1, key, size],
+            ["GET", key],
+            ["MGET", key, other],
+            ["DUMP", key],
+            self.deletion(),
+            ["COPY", self.key("list"), self.key("list"), "REPLACE"],
+            ["LRANGE", self.key("list"), 0, -1],
+        ]
+        return self.chance.choice(commands)
+
+    def pipeline(self) -> list[Command]:
+        form = self.chance.randrange(6)
+        if self.is_full:
+            self.is_full = False
+            return [self.deletion()]
+        if form == 0:
+            return [["SET", self.key(), self.value()]]
+        if form == 1:
+            key, count = self.key("list"), 2 ** self.chance.randrange(14)
+            return [["DEL", key], ["RPUSH", key, *[bytes(self.size() // count)] * count]]
+        commands = [self.short_command() for _ in range(2 ** self.chance.randrange(5))]
+        return [["MULTI"], *commands[:4], ["EXEC"]] if form == 2 else commands
+
+    def crowd(self) -> list[list[Command]]:
+        """Returns the requests of many connections that do the same to different keys."""
+        first, count = self.short_command(), self.chance.randint(2, 2 * KEYS)
+        if first[0] in ("SETBIT", "SETRANGE", "GET", "DUMP"):
+            return [[[first[0], f"hungry:string:{number % KEYS}", *first[2:]]] for number in range(count)]
+        return [[self.short_command()] for _ in range(count)]
+
+    def send(self, node: Node) -> Iterator[str]:
+        """Sends some requests, and yields the kind of each result."""
+        if self.chance.random() < 0.05:
+            yield from self.send_json(node)
+        elif self.chance.random() < 0.05:
+            yield from self.send_redis(node, self.crowd())
+        else:
+            yield from self.send_redis(node, [self.pipeline()])
+
+    def send_json(self, node: Node) -> Iterator[str]:
+        key, value = f"hungry:string:{KEYS - 1}", "x" * (self.size() // 2)
+        with node.json(120) as client:
+            for request in ({"type": "put", "key": key, "value": value}, {"type": "get", "key": key}):
+                reply = client.ask(request)
+                yield kind_of(f"JSON {reply['error']}") if "error" in reply else SERVED
+
+    def send_redis(self, node: Node, pipelines: list[list[Command]]) -> Iterator[str]:
+        with ExitStack() as stack:
+            clients = [stack.enter_context(node.redis(120)) for _ in pipelines]
+            counts = [client.send(pipeline) for client, pipeline in zip(clients, pipelines, strict=True)]
+            if len(clients) == 1 and self.chance.random() < 0.1:
+                time.sleep(self.chance.uniform(0, 5))
+            # A connection that waited for all others to be read would count as paused.
+            with ThreadPoolExecutor(len(clients)) as pool:
+                for kinds in pool.map(self.read, clients, counts):
+                    yield from kinds
+
+    def read(self, client: RedisClient, count: int) -> list[str]:
+        kinds = []
+        for _ in range(count):
+            reply = client.read()
+            kinds.append(kind_of(reply.text.decode(errors="replace")) if reply.is_error else SERVED)
+        self.is_full |= any(kind.startswith("OOM") for kind in kinds)
+        return kinds

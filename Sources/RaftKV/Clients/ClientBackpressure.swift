@@ -1,0 +1,180 @@
+import DequeModule
+import RaftServer
+import RaftSystem
+import RaftTransport
+
+/// Keeps a node's clients within its `MemoryBudget`. When memory is short, it reads large requests one at a time. It closes a
+/// connection only if waiting doesn't help.
+///
+/// `@unchecked Sendable`: confined to the node's loop.
+final class ClientBackpressure: @unchecked Sendable {
+  /// The memory from which a client is large.
+  static var largeBytes: Int { 128 << 10 }
+  /// The size up to which a request waits only if memory is nearly exhausted.
+  private static var mediumBytes: Int { 1 << 20 }
+  /// The interval between two looks while there are large clients, in milliseconds.
+  private static var period: UInt64 { 10 }
+  /// The times after which a client that sends nothing, and one whose request is still running, lose their turn.
+  private static var turnMilliseconds: (silent: UInt64, running: UInt64) { (200, 5_000) }
+
+  /// The request that may grow while others wait.
+  private struct Turn {
+    let client: ClientHandler
+    /// Its largest size so far, and the time at which it reached that.
+    var bytes: Int
+    var time: UInt64
+    var lacksRoom = false
+  }
+
+  private let memory: ClientMemory
+  private let budget: MemoryBudget
+  private let node: ReplicaMemory
+  private let loop: EventLoop
+  /// The memory of all clients beyond which large requests take turns.
+  private let shareBytes: Int
+  private var large: [ObjectIdentifier: ClientHandler] = [:]
+  private var waiting: Deque<ClientHandler> = []
+  private var turn: Turn?
+  private var reported = (clients: 0, replies: 0)
+  /// The memory of all clients when the free memory was last measured.
+  private var checkedBytes = 0
+  private var nextDrop: UInt64 = 0
+  private var isLooking = false
+
+  /// Returns nil if the node has no budget.
+  init?(_ memory: ClientMemory, of node: ReplicaMemory, on loop: EventLoop) {
+    guard let budget = node.budget else { return nil }
+    (self.memory, self.budget, self.node, self.loop) = (memory, budget, node, loop)
+    shareBytes = min(budget.bytes / 8, 128 << 20)
+  }
+
+  deinit { report(clients: 0, replies: 0) }
+
+  /// Notes the memory that a client holds now. This may close its connection or another one.
+  func note(_ bytes: Int, of client: ClientHandler) {
+    guard bytes >= Self.largeBytes || memory.bytes > shareBytes else { return }
+    if bytes >= Self.largeBytes { large[ObjectIdentifier(client)] = client }
+    lookSoon()
+    // A subscriber's output is one array, which briefly takes three times its size when it grows.
+    if client.connection.pendingBytes > budget.bytes / 8, !client.isOver { return client.letGo() }
+    // One turn of the loop can answer hundreds of clients, so this can't wait for the next look.
+    guard memory.bytes > shareBytes, memory.bytes - checkedBytes >= Self.mediumBytes else { return }
+    checkedBytes = memory.bytes
+    measure()
+    if budget.isExhausted { dropLargest() }
+  }
+
+  /// Returns whether the node may read more from a large client. If not, it calls ``ClientHandler/pump()`` later.
+  func admitsInput(of client: ClientHandler) -> Bool {
+    let size = client.heldBytes - client.replyBytes
+    guard size >= Self.largeBytes, memory.bytes > shareBytes / 8 else { return true }
+    if turn?.client !== client {
+      if size <= Self.mediumBytes ? budget.hasRoom(toGrow: memory.bytes) : waiting.isEmpty && isRoomy {
+        return true
+      }
+      lookSoon()
+      guard turn == nil, waiting.isEmpty else {
+        if !exchange(&client.awaitsMemory, with: true) { waiting.append(client) }
+        return false
+      }
+      turn = Turn(client: client, bytes: size, time: loop.milliseconds)
+    }
+    let hasRoom = budget.hasRoom(toGrow: size)
+    turn?.lacksRoom = !hasRoom
+    return hasRoom
+  }
+
+  private var isRoomy: Bool { memory.bytes <= shareBytes && budget.hasPlenty }
+
+  private func lookSoon() {
+    guard !exchange(&isLooking, with: true) else { return }
+    _ = loop.schedule(after: Self.period) { [weak self] in self?.look() }
+  }
+
+  private func look() {
+    isLooking = false
+    large = large.filter { !$0.value.isOver && $0.value.heldBytes >= Self.largeBytes }
+    checkedBytes = min(checkedBytes, memory.bytes)
+    measure()
+    makeRoom()
+    followTurn()
+    admitWaiting()
+    if !large.isEmpty || !waiting.isEmpty || turn != nil || memory.bytes > shareBytes { lookSoon() }
+  }
+
+  private func measure() {
+    let (held, replies) = large.values.reduce((0, 0)) { ($0.0 + $1.heldBytes, $0.1 + $1.replyBytes) }
+    report(clients: held, replies: replies)
+    node.isTight = memory.bytes > shareBytes && !budget.hasPlenty
+  }
+
+  private func report(clients: Int, replies: Int) {
+    budget.change(.clients, by: clients - reported.clients)
+    budget.change(.replies, by: replies - reported.replies)
+    reported = (clients, replies)
+  }
+
+  // MARK: - Turns
+
+  private func followTurn() {
+    guard let current = turn else { return }
+    let (client, now) = (current.client, loop.milliseconds)
+    let size = client.heldBytes - client.replyBytes
+    if client.isOver || size < current.bytes / 2 {
+      turn = nil
+    } else if size > current.bytes {
+      turn = Turn(client: client, bytes: size, time: now, lacksRoom: current.lacksRoom)
+    } else if current.lacksRoom {
+      // Otherwise, incomplete requests that fill the memory would wait for each other forever.
+      if now - current.time >= client.timeout { client.letGo() }
+    } else if now - current.time
+      >= (client.isIdle ? Self.turnMilliseconds.silent : Self.turnMilliseconds.running)
+    {
+      turn = nil
+    }
+    guard current.lacksRoom else { return }
+    client.pump()
+    if turn?.lacksRoom == false { turn?.time = now }
+  }
+
+  private func admitWaiting() {
+    guard !waiting.isEmpty else { return }
+    if isRoomy { return exchange(&waiting, with: []).forEach(resume) }
+    while turn == nil, let next = waiting.popFirst() {
+      let size = next.heldBytes - next.replyBytes
+      if !next.isOver, size >= Self.largeBytes {
+        turn = Turn(client: next, bytes: size, time: loop.milliseconds)
+      }
+      resume(next)
+    }
+  }
+
+  private func resume(_ client: ClientHandler) {
+    client.awaitsMemory = false
+    client.pump()
+  }
+
+  // MARK: - Closing connections
+
+  /// Closes paused clients if other work waits for their memory, and active ones if a committed command has waited long.
+  private func makeRoom() {
+    let wait = budget.commandWait
+    guard wait != nil || budget.hasWaitingReads || !waiting.isEmpty || turn?.lacksRoom == true else { return }
+    if large.values.contains(where: \.isStalled), !budget.hasPlenty {
+      for client in large.values where client.isStalled { client.letGo() }
+    }
+    guard wait ?? 0 >= 2_000, loop.milliseconds >= nextDrop else { return }
+    nextDrop = loop.milliseconds + 100
+    _ = dropLargestOfLarge()
+  }
+
+  private func dropLargest() { if !dropLargestOfLarge() { memory.shrink(by: Self.mediumBytes) } }
+
+  /// A request that is running keeps its memory even without its connection, so it doesn't count.
+  private func dropLargestOfLarge() -> Bool {
+    let sizes = large.values.filter { !$0.isOver }.map { ($0, $0.isIdle ? $0.heldBytes : $0.replyBytes) }
+    guard let (client, bytes) = sizes.max(by: { $0.1 < $1.1 }), bytes >= Self.largeBytes else { return false }
+    client.letGo()
+    return true
+  }
+}

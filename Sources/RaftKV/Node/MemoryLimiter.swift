@@ -1,0 +1,68 @@
+import RaftCore
+import RaftServer
+import RaftSystem
+import RaftTransport
+
+/// Compares the cluster's limits with the memory of its members. Each node reports if it has too little, and the leader
+/// limits commands to what the smallest member can afford.
+///
+/// `@unchecked Sendable`: confined to the replica's loop.
+final class MemoryLimiter: @unchecked Sendable {
+  /// The settings that size one command, and the multiple of each that a member needs.
+  private static let shares: [(setting: ClusterSetting, factor: Int)] = [
+    (.workMemoryLimit, 2), (.replyLimit, 4), (.valueLimit, 16),
+  ]
+
+  private var nextLook: UInt64 = 0
+  private var isProposing = false
+
+  /// Does both, at most twice a second.
+  func look(at replica: KeyValueReplica) {
+    guard let budget = replica.memory.budget, replica.loop.milliseconds >= nextLook else { return }
+    guard let summary = replica.shortcuts as? KeyValueShortcuts, let settings = summary.settings else {
+      return
+    }
+    nextLook = replica.loop.milliseconds + 500
+    if let problem = Self.problem(of: budget.bytes, under: settings, at: replica.currentStatus.address) {
+      replica.raise(problem, for: 2_500)
+    }
+    guard !isProposing, replica.isLeader, replica.committedLevel >= FeatureLevel.ofBackpressure,
+      let affordable = replica.affordableCommandBytes,
+      let limit = Self.newLimit(affordable, replacing: summary.commandBytesMax, under: settings)
+    else { return }
+    isProposing = true
+    replica.propose(.run([ReservedCall.limitMemory(limit == .max ? 0 : limit).call]), within: nil) {
+      [self] _ in
+      isProposing = false
+    }
+  }
+
+  /// Returns the limit to propose, or nil if the current one is right. A member that hasn't reported may be the smallest,
+  /// so the limit rises only once all have.
+  static func newLimit(
+    _ affordable: (least: Int, isComplete: Bool), replacing current: Int, under settings: ClusterSettings
+  ) -> Int? {
+    let isAmple = affordable.least >= 2 * settings[.workMemoryLimit] + settings[.replyLimit]
+    let limit = isAmple ? .max : affordable.least
+    return limit < current || limit > current && affordable.isComplete ? limit : nil
+  }
+
+  /// Returns the problem of a node whose memory is too small for the settings.
+  static func problem(of bytes: Int, under settings: ClusterSettings, at address: @autoclosure () -> String)
+    -> Problem?
+  {
+    // The kernel keeps a part of a machine's memory for itself.
+    let exceeded = shares.filter { settings[$0.setting] * $0.factor > bytes + bytes / 8 }
+    guard let needed = exceeded.map({ settings[$0.setting] * $0.factor }).max() else { return nil }
+    let address = address()
+    return Problem(
+      .lowMemory, at: address,
+      "\(address) has \(Prose.bytes(UInt64(bytes))) of memory, but the cluster's limits need "
+        + "\(Prose.bytes(UInt64(needed))). Large commands are rejected, or can exhaust that memory.",
+      advice: "Give the node more memory, or lower the limits:",
+      commands: exceeded.map {
+        let size = "\(max((bytes / $0.factor) >> 20, 1))MiB"
+        return Prose.command("raftnode", "config", "set", $0.setting.name, size, "--ip", address)
+      })
+  }
+}

@@ -1,0 +1,57 @@
+import RaftCore
+
+/// The replicated state that keeps committed commands within the memory of every member. It needs feature level 9.
+///
+/// A node checks the size of its data before it proposes a write. A short request can create much data, so a hundred of them
+/// could pass that check together. Once such requests have created ``createdBytesMax``, further ones are *postponed*. Each
+/// node then proposes them one at a time as ``RunMarks/retry``, and so checks each against the data that the last one has left.
+struct MemoryGuard: Hashable, Sendable {
+  /// A new value for either constant needs a new feature level.
+  static var createdBytesMax: Int { 32 << 20 }
+  /// The memory below which a command isn't counted.
+  static var countedBytesMin: Int { 64 << 10 }
+
+  /// The most that one command may hold, read and answer together, which is what the smallest member can afford.
+  private(set) var commandBytesMax = Int.max
+  /// The memory that commands have taken beyond twice their requests, since the last retry.
+  private var createdBytes = 0
+
+  var isPostponing: Bool { createdBytes >= Self.createdBytesMax }
+
+  init(in backend: NodeBackend) {
+    let limit = Int(clamping: backend.number(at: StoredSettings.commandMemoryKey))
+    commandBytesMax = limit == 0 ? .max : limit
+    createdBytes = Int(min(backend.number(at: StoredSettings.createdKey), UInt64(Self.createdBytesMax)))
+  }
+
+  /// Sets ``commandBytesMax``; 0 removes the limit.
+  mutating func limitCommands(to bytes: Int, in backend: inout NodeBackend) {
+    commandBytesMax = bytes == 0 ? .max : bytes
+    backend.put(number: UInt64(bytes), for: StoredSettings.commandMemoryKey)
+  }
+
+  /// Returns whether resumable calls may run now.
+  mutating func admits(_ calls: [KeyValueCall], isRetry: Bool, in backend: inout NodeBackend) -> Bool {
+    guard isRetry else { return !isPostponing || !calls.mayAmplify }
+    store(created: 0, in: &backend)
+    return true
+  }
+
+  /// Counts the memory that resumable calls have taken.
+  @inline(never)
+  mutating func note(_ heldBytes: Int, of calls: [KeyValueCall], in backend: inout NodeBackend) {
+    let excess = heldBytes - 2 * calls.bytes
+    guard excess > 0, calls.mayAmplify else { return }
+    store(created: min(createdBytes + excess, Self.createdBytesMax), in: &backend)
+  }
+
+  private mutating func store(created bytes: Int, in backend: inout NodeBackend) {
+    createdBytes = bytes
+    backend.put(number: UInt64(bytes), for: StoredSettings.createdKey)
+  }
+}
+
+extension [KeyValueCall] {
+  /// Whether one of them may take far more memory than its request.
+  package var mayAmplify: Bool { contains { $0.info?.mayAmplify ?? $0.isBundle } }
+}

@@ -1,0 +1,153 @@
+import Synchronization
+
+/// The memory of a process, which all of its replicas share.
+///
+/// Free memory is measured, not added up, so the budget also covers RocksDB, the allocator and the embedding program. A
+/// committed command can't be rejected, so it comes first. Large requests and long reads start only if there is plenty of
+/// room, or one at a time, and give way when such a command needs their memory. Any thread may use this object.
+package final class MemoryBudget: Sendable {
+  /// A use of memory that its owner reports.
+  package enum Use: Int, CaseIterable, Sendable {
+    /// The requests and replies of large clients, and the replies alone.
+    case clients, replies
+    /// The data that long reads have collected so far.
+    case reads
+    /// The snapshots that are in memory.
+    case snapshots
+  }
+
+  /// The part of the budget that one long read holds.
+  private final class Read: Sendable {
+    let bytes = Atomic(0)
+  }
+
+  package static let shared = MemoryBudget(of: MemoryLimit())
+  private static let currentRead = TaskLocal<Read?>(wrappedValue: nil)
+  /// The longest times for which a committed command and a running read wait for memory, in milliseconds.
+  private static var patience: (command: Int, read: Int) { (3_000, 1_000) }
+
+  /// The size of the budget.
+  package let bytes: Int
+  private let isFree: @Sendable (Int) -> Bool
+  private let used = Mutex([Int](repeating: 0, count: Use.allCases.count))
+  private let command = Atomic(0)
+  /// The time at which the running command began to wait; 0 if it hasn't.
+  private let commandWaitStart = Atomic(0)
+  private let waitingCommands = Atomic(0)
+  private let waitingReads = Atomic(0)
+  private let runningReads = Atomic(0)
+  private let scans = Atomic(0)
+
+  /// - Parameter isFree: Returns whether the process can take so many more bytes.
+  package init(bytes: Int, isFree: @escaping @Sendable (Int) -> Bool) {
+    (self.bytes, self.isFree) = (bytes, isFree)
+  }
+
+  private convenience init(of limit: MemoryLimit) {
+    let gauge = FreeMemory(below: limit)
+    self.init(bytes: limit.bytes) { gauge.covers($0) }
+  }
+
+  // MARK: - Free memory
+
+  /// Whether a large request or read may start beside others. That leaves room for a large command.
+  package var hasPlenty: Bool { isFree(min(bytes / 8 * 3, 768 << 20)) }
+
+  /// Whether the process is about to exceed its limit.
+  package var isExhausted: Bool { !isFree(min(bytes / 16, 128 << 20)) }
+
+  /// Returns whether work that holds some bytes may go on. Its next allocation can be a few times as large.
+  package func hasRoom(toGrow held: Int) -> Bool {
+    isFree(min(bytes / 6, 256 << 20, 16 << 20 + 4 * min(held, bytes)))
+  }
+
+  /// Returns the most that one command may take. The rest is for the log, caches, buffers and clients, and in an in-memory
+  /// store also for the data and a snapshot of it.
+  package func commandBytesMax(isDataInMemory: Bool) -> Int {
+    max((bytes >> 20 - 128) * (isDataInMemory ? 3 : 5) / 7, 16) << 20
+  }
+
+  // MARK: - Uses
+
+  package subscript(use: Use) -> Int { used.withLock { $0[use.rawValue] } }
+
+  package func change(_ use: Use, by bytes: Int) { used.withLock { $0[use.rawValue] += bytes } }
+
+  /// The memory that the running command has taken.
+  package var commandBytes: Int { command.load(ordering: .relaxed) }
+
+  /// The time for which a committed command has waited for memory, in milliseconds; nil if none waits.
+  package var commandWait: Int? {
+    guard waitingCommands.load(ordering: .relaxed) > 0 else { return nil }
+    return SystemClock.milliseconds - commandWaitStart.load(ordering: .relaxed)
+  }
+
+  package var hasWaitingReads: Bool { waitingReads.load(ordering: .relaxed) > 0 }
+
+  /// Runs a scan of a frozen state, which keeps every value in memory that is replaced meanwhile.
+  package func scanning<Result>(_ body: () -> Result) -> Result {
+    scans.add(1, ordering: .relaxed)
+    defer { scans.subtract(1, ordering: .relaxed) }
+    return body()
+  }
+
+  // MARK: - Commands and reads
+
+  /// Notes the memory that the command or read on this thread holds, and waits if it has no room to grow.
+  ///
+  /// - Returns: False if a long read has to give up. No other work ever does, so no replicated result depends on this.
+  package func draw(_ held: Int) -> Bool {
+    guard let read = Self.currentRead.get() else {
+      command.store(held, ordering: .relaxed)
+      if !hasRoom(toGrow: held) { awaitRoom(forCommandOf: held) }
+      return true
+    }
+    change(.reads, by: held - read.bytes.exchange(held, ordering: .relaxed))
+    let end = SystemClock.milliseconds + Self.patience.read
+    while !hasRoom(toGrow: held) {
+      guard commandWait == nil, SystemClock.milliseconds < end else { return false }
+      usleep(5_000)
+    }
+    return true
+  }
+
+  /// Notes that the state machine has paused, so that the memory of its commands counts elsewhere.
+  package func endCommands() {
+    guard commandBytes != 0 else { return }
+    command.store(0, ordering: .relaxed)
+    commandWaitStart.store(0, ordering: .relaxed)
+  }
+
+  private func awaitRoom(forCommandOf held: Int) {
+    _ = commandWaitStart.compareExchange(expected: 0, desired: SystemClock.milliseconds, ordering: .relaxed)
+    waitingCommands.add(1, ordering: .relaxed)
+    defer { waitingCommands.subtract(1, ordering: .relaxed) }
+    while mayBeFreedSoon, commandWait ?? 0 < Self.patience.command, !hasRoom(toGrow: held) { usleep(5_000) }
+  }
+
+  /// Whether other work holds memory that it releases without the state machine.
+  private var mayBeFreedSoon: Bool {
+    scans.load(ordering: .relaxed) > 0 || self[.clients] + self[.reads] + self[.snapshots] >= 1 << 20
+  }
+
+  /// Runs a long read on this thread once it may start, or once nobody wants it.
+  package func reading(while isWanted: () -> Bool, _ body: () -> Void) {
+    waitingReads.add(1, ordering: .relaxed)
+    while !beginRead(isForced: !isWanted()) { usleep(5_000) }
+    waitingReads.subtract(1, ordering: .relaxed)
+    let read = Read()
+    Self.currentRead.withValue(read, operation: body)
+    change(.reads, by: -read.bytes.load(ordering: .relaxed))
+    runningReads.subtract(1, ordering: .relaxed)
+  }
+
+  /// One read may run even without plenty of room. Otherwise, a node whose data fills most of it would answer none.
+  private func beginRead(isForced: Bool) -> Bool {
+    if isForced || hasPlenty {
+      runningReads.add(1, ordering: .relaxed)
+      return true
+    }
+    guard commandWait == nil, self[.replies] < bytes / 16 || isFree(bytes / 4) else { return false }
+    return runningReads.compareExchange(expected: 0, desired: 1, ordering: .relaxed).exchanged
+  }
+}

@@ -1,0 +1,96 @@
+import RaftCore
+import RaftServer
+import RaftSystem
+import Testing
+
+@testable import RaftKV
+@testable import RaftKVMachine
+
+@Suite("Commands stay within the memory of the smallest member")
+struct MemoryGuardTests {
+  private static let tooMuch = Reply.error(CommandError.overMemory(of: 4 << 20).text)
+
+  /// Returns a replica with two values of 1.5 MiB and a list of 6 MiB, whose commands may take 4 MiB.
+  private func limitedLog() -> MachineLog {
+    var log = MachineLog()
+    let element = String(repeating: "v", count: 1 << 19)
+    log.run(["SET a \(element + element + element)", "COPY a b"])
+    for _ in 0..<12 { log.run("RPUSH list \(element)") }
+    log.apply(.run([ReservedCall.limitMemory(4 << 20).call]))
+    return log
+  }
+
+  private func restored(_ log: MachineLog) throws -> MachineLog {
+    var copy = MachineLog(revision: log.revision)
+    try copy.machine.restore(from: log.snapshot)
+    return copy
+  }
+
+  @Test(
+    "what a command holds, reads and answers counts together, also after a snapshot",
+    arguments: [
+      "BITOP OR c a b", "LRANGE list 0 -1", "LPOP list 12", "SETBIT c 50000000 1",
+      "EVAL return_#string.rep('x',5e6) 0",
+      "EVAL local_s=string.rep('x',1e6)_for_i=1,4_do_redis.call('set',i,s)_end 0",
+    ])
+  func sum(line: String) throws {
+    var log = try restored(limitedLog())
+    #expect(log.run(line) == Self.tooMuch)
+    #expect(log.run(["DBSIZE", "LLEN list"]) == [.integer(3), .integer(12)])
+    log.apply(.run([ReservedCall.limitMemory(0).call]))
+    #expect(!log.run(line).isOverBudget)
+  }
+
+  @Test("commands within the limit run, and a search holds nothing")
+  func within() {
+    var log = limitedLog()
+    #expect(log.run("COPY a c") == .integer(1))
+    #expect(log.run("LPOS list absent") == .null)
+  }
+
+  @Test("below level 9, the limit can't be set")
+  func earlierLevel() {
+    let command = KeyValueCommand.run([ReservedCall.limitMemory(1 << 20).call])
+    #expect(KeyValueMachine.level(of: command) == 9)
+    var log = MachineLog(level: 8)
+    log.apply(command)
+    #expect(log.run("SETBIT c 50000000 1") == .integer(0))
+  }
+
+  @Test("after short requests have created much data, later entries run them only as a retry")
+  func postponing() throws {
+    var log = MachineLog()
+    for key in ["a", "b"] { #expect(log.run(["SETRANGE \(key) 17000000 x"], marks: .resumable).count == 1) }
+    log = try restored(log)
+    #expect(log.run(["COPY a c"], marks: .resumable).isEmpty)
+    #expect(log.run(["COPY a c"], marks: [.resumable, .transaction]).isEmpty)
+    #expect(log.run(["INCR n", "GET n"], marks: .resumable) == [.integer(1), .bulk("1")])
+    #expect(log.run(["EXPIRE n 9"], marks: [.resumable, .retry]) == [.integer(1)])
+    #expect(log.run(["COPY a c"], marks: .resumable) == [.integer(1)])
+  }
+
+  @Test("the limit falls at once, and rises only when all members have reported")
+  func leader() {
+    func limit(_ mebibytes: Int, isComplete: Bool, replacing current: Int) -> Int? {
+      MemoryLimiter.newLimit((mebibytes << 20, isComplete), replacing: current, under: ClusterSettings())
+    }
+    #expect(limit(640, isComplete: false, replacing: .max) == 640 << 20)
+    #expect(limit(640, isComplete: true, replacing: 640 << 20) == nil)
+    #expect(limit(4_096, isComplete: false, replacing: 640 << 20) == nil)
+    #expect(limit(4_096, isComplete: true, replacing: 640 << 20) == .max)
+    #expect(limit(4_096, isComplete: true, replacing: .max) == nil)
+  }
+
+  @Test("a node reports too little memory, with limits that end the problem")
+  func problem() throws {
+    var settings = ClusterSettings()
+    #expect(MemoryLimiter.problem(of: 1_000_000_000, under: settings, at: "h:1") == nil)
+    let problem = try #require(MemoryLimiter.problem(of: 256 << 20, under: settings, at: "h:1"))
+    #expect(problem.commands.count == 3)
+    for words in problem.commands.map({ $0.split(separator: " ") }) {
+      let setting = try #require(ClusterSetting(named: String(words[3])))
+      settings[setting] = try #require(Int(words[4].dropLast(3))) << 20
+    }
+    #expect(MemoryLimiter.problem(of: 256 << 20, under: settings, at: "h:1") == nil)
+  }
+}
