@@ -140,10 +140,14 @@ class Run:
         return [problem for problem, is_present in checks.items() if is_present]
 
 
+def value_limit(mebibytes: int) -> int:
+    """Returns the size of the longest value, in MiB, that `raftnode status` advises for a node's memory."""
+    return min(max((mebibytes - 192) // 13, 1), 64)
+
+
 def limits(mebibytes: int) -> list[str]:
-    """Returns the options that the manual gives for a node with less than 1 GiB."""
-    shares = {"work-memory-limit": 2, "reply-limit": 4, "proto-max-bulk-len": 16}
-    return [f"--{name}={mebibytes // share}MiB" for name, share in shares.items()] if mebibytes < 1_024 else []
+    shares = {"work-memory-limit": 8, "reply-limit": 4, "proto-max-bulk-len": 1}
+    return [f"--{name}={count * value_limit(mebibytes)}MiB" for name, count in shares.items() if mebibytes < 1_024]
 
 
 def parse_options() -> argparse.Namespace:
@@ -156,7 +160,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--value-mebibytes", type=int, help="the size of the longest value; by default, the limit")
     parser.add_argument("--clients", type=int, default=8)
     options = parser.parse_args()
-    options.value_mebibytes = options.value_mebibytes or min(options.mebibytes // 16, 64)
+    options.value_mebibytes = options.value_mebibytes or value_limit(options.mebibytes)
     return options
 
 
@@ -171,7 +175,7 @@ def main() -> int:
         arguments = ["--election-timeout", "3", *limits(options.mebibytes)]
         with Cluster(executable, store=options.store, arguments=arguments) as cluster:
             (directory / "backups").mkdir()
-            schedule = ["backup", "schedule", f"file://{directory}/backups", "--every", "1m", "--keep", "2"]
+            schedule = ["backup", "schedule", f"file://{directory}/backups", "--every", "1m", "--keep", "3"]
             address = cluster.await_leader().address
             subprocess.run([options.executable, *schedule, "--ip", address], check=True, stdout=subprocess.DEVNULL)
             run = Run(cluster, Load(cluster), options, slow_disk)

@@ -56,7 +56,7 @@ struct NodeSettings: Settings, Hashable {
     limits.fit(&replica)
     limits.fit(&volume)
     // Entries that every member holds are rarely needed again. With 64 MiB of them, a large value is in memory once more.
-    replica.retainedBytesMax = min(16 << 20, replica.retainedBytesMax)
+    replica.retainedBytesMax = min(16 << 20, UInt64(memory / 64), replica.retainedBytesMax)
     volume.cacheBytes = max(volume.cacheBytes, min(Self.spare(of: memory) / 8, 1 << 40))
   }
 

@@ -24,7 +24,7 @@ struct MemoryBudgetTests {
     let process = Process(freeMebibytes: [1, 1, 1, 500])
     let budget = process.budget
     budget.change(.clients, by: clientBytes)
-    #expect(budget.draw(64 << 20))
+    budget.draw(forCommand: 64 << 20)
     #expect(process.unread == (clientBytes == 0 ? 2 : 0))
     #expect(budget.commandBytes == 64 << 20)
     budget.endCommands()
@@ -36,9 +36,9 @@ struct MemoryBudgetTests {
     let budget = Process(freeMebibytes: [500, 500, 1]).budget
     var results: [Bool] = []
     budget.reading(while: { true }) {
-      results.append(budget.draw(2 << 20))
+      results.append(budget.draw(forRead: 2 << 20))
       #expect(budget[.reads] == 2 << 20 && budget.commandBytes == 0)
-      results.append(budget.draw(4 << 20))
+      results.append(budget.draw(forRead: 4 << 20))
     }
     #expect(results == [true, false] && budget[.reads] == 0)
   }

@@ -14,13 +14,13 @@ final class ClientBackpressure: @unchecked Sendable {
   private static var mediumBytes: Int { 1 << 20 }
   /// The interval between two looks while there are large clients, in milliseconds.
   private static var period: UInt64 { 10 }
-  /// The times after which a client that sends nothing, and one whose request is still running, lose their turn.
+  /// The times after which a client that sends less than a MiB, and one whose request is still running, lose their turn.
   private static var turnMilliseconds: (silent: UInt64, running: UInt64) { (200, 5_000) }
 
   /// The request that may grow while others wait.
   private struct Turn {
     let client: ClientHandler
-    /// Its largest size so far, and the time at which it reached that.
+    /// Its size when it last made progress, and the time of that.
     var bytes: Int
     var time: UInt64
     var lacksRoom = false
@@ -103,7 +103,7 @@ final class ClientBackpressure: @unchecked Sendable {
   }
 
   private func measure() {
-    let (held, replies) = large.values.reduce((0, 0)) { ($0.0 + $1.heldBytes, $0.1 + $1.replyBytes) }
+    let (held, replies) = large.values.reduce((0, 0)) { ($0.0 + $1.closableBytes, $0.1 + $1.replyBytes) }
     report(clients: held, replies: replies)
     node.isTight = memory.bytes > shareBytes && !budget.hasPlenty
   }
@@ -122,7 +122,7 @@ final class ClientBackpressure: @unchecked Sendable {
     let size = client.heldBytes - client.replyBytes
     if client.isOver || size < current.bytes / 2 {
       turn = nil
-    } else if size > current.bytes {
+    } else if size >= current.bytes + Self.mediumBytes {
       turn = Turn(client: client, bytes: size, time: now, lacksRoom: current.lacksRoom)
     } else if current.lacksRoom {
       // Otherwise, incomplete requests that fill the memory would wait for each other forever.
@@ -165,16 +165,19 @@ final class ClientBackpressure: @unchecked Sendable {
     }
     guard wait ?? 0 >= 2_000, loop.milliseconds >= nextDrop else { return }
     nextDrop = loop.milliseconds + 100
-    _ = dropLargestOfLarge()
+    dropLargest()
   }
 
-  private func dropLargest() { if !dropLargestOfLarge() { memory.shrink(by: Self.mediumBytes) } }
-
-  /// A request that is running keeps its memory even without its connection, so it doesn't count.
-  private func dropLargestOfLarge() -> Bool {
-    let sizes = large.values.filter { !$0.isOver }.map { ($0, $0.isIdle ? $0.heldBytes : $0.replyBytes) }
-    guard let (client, bytes) = sizes.max(by: { $0.1 < $1.1 }), bytes >= Self.largeBytes else { return false }
-    client.letGo()
-    return true
+  private func dropLargest() {
+    let open = large.values.filter { !$0.isOver }
+    guard let client = open.max(by: { $0.closableBytes < $1.closableBytes }) else {
+      return memory.shrink(by: Self.mediumBytes)
+    }
+    if client.closableBytes >= Self.largeBytes { client.letGo() }
   }
+}
+
+extension ClientHandler {
+  /// The memory that closing the connection would free. A request that is running would keep its own.
+  fileprivate var closableBytes: Int { isIdle ? heldBytes : replyBytes }
 }

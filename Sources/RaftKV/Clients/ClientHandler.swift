@@ -341,7 +341,8 @@ class ClientHandler: ClientStreamHandler, MemoryHolder, @unchecked Sendable {
     let size = command.payloadBytes
     // Every replica holds the request and its values before the command can be rejected.
     if size > 1 << 20, 2 * size > (replica.shortcuts as? KeyValueShortcuts)?.commandBytesMax ?? .max {
-      return pass(.failure(.notExecuted(.tooLarge)), to: recipient)
+      // An earlier copy of a session's write may have run.
+      return pass(.failure(stamp == .none ? .notExecuted(.tooLarge) : .unknown(.tooLarge)), to: recipient)
     }
     // The replica has a budget of its own for larger writes, and small ones must pass them.
     let bytes = min(size, writes.bytesMax / 4)

@@ -8,9 +8,12 @@ import RaftTransport
 ///
 /// `@unchecked Sendable`: confined to the replica's loop.
 final class MemoryLimiter: @unchecked Sendable {
-  /// The settings that size one command, and the multiple of each that a member needs.
-  private static let shares: [(setting: ClusterSetting, factor: Int)] = [
-    (.workMemoryLimit, 2), (.replyLimit, 4), (.valueLimit, 16),
+  /// The memory that a node needs apart from its commands. The rest has ``shareCount`` shares.
+  private static var baseBytes: Int { 192 << 20 }
+  private static var shareCount: Int { 13 }
+  /// The settings that size one command, and the shares that each may have. The defaults fit into exactly 1 GiB.
+  private static let shares: [(setting: ClusterSetting, count: Int)] = [
+    (.workMemoryLimit, 8), (.replyLimit, 4), (.valueLimit, 1),
   ]
 
   private var nextLook: UInt64 = 0
@@ -51,9 +54,12 @@ final class MemoryLimiter: @unchecked Sendable {
   static func problem(of bytes: Int, under settings: ClusterSettings, at address: @autoclosure () -> String)
     -> Problem?
   {
+    let share = max(((bytes - baseBytes) / shareCount) >> 20, 1) << 20
     // The kernel keeps a part of a machine's memory for itself.
-    let exceeded = shares.filter { settings[$0.setting] * $0.factor > bytes + bytes / 8 }
-    guard let needed = exceeded.map({ settings[$0.setting] * $0.factor }).max() else { return nil }
+    let exceeded = shares.filter { settings[$0.setting] > $0.count * (share + share / 8) }
+    guard let needed = exceeded.map({ baseBytes + settings[$0.setting] / $0.count * shareCount }).max() else {
+      return nil
+    }
     let address = address()
     return Problem(
       .lowMemory, at: address,
@@ -61,7 +67,7 @@ final class MemoryLimiter: @unchecked Sendable {
         + "\(Prose.bytes(UInt64(needed))). Large commands are rejected, or can exhaust that memory.",
       advice: "Give the node more memory, or lower the limits:",
       commands: exceeded.map {
-        let size = "\(max((bytes / $0.factor) >> 20, 1))MiB"
+        let size = "\(($0.count * share) >> 20)MiB"
         return Prose.command("raftnode", "config", "set", $0.setting.name, size, "--ip", address)
       })
   }

@@ -24,6 +24,7 @@ extension KeyValueMachine {
   private mutating func reading(_ body: (inout Self) -> KeyValueAnswer) -> KeyValueAnswer {
     let (rules, tally) = (keyspace.rules, keyspace.tally)
     keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)
+    keyspace.meter.isQuery = true
     keyspace.rules = rules.forReads
     keyspace.touched.isWanted = settings.policy.followsUse
     let answer = body(&self)

@@ -9,7 +9,7 @@ struct MemoryGuard: Hashable, Sendable {
   /// A new value for either constant needs a new feature level.
   static var createdBytesMax: Int { 32 << 20 }
   /// The memory below which a command isn't counted.
-  static var countedBytesMin: Int { 64 << 10 }
+  static var countedBytesMin: Int { 16 << 10 }
 
   /// The most that one command may hold, read and answer together, which is what the smallest member can afford.
   private(set) var commandBytesMax = Int.max

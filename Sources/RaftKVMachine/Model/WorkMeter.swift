@@ -93,6 +93,8 @@ package struct WorkMeter: Hashable, Sendable {
   /// The limit on the sum of all that memory and the answers, and the bytes that are left until its next check.
   private var totalBytesMax = Int.max
   private var bytesUntilDraw = drawBytes
+  /// Whether the work is in no log, so that it may fail for lack of this node's memory.
+  var isQuery = false
   /// The memory of the running script.
   var scriptBytes = 0
   private var longValues = LongValueReads()
@@ -189,9 +191,9 @@ package struct WorkMeter: Hashable, Sendable {
   private mutating func draw() throws(CommandError) {
     bytesUntilDraw = Self.drawBytes
     guard gatheredBytes <= totalBytesLeft else { throw refuse(with: .overMemory(of: totalBytesMax)) }
-    guard MemoryBudget.shared.draw(heldBytes + answeredBytes + scriptBytes + gatheredBytes) else {
-      throw refuse(with: .noFreeMemory)
-    }
+    let bytes = heldBytes + answeredBytes + scriptBytes + gatheredBytes
+    guard isQuery else { return MemoryBudget.shared.draw(forCommand: bytes) }
+    guard MemoryBudget.shared.draw(forRead: bytes) else { throw refuse(with: .noFreeMemory) }
   }
 
   /// Rejects a script that has used up its memory.

@@ -29,6 +29,7 @@ enum JSONView {
   ) -> StoredValue {
     var view = store
     view.meter = store.meter.settings.map { WorkMeter($0) } ?? WorkMeter(answerBytesMax: .max)
+    view.meter.isQuery = store.meter.isQuery
     defer { units += view.meter.refusal == nil ? view.meter.units : WorkMeter.unitsMax }
     guard let collection = StoredCollection(value, namespace: namespace, key: key),
       let text = (try? json(of: collection, &view)) ?? nil

@@ -72,7 +72,8 @@ final class FetchPool: Sendable {
         // one is exempt, because beside busy processors, giving way makes a single read four times as slow.
         let givesWay = work.busyCount > 1
         woken.append(
-          work.idle.popLast() ?? SerialWorker(label: "raftnode.fetch.\(work.busyCount)", givesWay: givesWay))
+          work.idle.popLast()
+            ?? SerialWorker(label: "raftnode.fetch.\(work.busyCount)", givesWay: givesWay, isShallow: true))
       }
       return woken
     }

@@ -1,12 +1,6 @@
 import RaftCore
 import RaftStore
 
-/// The size of all parts in a ``ChainTable``, and of those chains that are longer than a node's own.
-struct ChainRace: Hashable, Sendable {
-  var bytes = 0
-  var bytesAhead = 0
-}
-
 /// The parts of large commands whose last part hasn't been applied yet. The table is replicated state, the same
 /// on every node.
 ///

@@ -3,20 +3,6 @@ import RaftStore
 import RaftSystem
 import RaftTransport
 
-/// A replica's part in the memory budget of its process. Use it on the replica's loop.
-package final class ReplicaMemory {
-  /// The budget; nil in a simulation, whose runs must not depend on the real process.
-  package let budget: MemoryBudget?
-  /// Whether clients hold so much that all but short reads must wait for their turn.
-  package var isTight = false
-  /// Returns the memory of the clients' requests and replies.
-  package var clients: () -> (requests: Int, replies: Int) = { (0, 0) }
-  /// The stored state when the machine was last free.
-  weak var state: MachineState?
-
-  init(on loop: EventLoop) { budget = loop.world == nil ? .shared : nil }
-}
-
 extension Replica {
   package var memory: ReplicaMemory { host.memory }
 
@@ -50,8 +36,4 @@ extension Replica {
     }
     return usage
   }
-}
-
-extension ReplicaHost {
-  var ownCommandBytesMax: Int? { memory.budget?.commandBytesMax(isDataInMemory: identity.store == .memory) }
 }

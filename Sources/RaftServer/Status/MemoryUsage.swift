@@ -41,9 +41,9 @@ package struct MemoryUsage: Sendable {
   private static let lastFree = Mutex((bytes: 0, next: 0))
 
   /// Returns the resident memory that the allocator holds for reuse. Finding it blocks every allocation, so it takes at most
-  /// a hundredth of the time. A large heap isn't measured, because that could cause an election.
+  /// a hundredth of the time.
   private static func freeBytes(among anonymous: Int) -> Int {
-    guard anonymous <= 2 << 30 else { return 0 }
+    guard anonymous <= SystemMemory.walkedBytesMax else { return 0 }
     return lastFree.withLock { last in
       let begin = SystemClock.milliseconds
       guard begin >= last.next, let heap = SystemMemory.heap else { return last.bytes }

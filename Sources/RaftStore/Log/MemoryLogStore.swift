@@ -182,6 +182,7 @@ extension MemoryLogStore {
   }
 
   /// Frees the start of a received snapshot that is being installed. Otherwise, the node would hold its data twice.
+  /// The snapshot can't be sent afterwards, which is safe because ``keepsLogBehindSnapshot`` makes the node withdraw it.
   package func discardInstalled(fingerprint: UInt64, upTo offset: UInt64) {
     if reception?.progress.fingerprint == fingerprint { reception?.bytes.discard(upTo: offset) }
   }

@@ -105,7 +105,9 @@ final class Compactor: Sendable {
       return !exchange(&waiting.isRunning, with: true)
     }
     // Without a thread, the work waits for the next call.
-    if needsThread, !SystemThread.start({ self.run() }) { waiting.withLock { $0.isRunning = false } }
+    if needsThread, !SystemThread.start(isShallow: true, { self.run() }) {
+      waiting.withLock { $0.isRunning = false }
+    }
   }
 
   /// Ends a running compaction, and returns once the database may be closed.

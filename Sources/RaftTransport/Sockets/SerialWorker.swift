@@ -16,13 +16,18 @@ package final class SerialWorker: Sendable {
 
   let label: String
   package let givesWay: Bool
+  private let isShallow: Bool
   private let jobs = Mutex(Jobs())
   private let alarm = DispatchSemaphore(value: 0)
 
   /// Creates a worker whose thread starts when it is needed, and appears as `label` in a debugger.
   ///
-  /// - Parameter givesWay: Whether other threads run first when processors are scarce.
-  package init(label: String, givesWay: Bool = false) { (self.label, self.givesWay) = (label, givesWay) }
+  /// - Parameters:
+  ///   - givesWay: Whether other threads run first when processors are scarce.
+  ///   - isShallow: Whether a small stack is enough.
+  package init(label: String, givesWay: Bool = false, isShallow: Bool = false) {
+    (self.label, self.givesWay, self.isShallow) = (label, givesWay, isShallow)
+  }
 
   deinit { alarm.signal() }
 
@@ -52,7 +57,7 @@ package final class SerialWorker: Sendable {
     if let world { return world.offload(to: label, firstJob(in: world)) }
     alarm.signal()
     if jobs.withLock({ exchange(&$0.hasThread, with: true) }) { return }
-    SystemThread.startOrBorrow(label: label) { [weak self, alarm, label, givesWay] in
+    SystemThread.startOrBorrow(label: label, isShallow: isShallow) { [weak self, alarm, label, givesWay] in
       SystemThread.name(label)
       if givesWay { SystemThread.giveWayOnWaking() }
       SystemThread.surviveFileSizeLimit()
@@ -101,7 +106,7 @@ extension SerialWorker {
 
 extension SystemThread {
   /// Runs `body` on a new thread. If the system has none left, one of libdispatch's existing threads may become free.
-  static func startOrBorrow(label: String, _ body: @escaping @Sendable () -> Void) {
-    if !start(body) { DispatchQueue(label: label).async(execute: body) }
+  static func startOrBorrow(label: String, isShallow: Bool = false, _ body: @escaping @Sendable () -> Void) {
+    if !start(isShallow: isShallow, body) { DispatchQueue(label: label).async(execute: body) }
   }
 }

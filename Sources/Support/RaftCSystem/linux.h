@@ -2,6 +2,7 @@
 #if defined(__linux__)
 
 #include <malloc.h>
+#include <pthread.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
@@ -23,6 +24,9 @@ static inline int csystem_measure_heap(size_t *used, size_t *unused) {
   return 0;
 #endif
 }
+
+// <pthread.h> declares it only for those that ask for GNU's extensions.
+extern int pthread_setattr_default_np(const pthread_attr_t *attributes);
 
 // Swift can't call `prctl`, which is variadic.
 static inline int csystem_control_process(int option, unsigned long value) { return prctl(option, value, 0, 0, 0); }

@@ -24,7 +24,8 @@ final class FreeMemory: Sendable {
   ///
   /// This blocks every allocation while it walks the heap, so it takes at most a twentieth of the time.
   private func reclaim() -> Int {
-    heap.withLock { heap in
+    guard SystemUsage.residentBytes <= SystemMemory.walkedBytesMax else { return 0 }
+    return heap.withLock { heap in
       let begin = SystemClock.milliseconds
       guard begin >= heap.next else { return heap.freeBytes }
       SystemMemory.returnFreed()

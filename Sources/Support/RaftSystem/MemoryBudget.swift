@@ -8,7 +8,7 @@ import Synchronization
 package final class MemoryBudget: Sendable {
   /// A use of memory that its owner reports.
   package enum Use: Int, CaseIterable, Sendable {
-    /// The requests and replies of large clients, and the replies alone.
+    /// The memory that closing the connections of large clients would free, and their replies alone.
     case clients, replies
     /// The data that long reads have collected so far.
     case reads
@@ -93,15 +93,17 @@ package final class MemoryBudget: Sendable {
 
   // MARK: - Commands and reads
 
-  /// Notes the memory that the command or read on this thread holds, and waits if it has no room to grow.
+  /// Notes the memory that a committed command holds, and waits briefly if it has no room to grow.
+  package func draw(forCommand held: Int) {
+    command.store(held, ordering: .relaxed)
+    if !hasRoom(toGrow: held) { awaitRoom(forCommandOf: held) }
+  }
+
+  /// Does the same for the read on this thread.
   ///
-  /// - Returns: False if a long read has to give up. No other work ever does, so no replicated result depends on this.
-  package func draw(_ held: Int) -> Bool {
-    guard let read = Self.currentRead.get() else {
-      command.store(held, ordering: .relaxed)
-      if !hasRoom(toGrow: held) { awaitRoom(forCommandOf: held) }
-      return true
-    }
+  /// - Returns: False if a long read has to give up. Other reads run on the loop, so they neither wait nor fail.
+  package func draw(forRead held: Int) -> Bool {
+    guard let read = Self.currentRead.get() else { return true }
     change(.reads, by: held - read.bytes.exchange(held, ordering: .relaxed))
     let end = SystemClock.milliseconds + Self.patience.read
     while !hasRoom(toGrow: held) {

@@ -18,6 +18,19 @@ package enum SystemMemory {
     #endif
   }
 
+  /// Gives the threads of RocksDB and Dispatch smaller stacks if `ulimit -d` applies, which counts their unused pages too.
+  /// Otherwise, they would take a quarter of 256 MiB.
+  package static func limitStacks() {
+    #if canImport(Glibc)
+    guard MemoryLimit().dataBytes != nil else { return }
+    var attributes = pthread_attr_t()
+    pthread_attr_init(&attributes)
+    defer { pthread_attr_destroy(&attributes) }
+    pthread_attr_setstacksize(&attributes, 1 << 20)
+    _ = pthread_setattr_default_np(&attributes)
+    #endif
+  }
+
   /// Asks the processor to fetch memory into its cache. The addresses needn't be valid.
   package static func prefetch(_ start: UnsafeRawPointer, bytes: Int) {
     for line in 0..<bytes / 64 { csystem_prefetch(start + 64 * line) }
@@ -29,6 +42,9 @@ package enum SystemMemory {
   package static func releaseLater(_ value: some Sendable) {
     releasing.asyncAfter(deadline: .now() + 1) { withExtendedLifetime(value) {} }
   }
+
+  /// The size of the largest heap that a serving thread may walk. A larger one could take until an election.
+  package static var walkedBytesMax: Int { 2 << 30 }
 
   /// The bytes in the allocator's used and free blocks; nil if it doesn't tell. It blocks every allocation while it counts.
   package static var heap: (usedBytes: Int, freeBytes: Int)? {

@@ -9,14 +9,16 @@ package enum SystemThread {
 
   /// Runs `body` on a new thread.
   ///
+  /// - Parameter isShallow: Whether it runs neither scripts nor a program's code, so that a small stack is enough.
+  ///   `ulimit -d` counts the unused part of a stack too.
   /// - Returns: False if the system has no thread left.
-  package static func start(_ body: @escaping @Sendable () -> Void) -> Bool {
+  package static func start(isShallow: Bool = false, _ body: @escaping @Sendable () -> Void) -> Bool {
     let context = Unmanaged.passRetained(Body(body))
     var attributes = pthread_attr_t()
     pthread_attr_init(&attributes)
     defer { pthread_attr_destroy(&attributes) }
     // Scripts recurse. The default depends on `ulimit -s` on Linux, and is only 512 KiB on macOS.
-    pthread_attr_setstacksize(&attributes, 8 << 20)
+    pthread_attr_setstacksize(&attributes, isShallow ? 512 << 10 : 8 << 20)
     #if canImport(Darwin)
     var handle: pthread_t?
     let status = pthread_create(
