@@ -3,7 +3,7 @@
 
   check-api.py check                     compares the build with the lists in API/, and compiles the examples
   check-api.py example NAME FOLDER       compiles each release's package Examples/NAME; FOLDER has today's, built
-  check-api.py record VERSION CHECKOUT   writes API/VERSION from the debug build in a checkout of that release
+  check-api.py record VERSION CHECKOUT   adds a release to the lists, from the debug build in a checkout of it
 
 API/README.md describes the lists.
 """
@@ -12,33 +12,32 @@ import argparse
 import concurrent.futures
 import os
 import pathlib
+import re
 import sys
 
-from api import changes, examples, program
+from api import changes, examples, lists, program
 from api.checkout import Checkout
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LISTS = ROOT / "API"
 
 
-def read(path: pathlib.Path) -> set[str]:
-    return set(path.read_text().splitlines())
+def exceptions(release: lists.Release) -> str:
+    path = LISTS / "exceptions" / f"{release.version}.txt"
+    return path.read_text() if path.exists() else ""
 
 
-def list_faults(release: pathlib.Path, today: Checkout, programs: set[str]) -> list[str]:
+def list_faults(release: lists.Release, today: Checkout, programs: set[str]) -> list[str]:
     faults = [
-        f"{path.stem}: {fault}"
-        for path in sorted(release.glob("Raft*.txt"))
-        for fault in changes.of_module(read(path), today.visible_lines(path.stem))
+        f"{module}: {fault}"
+        for module in sorted(release.lines.keys() - {"programs"})
+        for fault in changes.of_module(release.lines[module], today.visible_lines(module))
     ]
-    faults += [f"programs: {fault}" for fault in changes.of_program(read(release / "programs.txt"), programs)]
-    exceptions = release / "exceptions.txt"
-    return changes.unexcused(faults, exceptions.read_text() if exceptions.exists() else "")
+    faults += [f"programs: {fault}" for fault in changes.of_program(release.lines["programs"], programs)]
+    return changes.unexcused(faults, exceptions(release))
 
 
-def example_faults(release: pathlib.Path, today: Checkout) -> list[str]:
-    commit = (release / "commit").read_text().strip()
-
+def example_faults(commit: str, today: Checkout) -> list[str]:
     def faults(path: str) -> list[str]:
         return [f"{path}: {line}" for line in examples.errors(today, examples.git(ROOT, "show", f"{commit}:{path}"))]
 
@@ -46,21 +45,21 @@ def example_faults(release: pathlib.Path, today: Checkout) -> list[str]:
         return [fault for found in pool.map(faults, examples.of_commit(today, commit)) for fault in found]
 
 
-def awaited_lines(releases: list[pathlib.Path]) -> set[str]:
+def awaited_lines(releases: list[lists.Release]) -> set[str]:
     """The lines that the programs must show."""
-    excused = {line for release in releases for path in release.glob("exceptions.txt") for line in read(path)}
-    listed = {line for release in releases for line in read(release / "programs.txt")}
+    excused = {line for release in releases for line in exceptions(release).splitlines()}
+    listed = {line for release in releases for line in release.lines["programs"]}
     return {line for line in listed if f"programs: gone: {line}" not in excused and ": needs " not in line}
 
 
 def check() -> bool:
     today = Checkout(ROOT)
     is_kept = True
-    releases = sorted(path for path in LISTS.iterdir() if path.is_dir())
+    releases = lists.read(LISTS)
     programs = program.observed(today.build, awaited_lines(releases))
     for release in releases:
-        faults = list_faults(release, today, programs) + example_faults(release, today)
-        print(f"{release.name}: {f'{len(faults)} changes break its programs' if faults else 'kept'}")
+        faults = list_faults(release, today, programs) + example_faults(release.commit, today)
+        print(f"{release.version}: {f'{len(faults)} changes break its programs' if faults else 'kept'}")
         print("".join(f"  {fault}\n" for fault in faults), end="")
         is_kept = is_kept and not faults
     return is_kept
@@ -68,27 +67,26 @@ def check() -> bool:
 
 def check_example(name: str, package: pathlib.Path) -> bool:
     results = []
-    for path in sorted(LISTS.glob("*/commit")):
-        faults = examples.package_errors(ROOT, path.read_text().strip(), name, (package / ".build/debug").resolve())
+    for release in lists.read(LISTS):
+        faults = examples.package_errors(ROOT, release.commit, name, (package / ".build/debug").resolve())
         if faults is not None:
-            print(f"{name} of {path.parent.name}: {'fails' if faults else 'compiles'}", *faults, sep="\n  ")
+            print(f"{name} of {release.version}: {'fails' if faults else 'compiles'}", *faults, sep="\n  ")
             results.append(not faults)
     if not results:
         raise SystemExit(f"no release has the package Examples/{name}")
     return all(results)
 
 
-def record(version: str, release: Checkout) -> None:
-    folder = LISTS / version
-    if folder.exists():
-        raise SystemExit(f"{folder} exists; the lists of a release never change")
-    lists = {module: release.promised_lines(module) for module in release.products("library")}
-    lists["programs"] = program.promised(release.build)
-    commit = examples.git(release.root, "rev-parse", "HEAD")
-    folder.mkdir(parents=True)
-    (folder / "commit").write_text(commit)
-    for name, lines in lists.items():
-        (folder / f"{name}.txt").write_text("".join(f"{line}\n" for line in sorted(lines)))
+def record(version: str, checkout: Checkout) -> None:
+    releases = lists.read(LISTS)
+    if not re.fullmatch(r"\d+\.\d+\.\d+", version):
+        raise SystemExit(f"{version} is not a version such as 0.6.0")
+    if any(release.version == version for release in releases):
+        raise SystemExit(f"{version} is already recorded; the lines of a release never change")
+    lines = {module: checkout.promised_lines(module) for module in checkout.products("library")}
+    lines["programs"] = program.promised(checkout.build)
+    commit = examples.git(checkout.root, "rev-parse", "HEAD").strip()
+    lists.write(LISTS, [*releases, lists.Release(version, commit, lines)])
 
 
 def main() -> None:

@@ -67,7 +67,7 @@ def declared(kind: str, lines: set[str]) -> set[str]:
 
 
 def unexcused(faults: list[str], exceptions: str) -> list[str]:
-    """The faults that the text of `exceptions.txt` doesn't list, and the exceptions that are no longer needed."""
+    """The faults that a release's file of exceptions doesn't list, and the exceptions that are no longer needed."""
     excused = {line for line in exceptions.splitlines() if line and not line.startswith("#")}
     needless = [f"needless exception: {line}" for line in sorted(excused - set(faults))]
     return [fault for fault in faults if fault not in excused] + needless

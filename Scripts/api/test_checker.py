@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 import unittest
 
-from . import changes, examples, program
+from . import changes, examples, lists, program
 from .checkout import Checkout
 
 RELEASED = """
@@ -143,6 +143,29 @@ class CheckerTests(unittest.TestCase):
         source = "func use(_ box: Box) { box.close() }"
         self.assertEqual(examples.errors(self.checkout, f"import Facade\n{source}"), [])
         self.assertRegex(examples.errors(self.checkout, f"import Breaking\n{source}")[0], "'close' is inaccessible")
+
+
+class ListTests(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.releases = [
+            lists.Release("0.8.0", "a", {"Box": {"always", "early", "back"}}),
+            lists.Release("0.9.0", "b", {"Box": {"always", "early", "once"}}),
+            lists.Release("0.10.0", "c", {"Box": {"always", "back"}, "Lid": {"new"}}),
+        ]
+        lists.write(self.folder, self.releases)
+
+    def test_each_release_keeps_its_own_lines(self) -> None:
+        self.assertEqual(
+            (self.folder / "Box.txt").read_text(),
+            "0.8.0..\talways\n0.8.0,0.10.0..\tback\n0.8.0..0.9.0\tearly\n0.9.0\tonce\n",
+        )
+        self.assertEqual(lists.read(self.folder), self.releases)
+
+    def test_a_line_of_no_release_is_an_error(self) -> None:
+        for row in ("new", "0.7.0..\tnew", "0.9.0..0.8.0\tnew"):
+            (self.folder / "Lid.txt").write_text(f"{row}\n")
+            self.assertRaisesRegex(SystemExit, "Lid.txt:1 must begin", lists.read, self.folder)
 
 
 class ProgramTests(unittest.TestCase):
