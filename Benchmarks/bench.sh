@@ -59,12 +59,9 @@ case $name in
     ;;
   backup | verify)
     Scripts/prerequisites.sh python3
-    build raftnode
-    if [ "$name" = backup ]; then
-      Scripts/bench-backup.py "$@"
-      name=log
-    fi
-    Scripts/python.sh "Benchmarks/bench-$name.py" "$@"
+    [[ " $*" == *" --raftnode"[\ =]* ]] || build raftnode
+    if [ "$name" = backup ]; then set -- log "$@"; fi
+    Scripts/python.sh Benchmarks/bench-background.py "$name" "$@"
     ;;
   import | follow | large | eviction | collections)
     Scripts/prerequisites.sh python3 redis-server redis-cli=redis-tools
