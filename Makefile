@@ -173,14 +173,7 @@ fuzz-coverage: ## Check that generated input reaches 95 % of the commands, the t
 	@Scripts/fuzz/coverage.py $(if $(COUNT),--count $(COUNT)) $(if $(SEED),--seed $(SEED))
 
 mutants: ## Check that planted bugs are caught, one at a time; WHAT is core (the default), simulated, explored, nodes, machine or sanitized; BUGS selects some
-	@python3 Scripts/mutants/$(or $(MUTANTS_$(or $(WHAT),core)),$(error WHAT is core, simulated, explored, nodes, machine or sanitized)) $(BUGS)
-
-MUTANTS_core = mutants.py
-MUTANTS_simulated = simulate.py
-MUTANTS_explored = simulate.py --requests
-MUTANTS_nodes = nodes.py
-MUTANTS_machine = machine.py
-MUTANTS_sanitized = sanitized.py
+	@Scripts/python.sh -m mutants $(or $(WHAT),core) $(BUGS)
 
 classics: ## Check that the explorer of small worlds finds five classic bugs, and show the shortest paths to them
 	@python3 Scripts/explore/classics.py

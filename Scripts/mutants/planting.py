@@ -1,4 +1,4 @@
-"""Reads the bugs, and builds programs that contain all of them behind a switch.
+"""Builds programs that contain all bugs behind a switch.
 
 A function with bugs gets one copy of its body for each of them, and the variable `plantedBug` selects the copy. All
 modules are optimized, and a module is compiled again only if it or one of its imports has changed."""
@@ -6,14 +6,13 @@ modules are optimized, and a module is compiled again only if it or one of its i
 import collections
 import functools
 import hashlib
-import os
-import pathlib
 import re
 import shutil
 import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from .bugs import ROOT, Bug, simulated_bugs
+
 WORK = ROOT / ".build" / "simulated-mutants"
 COLLECTIONS = ROOT / ".build" / "checkouts" / "swift-collections"
 FOLDERS = [ROOT / "Sources", ROOT / "Sources/Support", ROOT / "Testing", COLLECTIONS / "Sources"]
@@ -21,31 +20,9 @@ SWIFTC = ["swiftc", "-O", "-wmo", "-swift-version", "6", "-suppress-warnings", f
     f"-I{path.parent}" for path in sorted(ROOT.glob("Sources/Support/*/module.modulemap"))
 ]
 SWITCH = "nonisolated(unsafe) public var plantedBug = 0\n"
-ENVIRONMENT_SWITCH = """import RaftSystem
-
-@usableFromInline let plantedBug = getenv("PLANTED_BUG").flatMap { Int(String(cString: $0)) } ?? 0
-"""
 # A function, initializer, computed property or getter, up to the brace that opens its body.
 DECLARATION = re.compile(
-    r"^( +)(?:[@\w]+ )*(?:(?:func |init\b)[^{]*|var \w+: [^={\n]*|get )\{(?!\s*(?:mutating )?get \{)", re.MULTILINE)
-
-Bug = collections.namedtuple("Bug", "number title path old new excuse")
-
-
-def read_bugs(lists=(("mutants.txt", "RaftCore/"), ("replica.txt", ""))):
-    """Returns the bugs that aren't marked as harmless, numbered from 1. Each list comes with the prefix of its paths."""
-    bugs = []
-    for name, prefix in lists:
-        for block in (ROOT / "Scripts/mutants" / name).read_text().split("\n== ")[1:]:
-            title, file, *lines = block.split("\n")
-            if any(line.startswith("harmless: ") for line in lines):
-                continue
-            old, new, excuse = (
-                [line[len(mark):] for line in lines if line.startswith(mark)] for mark in ["-", "+", "not simulated: "])
-            if not old or not new:
-                sys.exit(f"'{title}' needs a title, a file, lines to remove and lines to insert")
-            bugs.append(Bug(len(bugs) + 1, title, prefix + file, "\n".join(old), "\n".join(new), " ".join(excuse)))
-    return bugs
+    r"^( +)(?:[@\w]+ |@inline\(\w+\) )*(?:(?:func |init\b)[^{]*|var \w+: [^={\n]*|get )\{(?!\s*(?:mutating )?get \{)", re.MULTILINE)
 
 
 def enclosing_body(text, bug):
@@ -72,15 +49,10 @@ def plant(text, bugs):
     return f"import RaftCore\n{text}" if bugs else text
 
 
-def planted_files(folder, bugs):
-    """Returns the files of a copy of the package that hold the bugs, by their paths. PLANTED_BUG selects a bug."""
-    files = {}
-    for file in {bug.path for bug in bugs}:
-        name = os.path.normpath(f"{folder}/{file}")
-        text = files.get(name) or (ROOT / name).read_text()
-        files[name] = plant(text, [bug for bug in bugs if bug.path == file])
-        files["/".join([*name.split("/")[:2], "PlantedBug.swift"])] = ENVIRONMENT_SWITCH
-    return files
+def planted_files(bugs: list[Bug]) -> dict[str, str]:
+    """Returns the files that hold the bugs, by their paths."""
+    paths = {bug.path for bug in bugs}
+    return {path: plant((ROOT / path).read_text(), [bug for bug in bugs if bug.path == path]) for path in paths}
 
 
 def folder_of(module):
@@ -127,9 +99,9 @@ def build_imports(name, texts):
 @functools.cache
 def build_module(module):
     """Builds a module and its imports. Returns their fingerprints by name."""
-    folder, bugs = folder_of(module), read_bugs()
+    folder, bugs = folder_of(module), simulated_bugs()
     texts = {
-        path.name: plant(path.read_text(), [bug for bug in bugs if ROOT / "Sources" / bug.path == path])
+        path.name: plant(path.read_text(), [bug for bug in bugs if ROOT / bug.path == path])
         for path in sorted(folder.rglob("*.swift"))
     }
     if module == "RaftCore":
