@@ -19,7 +19,7 @@ PARTS = {"RaftKVTests": 3}
 # The end-to-end suites that run in another phase than `processes`.
 PHASE_OF_SUITE = {"FuzzTests": "compute", "ReadmePackageTests": "build-more", "SoakTests": "soaks"}
 # These move much data, or wait for long timers.
-SLOWEST = "Alert Credential DamagedState Deployment Following Newcomer ProvidedVolume RealSize WideComparison"
+SLOWEST = "Alert Credential DamagedState Deployment Newcomer ProvidedVolume RealSize WideComparison"
 PHASE_OF_SUITE |= {f"{name}Tests": "processes-more" for name in SLOWEST.split()}
 # Of the suites that are heavy as a whole, these also run with the memory store.
 BOTH_STORES = ("FailoverTests", "RealSizeTests")
@@ -114,9 +114,9 @@ def scenario(name: str, command: str, seconds_max: int = 600) -> Check:
     return Check(name, f"Scripts/python.sh Tests/Scenarios/{command}".split(), seconds_max=seconds_max)
 
 
-def pytest(name: str) -> Check:
-    command = ["Scripts/python.sh", "-m", "pytest", f"Tests/Scenarios/{name}.py"]
-    return Check(name, command, {"RAFTNODE": str(ROOT / RELEASE)})
+def pytest(name: str, marks: str = "not heavy", executable: str = RELEASE) -> Check:
+    command = ["Scripts/python.sh", "-m", "pytest", "-m", marks, f"Tests/Scenarios/{name}.py"]
+    return Check(name + ", heavy" * (marks == "heavy"), command, {"RAFTNODE": str(ROOT / executable)})
 
 
 def build(_: list[Test]) -> list[Check]:
@@ -202,6 +202,8 @@ def processes_more(tests: list[Test]) -> list[Check]:
     return [
         scenario("life", f"life.py {RELEASE} --short", 2_400),
         scenario("imports with few rights", f"test-importing.py {RELEASE} few_rights"),
+        pytest("test_moving", "heavy"),
+        pytest("test_moving", executable=".build/debug/raftnode"),
         *suites((test for test in own if test.phase == "processes-more"), "database"),
         *suites((test for test in own if test.own_traits & slow or test.suite in BOTH_STORES), "memory"),
         *suites(test for test in own if not test.traits & slow),

@@ -107,13 +107,6 @@ extension EndToEnd {
       }
     }
 
-    @Test("shows hostile names as text, and only to those with the right; all logs name who flushed")
-    func keysAndRights() throws {
-      let script = BuiltProduct.packageFolder.appending(path: "Tests/Scenarios/test-page.py").path
-      let test = try ChildProcess(scenarioPython, [script, try BuiltProduct.path("raftnode")])
-      #expect(try test.awaitEnd(within: 300) == .exited(0), "\(test.errors)")
-    }
-
     @Test("failing backups turn the banner red")
     func failingBackups() async throws {
       try await withNode { node in

@@ -1,16 +1,15 @@
-"""Tests the status page in Chromium, the rights to its data, and the log lines that name who changed what.
-
-Scripts/python.sh Tests/Scenarios/test-page.py .build/debug/raftnode
-"""
+"""Tests the status page in Chromium, the rights to its data, and the log lines that name who changed what."""
 
 import base64
 import http.client
 import json
-import sys
+import shutil
 from contextlib import closing
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+import pytest
 from harness.browser import Browser
 from harness.clients import RedisClient
 from harness.cluster import Cluster, Node, eventually
@@ -49,7 +48,7 @@ def data(node: Node, path: str, user: str = "root") -> Any:
     return json.loads(body)
 
 
-def test_log(cluster: Cluster, client: RedisClient) -> None:
+def check_log(cluster: Cluster, client: RedisClient) -> None:
     def await_line(text: str) -> None:
         eventually(f"all nodes log {text}", lambda: all(text in node.log for node in cluster.nodes))
 
@@ -84,7 +83,7 @@ def test_log(cluster: Cluster, client: RedisClient) -> None:
     assert not any("sesame" in node.log or "undone" in node.log for node in cluster.nodes)
 
 
-def test_rights(node: Node, client: RedisClient) -> None:
+def check_rights(node: Node, client: RedisClient) -> None:
     client.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
     client.insist("MSET", "secret:key", 1, "secret:write", 2, "app:1", 3)
     client.pipeline([["SELECT", "secrets"], ["SET", "app:1", 1], ["SELECT", 0]])
@@ -112,7 +111,7 @@ def test_rights(node: Node, client: RedisClient) -> None:
     assert f":{client.socket.getsockname()[1]}" not in str(data(node, "/activity", "watcher"))
 
 
-def test_values(node: Node, client: RedisClient) -> None:
+def check_values(node: Node, client: RedisClient) -> None:
     """Each type shows all of its members once, part by part."""
     members = [f"member-{number}" for number in range(600)]
     for command in ("RPUSH k {}", "SADD k {}", "HSET k {} 1", "ZADD k 1 {}", "XADD k * f {}"):
@@ -124,7 +123,7 @@ def test_values(node: Node, client: RedisClient) -> None:
         assert sorted(word for word in words if "member" in word) == sorted(members), command
 
 
-def test_browser(node: Node, client: RedisClient, browser: Browser) -> None:
+def check_browser(node: Node, client: RedisClient, browser: Browser) -> None:
     client.insist("ACL", "SETUSER", "root", "on", ">sesame", *USERS["root"].split())
     client.insist("CONFIG", "SET", "slowlog-log-slower-than", 0)
     client.pipeline([["SELECT", MARKUP], ["CLIENT", "SETNAME", MARKUP], ["MSET", *range(20)], ["FLUSHDB"]])
@@ -157,7 +156,7 @@ def test_browser(node: Node, client: RedisClient, browser: Browser) -> None:
     assert not browser.faults, browser.faults
 
 
-def test_without_users(node: Node, client: RedisClient) -> None:
+def check_without_users(node: Node, client: RedisClient) -> None:
     for command in ("SET a 1", "SET b 1 PX 1", "MGET a a c"):
         client.insist(*command.split())
     assert data(node, "/keys?key=a", "")["rows"] == [["1"]]
@@ -171,20 +170,20 @@ def test_without_users(node: Node, client: RedisClient) -> None:
     eventually("a flood doesn't hide a real flush", lambda: "flushed all namespaces (1 key)" in node.log)
 
 
-def main(executable: str) -> None:
-    with Cluster(executable, 1, store="memory", arguments=["--browse-keys"]) as cluster:
+@pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
+def test_keys_in_a_browser(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, store="memory", arguments=["--browse-keys"]) as cluster:
         node = cluster.nodes[0]
         with node.redis() as client, Browser() as browser:
-            test_without_users(node, client)
-            test_browser(node, client, browser)
-    with Cluster(executable, store="memory") as cluster:
+            check_without_users(node, client)
+            check_browser(node, client, browser)
+
+
+def test_logs_and_permissions(raftnode: Path) -> None:
+    with Cluster(raftnode, store="memory") as cluster:
         node = cluster.nodes[0]
         assert fetch(node, "/keys")[0] == fetch(node, "/keys", "default")[0] == 403
         with node.redis() as client:
-            test_log(cluster, client)
-            test_rights(node, client)
-            test_values(node, client)
-
-
-if __name__ == "__main__":
-    main(sys.argv[1])
+            check_log(cluster, client)
+            check_rights(node, client)
+            check_values(node, client)

@@ -1,6 +1,6 @@
 """Moves data between a real Redis and real nodes, and compares it.
 
-Usage: Scripts/python.sh Tests/Scenarios/test-moving.py RAFTNODE SCENARIO [REDIS_SERVER]
+REDIS_SERVER names another executable of Redis or Valkey than `redis-server`.
 """
 
 import itertools
@@ -10,26 +10,25 @@ import random
 import re
 import signal
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
 from harness.clients import Command, RedisClient
 from harness.cluster import Cluster, Node, eventually, free_ports
 from harness.redis_server import FAR_FUTURE, LIBRARY, RedisServer, contents, insist_all, sample, value
 
 ROOT = Path(__file__).resolve().parents[2]
-RAFTNODE = str(Path(sys.argv[1]).resolve())
-SERVER = sys.argv[3] if len(sys.argv) > 3 else "redis-server"
+SERVER = os.environ.get("REDIS_SERVER", "redis-server")
 # A dump of Redis 8.8, of a hash whose field "a" expires.
 EXPIRING_HASH = bytes.fromhex("1900d8c32cbb030000161600000003008161020101f400d8c32cbb03000009ff0e00953cc9e86a1202b2")
 
 
 def run(node: Node, *arguments: object, status: int = 0, stdin: bytes = b"", **environment: str) -> str:
     """Runs a command of raftnode, and returns all that it prints."""
-    command = [RAFTNODE, *map(str, arguments), "--ip", node.address, "--patience", "60"]
+    command = [str(node.executable), *map(str, arguments), "--ip", node.address, "--patience", "60"]
     result = subprocess.run(command, input=stdin, capture_output=True, env=os.environ | environment, check=False)
     output = (result.stdout + result.stderr).decode()
     assert result.returncode == status, f"{arguments} ended with {result.returncode}: {output}"
@@ -66,9 +65,9 @@ def filled(*arguments: str | int) -> Iterator[tuple[RedisServer, RedisClient]]:
         yield server, client
 
 
-def files() -> None:
+def test_files(raftnode: Path) -> None:
     """Files go in and out whole, and a damaged one changes nothing."""
-    with filled() as (server, redis), Cluster(RAFTNODE, 1, store="memory") as cluster:
+    with filled() as (server, redis), Cluster(raftnode, 1, store="memory") as cluster:
         node, file = cluster.nodes[0], server.save()
         content = file.read_bytes()
         with node.redis() as client:
@@ -86,9 +85,9 @@ def files() -> None:
             same_after_loading(cluster.folder / "sync.rdb", redis)
 
 
-def lengths() -> None:
+def test_lengths(raftnode: Path) -> None:
     """A stream with the lengths that servers encode in two ways is named, and exported in either."""
-    with RedisServer(SERVER) as server, Cluster(RAFTNODE, 1, store="memory") as cluster:
+    with RedisServer(SERVER) as server, Cluster(raftnode, 1, store="memory") as cluster:
         node, redis = cluster.nodes[0], server.client()
         for side in (redis, node.redis()):
             side.insist("XADD", "lengths", "1-1", "f", "x" * 16_378, "g", "x" * 2_097_146)
@@ -104,9 +103,9 @@ def lengths() -> None:
         assert "two copies" in run(node, "export", cluster.folder / "third.rdb", status=75)
 
 
-def dumps() -> None:
+def test_dumps(raftnode: Path) -> None:
     """Each side restores the other's dumps. At level 5, a node keeps to its own."""
-    with filled("--sanitize-dump-payload", "yes") as (server, redis), Cluster(RAFTNODE, 1, store="memory") as cluster:
+    with filled("--sanitize-dump-payload", "yes") as (server, redis), Cluster(raftnode, 1, store="memory") as cluster:
         client = cluster.nodes[0].redis()
         for database in (3, 0):
             for side in (redis, client):
@@ -125,7 +124,7 @@ def dumps() -> None:
             side.insist("RESTORE", "copy", 0, client.insist("DUMP", "json").text)
             assert side.insist("GET", "copy").text == b"[1]"
         assert run(cluster.nodes[0], "get", "copy").strip() == "[1]"
-        with Cluster(RAFTNODE, 1, store="memory", environment={"RAFTNODE_FEATURE_LEVEL": "5"}) as held:
+        with Cluster(raftnode, 1, store="memory", environment={"RAFTNODE_FEATURE_LEVEL": "5"}) as held:
             old = held.nodes[0].redis()
             assert b"checksum" in old.call("RESTORE", "hash", 0, redis.insist("DUMP", "hash").text).text
             old.insist("SET", "count", redis.insist("GET", "count").text)
@@ -153,10 +152,10 @@ def repeated_members(client: RedisClient) -> None:
     assert value(client, b"twice") == [(b"a", 2)]
 
 
-def refusals() -> None:
+def test_refusals(raftnode: Path) -> None:
     """What can't move is named, the rest moves, and rights hold."""
     limit = ["--value-bytes-max", "2048"]
-    with RedisServer(SERVER, "--databases", 20) as server, Cluster(RAFTNODE, 1, store="memory", arguments=limit) as one:
+    with RedisServer(SERVER, "--databases", 20) as server, Cluster(raftnode, 1, store="memory", arguments=limit) as one:
         node, redis = one.nodes[0], server.client()
         insist_all(
             redis, [["SET", "fits", 1], ["SET", "long\n", "x" * 3_000], ["RPUSH", "list", *range(1_500), "x" * 3_000]]
@@ -192,16 +191,16 @@ def refusals() -> None:
             assert node.redis().pipeline([*login, ["SYNC"]])[-1].text.startswith(b"NOPERM")
 
 
-def secure() -> None:
+def test_secure(raftnode: Path) -> None:
     """The source has a password and TLS, and the cluster has a key."""
-    with Cluster(RAFTNODE, 1, store="memory", arguments=["--key", "../key"], starts=False) as cluster:
+    with Cluster(raftnode, 1, store="memory", arguments=["--key", "../key"], starts=False) as cluster:
         folder, node, port = cluster.folder, cluster.nodes[0], free_ports(1)[0]
         authority = ROOT / "Tests/EndToEndTests/Programs/authority.sh"
         subprocess.run(["sh", authority, folder, "issue", "redis"], check=True, capture_output=True)
-        subprocess.run([RAFTNODE, "key", "new", folder / "key"], check=True, capture_output=True)
+        subprocess.run([raftnode, "key", "new", folder / "key"], check=True, capture_output=True)
         node.start()
         key = ["--key", str(folder / "key")]
-        probe = [RAFTNODE, "put", "a", "1", "--ip", node.address, *key]
+        probe = [str(raftnode), "put", "a", "1", "--ip", node.address, *key]
         eventually("the node answers", lambda: not subprocess.run(probe, capture_output=True, check=False).returncode)
         tls = ["--tls-cert-file", f"{folder}/redis.crt", "--tls-key-file", f"{folder}/redis.key"]
         tls += ["--tls-ca-cert-file", f"{folder}/ca.pem", "--tls-port", str(port), "--repl-diskless-sync", "no"]
@@ -238,9 +237,10 @@ def writes(draw: random.Random) -> list[Command]:
     return draw.choice(choices)
 
 
-def follow() -> None:
+@pytest.mark.heavy
+def test_follow(raftnode: Path) -> None:
     """A Redis under constant writes is followed and compared, and its data comes back the same."""
-    with filled() as (server, redis), Cluster(RAFTNODE, 3) as cluster:
+    with filled() as (server, redis), Cluster(raftnode, 3) as cluster:
         is_over, count = threading.Event(), itertools.count()
 
         def write() -> None:
@@ -273,7 +273,7 @@ def follow() -> None:
         writer.start()
         leader = cluster.await_leader()
         node = next(node for node in cluster.nodes if node is not leader)
-        command = [RAFTNODE, "import", server.url, "--follow", "--json", "--ip", node.address, "--patience", "60"]
+        command = [str(raftnode), "import", server.url, "--follow", "--json", "--ip", node.address, "--patience", "60"]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as importer, node.redis() as client:
             listener = threading.Thread(target=listen, daemon=True)
             listener.start()
@@ -327,8 +327,3 @@ def renew_while_stopped(importer: subprocess.Popen[bytes], redis: RedisClient, c
     redis.transaction([["HSET", "session", "new", 2], ["PEXPIREAT", "session", FAR_FUTURE]])
     eventually("it expires in the cluster", lambda: client.insist("EXISTS", "session").text == b"0")
     importer.send_signal(signal.SIGCONT)
-
-
-if __name__ == "__main__":
-    {scenario.__name__: scenario for scenario in (files, lengths, dumps, refusals, secure, follow)}[sys.argv[2]]()
-    print("no difference")
