@@ -23,22 +23,27 @@ Server = Node | RedisServer
 
 @dataclass
 class Row:
-    """A result and its target."""
+    """A result and its target. Only the output of a run shows the target and the note; the manual doesn't."""
 
     name: str
     value: float
     target: float
     figures: str = ""
     is_minimum: bool = False
+    note: str = ""
 
     @property
     def is_met(self) -> bool:
         return self.value >= self.target if self.is_minimum else self.value <= self.target
 
+    @property
+    def cells(self) -> str:
+        return f"| {self.name} | {self.figures} | {round(self.value, 2):g} |"
+
     def __str__(self) -> str:
         target = f"at {'least' if self.is_minimum else 'most'} {self.target:g}"
         verdict = "met" if self.is_met else "missed"
-        return f"| {self.name} | {self.figures} | {round(self.value, 2):g} | {target}: {verdict} |"
+        return f"{self.cells} {target}: {verdict} | {self.note}".rstrip()
 
 
 @dataclass

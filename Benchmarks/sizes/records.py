@@ -14,7 +14,7 @@ CHART = "large-data.svg"
 
 def table(rows: Sequence[Row]) -> str:
     machine = f"{os.cpu_count()} cores and {mebibytes('meminfo', 'MemTotal') / 1024:.0f} GiB"
-    return "\n".join([f"| on {machine} | measured | result | target |", "|---|---|---|---|", *map(str, rows)])
+    return "\n".join([f"| on {machine} | measured | result |", "|---|---|---|", *(row.cells for row in rows)])
 
 
 def replace_section(document: str, part: str, text: str) -> None:

@@ -96,8 +96,8 @@ def growth(plan: Plan) -> Iterator[Row]:
             small, large = (Cost(fmean(turn[kind].seconds for turn in counted[keys])) for keys in nodes)
             row = large.compared(small, f"{kind}: {many:,} keys, to {few:,}", 1.5)
             totals = [sum(turn[kind].seconds for turn in costs[keys]) for keys in nodes]
-            row.figures += f" in {len(counted[many])} and {len(counted[few])} turns"
-            row.figures += f" (ratio of all {turns}: {totals[1] / totals[0]:.2f})"
+            row.note = f"in {len(counted[many])} and {len(counted[few])} rounds"
+            row.note += f" (ratio of all {turns}: {totals[1] / totals[0]:.2f})"
             yield row
         yield restart(clusters[many], many)
 
@@ -187,5 +187,5 @@ def eviction(plan: Plan) -> Iterator[Row]:
             raise RuntimeError("the node has evicted too few keys for a measurement")
     row = Cost(fmean(evicting)).compared(Cost(fmean(plain)), "a `SET` that evicts, to a plain one", 3)
     ranges = (f"{min(half) * 1e6:.1f} to {max(half) * 1e6:.1f}" for half in (evicting, plain))
-    row.figures += f" (in fifths: {', and '.join(ranges)})"
+    row.note = f"in fifths: {', and '.join(ranges)}"
     yield row
