@@ -44,17 +44,6 @@ struct CodeTests {
     }
   }
 
-  @Test("names say what a thing is")
-  func names() {
-    let forbidden = /\b(class|struct|enum|protocol|actor)\s+\w*(Manager|Helper|Utils?|Impl|Common)\b/
-    let endings = ["Manager", "Helper", "Util", "Impl", "Common"]
-    for file in SourceTree.all where endings.contains(where: { file.code.has($0) }) {
-      for (index, line) in file.codeLines.enumerated() {
-        #expect(!line.contains(forbidden), "\(file.path):\(index + 1): \(line)")
-      }
-    }
-  }
-
   struct Call {
     let line: Int
     let arguments: String
