@@ -1,6 +1,6 @@
-# `make help` lists the targets. They work with the Swift toolchain and the usual tools of a POSIX shell.
+# `make help` lists the usual targets, and `make help-all` all. They work with the Swift toolchain and the usual tools of a POSIX shell.
 
-.PHONY: help build release install package test-package test-fresh test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
+.PHONY: help help-all build release install package test-package test-fresh test-sqlite test test-history test-upgrade release-compare test-sanitized test-long life api lint format mutants classics simulate soak soak-cluster torture faults fuzz fuzz-cluster fuzz-coverage fuzz-guided bench apps redis-tests redis-compare docs demo demo-stop clean
 
 .DEFAULT_GOAL := help
 
@@ -9,7 +9,7 @@ CLIENTS = python3 nc=netcat-openbsd redis-cli=redis-tools
 
 ##@ Start here
 
-demo: ## Build, start a cluster of three nodes, write through one and read through another; SECURE=1 protects it with a key
+demo: ## Start and try three nodes; SECURE=1 adds a cluster key
 	@Scripts/prerequisites.sh $(CLIENTS)
 	Scripts/build.sh --product raftnode
 	@SECURE=$(SECURE) Scripts/demo.sh start
@@ -17,7 +17,7 @@ demo: ## Build, start a cluster of three nodes, write through one and read throu
 demo-stop: ## Stop the nodes that `make demo` started
 	@Scripts/demo.sh stop
 
-test: ## Build and run all quick tests; ONLY=TEXT runs those whose names contain TEXT
+test: ## Run the quick tests; ONLY=TEXT selects tests by name
 	@Scripts/prerequisites.sh $(CLIENTS)
 	@Scripts/test.py $(if $(ONLY),--only $(ONLY))
 
@@ -29,21 +29,26 @@ format: ## Format all sources
 	swift format --in-place --recursive --parallel Package.swift Sources Testing Tests Examples Benchmarks
 
 help: ## Show this list
-	@sed -n -e 's/^##@ \(.*\)/\1:/p' -e 's/^\([a-z-]*\):.*## \(.*\)/  make \1	\2/p' Makefile | expand -t 26
+	@sed '/^##@ Check a change/,$$d' Makefile | $(DESCRIBE) | expand -t 18
+
+help-all: ## Also list the other tests, fuzzers and benchmarks
+	@$(DESCRIBE) Makefile | expand -t 26
+
+DESCRIBE = sed -n -e 's/^\#\#@ \(.*\)/\1:/p' -e 's/^\([a-z-]*\):.*\#\# \(.*\)/  make \1	\2/p'
 
 ##@ Install
 
-release: ## Build the optimized executable, .build/release/raftnode, with manual page and completions in .build/release/share
+release: ## Build the optimized executable, .build/release/raftnode
 	@Scripts/prerequisites.sh
 	Scripts/build.sh --configuration release --product raftnode
 	@Scripts/share.sh .build/release/raftnode .build/release/share
 
-install: release ## Install the executable, manual page and completions in PREFIX (/usr/local), below DESTDIR if given
+install: release ## Install it in PREFIX (/usr/local), below DESTDIR if given
 	install -d "$(DESTDIR)$(or $(PREFIX),/usr/local)/bin"
 	install -m 755 .build/release/raftnode "$(DESTDIR)$(or $(PREFIX),/usr/local)/bin/raftnode"
 	Scripts/share.sh .build/release/raftnode "$(DESTDIR)$(or $(PREFIX),/usr/local)/share"
 
-package: ## Build a Debian package that needs no Swift toolchain, in .build/debian; MAINTAINER="Name <address>" sets the maintainer
+package: ## Build a .deb in .build/debian; MAINTAINER="Name <address>"
 	@Scripts/prerequisites.sh dpkg-shlibdeps=dpkg-dev
 	@Scripts/package.sh
 
