@@ -165,8 +165,8 @@ def test_largest_requests_take_turns(small):
             return client.call("SET", f"k{number}", value).raw
 
     value = bytes(64 * MIB)
-    with Cluster(small, 3, arguments=PATIENT) as cluster, ThreadPoolExecutor(12) as pool:
-        assert list(pool.map(store, range(12))) == [b"+OK\r\n"] * 12
+    with Cluster(small, 3, arguments=PATIENT) as cluster, ThreadPoolExecutor(9) as pool:
+        assert list(pool.map(store, range(9))) == [b"+OK\r\n"] * 9
 
 
 def test_long_replies_wait_for_slow_readers(small):

@@ -63,8 +63,8 @@ final class MemoryLimiter: @unchecked Sendable {
     let address = address()
     return Problem(
       .lowMemory, at: address,
-      "\(address) has \(Prose.bytes(UInt64(bytes))) of memory, but the cluster's limits need "
-        + "\(Prose.bytes(UInt64(needed))). Large commands are rejected, or can exhaust that memory.",
+      "\(address) has \(bytes >> 20) MiB of memory, but the cluster's limits need "
+        + "\(needed >> 20) MiB. Large commands are rejected, or can exhaust that memory.",
       advice: "Give the node more memory, or lower the limits:",
       commands: exceeded.map {
         let size = "\(($0.count * share) >> 20)MiB"
