@@ -43,9 +43,12 @@ struct MemoryBudgetTests {
     #expect(results == [true, false] && budget[.reads] == 0)
   }
 
-  @Test("while unread replies fill the memory, a long read waits until nobody wants it")
-  func waitingRead() {
-    let budget = Process(freeMebibytes: [100]).budget
+  @Test(
+    "beside unread replies, a long read waits for room for copies of the longest value, or until nobody wants it",
+    arguments: [(1, 1), (100, 3)])
+  func waitingRead(valueMebibytes: Int, expectedLooks: Int) {
+    let budget = Process(freeMebibytes: [300]).budget
+    budget.reading(while: { true }) { #expect(budget.draw(forRead: valueMebibytes << 20)) }
     budget.change(.replies, by: 300 << 20)
     var looks = 0
     func isWanted() -> Bool {
@@ -53,6 +56,6 @@ struct MemoryBudgetTests {
       return looks < 3
     }
     budget.reading(while: isWanted) {}
-    #expect(looks == 3)
+    #expect(looks == expectedLooks)
   }
 }

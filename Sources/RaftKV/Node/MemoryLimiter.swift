@@ -65,7 +65,9 @@ final class MemoryLimiter: @unchecked Sendable {
       .lowMemory, at: address,
       "\(address) has \(bytes >> 20) MiB of memory, but the cluster's limits need "
         + "\(needed >> 20) MiB. Large commands are rejected, or can exhaust that memory.",
-      advice: "Give the node more memory, or lower the limits:",
+      advice:
+        "Give the node more memory, or lower the cluster's limits. A stored value that is longer than reply-limit "
+        + "can then only be read in parts.",
       commands: exceeded.map {
         let size = "\(($0.count * share) >> 20)MiB"
         return Prose.command("raftnode", "config", "set", $0.setting.name, size, "--ip", address)

@@ -24,8 +24,8 @@ extension Reply {
     case .notExecuted(.dataFull): dataFullText
     // Trying again can't help.
     case .notExecuted(.tooLarge):
-      "ERR not executed: the write is too large for the log (the limit is 128 MiB, less if a member has little memory, "
-        + "and 2 MiB while the cluster is below feature level 6); send it in smaller parts"
+      "ERR not executed: the write is too large for the log (the limit is 128 MiB, or half of raft_command_memory_limit "
+        + "in INFO memory if that is less, or 2 MiB while the cluster is below feature level 6); send it in smaller parts"
     case .notExecuted(let reason): "TRYAGAIN not executed: \(reason.explanation)"
     case .unknown(let reason): "UNKNOWN outcome unknown: \(reason.explanation)"
     }

@@ -36,6 +36,8 @@ package final class MemoryBudget: Sendable {
   private let waitingCommands = Atomic(0)
   private let waitingReads = Atomic(0)
   private let runningReads = Atomic(0)
+  /// The most that a read has taken at once, which is about the size of the longest value.
+  private let longestStep = Atomic(0)
   private let scans = Atomic(0)
 
   /// - Parameter isFree: Returns whether the process can take so many more bytes.
@@ -51,7 +53,9 @@ package final class MemoryBudget: Sendable {
   // MARK: - Free memory
 
   /// Whether a large request or read may start beside others. That leaves room for a large command.
-  package var hasPlenty: Bool { isFree(min(bytes / 8 * 3, 768 << 20)) }
+  package var hasPlenty: Bool { isFree(plentyBytes) }
+
+  private var plentyBytes: Int { min(bytes / 8 * 3, 768 << 20) }
 
   /// Whether the process is about to exceed its limit.
   package var isExhausted: Bool { !isFree(min(bytes / 16, 128 << 20)) }
@@ -104,7 +108,9 @@ package final class MemoryBudget: Sendable {
   /// - Returns: False if a long read has to give up. Other reads run on the loop, so they neither wait nor fail.
   package func draw(forRead held: Int) -> Bool {
     guard let read = Self.currentRead.get() else { return true }
-    change(.reads, by: held - read.bytes.exchange(held, ordering: .relaxed))
+    let step = held - read.bytes.exchange(held, ordering: .relaxed)
+    change(.reads, by: step)
+    longestStep.max(step, ordering: .relaxed)
     let end = SystemClock.milliseconds + Self.patience.read
     while !hasRoom(toGrow: held) {
       guard commandWait == nil, SystemClock.milliseconds < end else { return false }
@@ -145,11 +151,14 @@ package final class MemoryBudget: Sendable {
 
   /// One read may run even without plenty of room. Otherwise, a node whose data fills most of it would answer none.
   private func beginRead(isForced: Bool) -> Bool {
-    if isForced || hasPlenty {
+    // A value is loaded and copied before its read can draw for it, and the loop may do the same for another client.
+    let loadBytes = 2 * longestStep.load(ordering: .relaxed)
+    if isForced || isFree(max(plentyBytes, 16 << 20 + 3 * loadBytes)) {
       runningReads.add(1, ordering: .relaxed)
       return true
     }
-    guard commandWait == nil, self[.replies] < bytes / 16 || isFree(bytes / 4) else { return false }
+    guard commandWait == nil, self[.replies] < bytes / 16 || isFree(max(bytes / 4, 16 << 20 + 2 * loadBytes))
+    else { return false }
     return runningReads.compareExchange(expected: 0, desired: 1, ordering: .relaxed).exchanged
   }
 }
