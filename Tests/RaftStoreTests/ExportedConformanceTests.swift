@@ -14,11 +14,9 @@ struct ExportedConformanceTests {
     #expect(LogStoreConformance(seed: seed).faults { device.store() } == [])
     let folder = try TestFolder()
     defer { withExtendedLifetime(folder) {} }
-    let path = folder.path + "/volume"
-    #expect(
-      LogStoreConformance(seed: seed).faults {
-        try Volume.open(VolumeOptions(path: path))
-      } == [])
+    for options in [VolumeOptions(path: folder.path + "/files"), .withDatabases(folder.path + "/databases")] {
+      #expect(LogStoreConformance(seed: seed).faults { try Volume.open(options) } == [])
+    }
   }
 
   /// A store as an embedder would write it, using only the public protocols.

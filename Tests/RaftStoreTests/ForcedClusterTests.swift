@@ -13,7 +13,7 @@ struct ForcedClusterTests {
   /// One of three nodes, with seven entries, of which two are committed.
   init() throws {
     folder = try TestFolder()
-    var node = try WritingNode(Volume.open(VolumeOptions(path: folder.path + "/volume")))
+    var node = try WritingNode(Volume.open(.withDatabases(folder.path + "/volume")))
     try node.store.setIdentity(known)
     try node.perform(
       .found, .append(6, after: entryID(1, 1), term: 4, commit: 2), .vote(term: 5, for: 3))
@@ -25,7 +25,7 @@ struct ForcedClusterTests {
     #expect(entry == entryID(6, 8))
     #expect(try VolumeCheck.report(on: path) { _ in nil }.defects == [])
 
-    var store = try Volume.open(VolumeOptions(path: path))
+    var store = try Volume.open(.withDatabases(path))
     #expect(try store.identity() == new)
     let recovered = try #require(try store.recover())
     #expect(recovered.hardState == HardState(term: Term(6), votedFor: nil))
@@ -52,12 +52,12 @@ struct ForcedClusterTests {
     let member = Member(id: known.node, address: known.address, store: .durable)
     let former = try Configuration(members: [member], voters: [known.node], level: 6)
     do {
-      var store = try Volume.open(VolumeOptions(path: path))
+      var store = try Volume.open(.withDatabases(path))
       try store.setIdentity(known)
       try store.found(.founding(former.raisingMachineVersion(to: 3)))
     }
     _ = try ForcedCluster.form(at: path, new)
-    var store = try Volume.open(VolumeOptions(path: path))
+    var store = try Volume.open(.withDatabases(path))
     let node = try RaftNode<Bytes>(id: new.node, recovered: try #require(try store.recover()), seed: 1)
     #expect(node.configuration.voters == [new.node])
     #expect(node.configuration.level == 6 && node.configuration.machineVersion == 3)
@@ -83,7 +83,7 @@ struct ForcedClusterTests {
       // The mark that follows the sync doesn't exist before it.
       try FileManager.default.removeItem(atPath: copy + "/SYNCED")
       try FileManager.default.copyItem(atPath: before + "/SYNCED", toPath: copy + "/SYNCED")
-      var store = try Volume.open(VolumeOptions(path: copy))
+      var store = try Volume.open(.withDatabases(copy))
       let (identity, recovered) = (try store.identity(), try store.recover())
       let isDone = recovered?.entries.count == 8
       outcomes.append(isDone)
@@ -92,7 +92,7 @@ struct ForcedClusterTests {
       #expect(recovered?.hardState.term == Term(isDone ? 6 : 5), "cut at \(cut)")
     }
     #expect(outcomes.contains(false))
-    try #expect(Volume.open(VolumeOptions(path: path)).identity() == new)
+    try #expect(Volume.open(.withDatabases(path)).identity() == new)
   }
 
   @Test("is rejected without a volume, in a volume without a cluster, and for the same cluster again")
@@ -100,8 +100,8 @@ struct ForcedClusterTests {
     #expect(throws: VolumeRefusal.self) { try ForcedCluster.form(at: folder.path + "/nothing", new) }
     #expect(!FileManager.default.fileExists(atPath: folder.path + "/nothing"))
     #expect(throws: VolumeRefusal.self) { try ForcedCluster.form(at: path, known) }
-    _ = try Volume.open(VolumeOptions(path: folder.path + "/fresh"))
+    _ = try Volume.open(.withDatabases(folder.path + "/fresh"))
     #expect(throws: VolumeRefusal.self) { try ForcedCluster.form(at: folder.path + "/fresh", new) }
-    #expect(try Volume.open(VolumeOptions(path: path)).identity() == known)
+    #expect(try Volume.open(.withDatabases(path)).identity() == known)
   }
 }

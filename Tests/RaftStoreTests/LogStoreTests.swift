@@ -8,8 +8,18 @@ enum StoreKind: String, CaseIterable, Sendable, CustomTestStringConvertible {
   case memory
   case durable
   case rocksDB
+  case files
 
   var testDescription: String { rawValue }
+}
+
+extension VolumeOptions {
+  /// Options with which a new volume gets format 1.
+  static func withDatabases(_ path: String) -> Self {
+    var options = Self(path: path)
+    options.beginsWithDatabases = true
+    return options
+  }
 }
 
 /// A store, with the replica that writes to it.
@@ -27,10 +37,11 @@ struct StoreUnderTest {
       let device = FaultyDevice()
       self.device = device
       node = try WritingNode(device.store())
-    case .rocksDB:
+    case .rocksDB, .files:
       let folder = try TestFolder()
       self.folder = folder
-      node = try WritingNode(Volume.open(VolumeOptions(path: folder.path + "/volume")))
+      let path = folder.path + "/volume"
+      node = try WritingNode(Volume.open(kind == .files ? VolumeOptions(path: path) : .withDatabases(path)))
     }
   }
 
@@ -120,7 +131,9 @@ struct LogStoreTests {
 
   @Test("any part of the log can be read, and nothing beyond it", arguments: StoreKind.allCases)
   func entriesAreRead(_ kind: StoreKind) throws {
-    let store = try StoreUnderTest(kind, .found, .append(5, after: entryID(1, 1), term: 2)).node.store
+    let tested = try StoreUnderTest(kind, .found, .append(5, after: entryID(1, 1), term: 2))
+    defer { withExtendedLifetime(tested) {} }
+    let store = tested.node.store
     for after in 0...6 as ClosedRange<UInt64> {
       for through in after...6 {
         let entries = try store.entries(after: LogIndex(after), through: LogIndex(through))

@@ -45,7 +45,9 @@ struct SnapshotStoreTests {
 
   @Test("any range of a snapshot can be read, and nothing beyond its end", arguments: StoreKind.allCases)
   func ranges(_ kind: StoreKind) throws {
-    var store = try founded(kind).node.store
+    let tested = try founded(kind)
+    defer { withExtendedLifetime(tested) {} }
+    var store = tested.node.store
     let content = content(2, 20, 23)
     let fingerprint = content.snapshot.fingerprint
     for range in [0..<1, 1..<8, 8..<8, 8..<20, 20..<23] {
@@ -161,7 +163,9 @@ struct SnapshotStoreTests {
     "a last chunk that completes a wrong snapshot is rejected, and all of the snapshot is dropped",
     arguments: StoreKind.allCases)
   func unsound(_ kind: StoreKind) throws {
-    var store = try founded(kind).node.store
+    let tested = try founded(kind)
+    defer { withExtendedLifetime(tested) {} }
+    var store = tested.node.store
     let content = content(3, 20, 30)
     for damaged in 0..<2 {
       var bytes = content.bytes
@@ -179,7 +183,9 @@ struct SnapshotStoreTests {
     "a chunk that does not continue the received data is rejected, and all of the snapshot is dropped",
     arguments: StoreKind.allCases)
   func discontinuous(_ kind: StoreKind) throws {
-    var store = try founded(kind).node.store
+    let tested = try founded(kind)
+    defer { withExtendedLifetime(tested) {} }
+    var store = tested.node.store
     let (content, other) = (content(3, 20, 30), content(3, 21, 30))
     #expect(try !receive(content, 10..<20, in: &store), "nothing is there")
     let misfits = [content.piece(11..<20), content.piece(9..<20), other.piece(10..<20)]
@@ -201,7 +207,9 @@ struct SnapshotStoreTests {
 
   @Test("receiving a second snapshot replaces the first", arguments: StoreKind.allCases)
   func secondReception(_ kind: StoreKind) throws {
-    var store = try founded(kind).node.store
+    let tested = try founded(kind)
+    defer { withExtendedLifetime(tested) {} }
+    var store = tested.node.store
     let (first, second) = (content(3, 20, 30), content(3, 25, 8))
     #expect(try receive(first, 0..<30, in: &store))
     #expect(try receive(second, 0..<4, in: &store))
@@ -213,7 +221,9 @@ struct SnapshotStoreTests {
 
   @Test("an incomplete snapshot is discarded by name, and no other is", arguments: StoreKind.allCases)
   func discarding(_ kind: StoreKind) throws {
-    var store = try founded(kind).node.store
+    let tested = try founded(kind)
+    defer { withExtendedLifetime(tested) {} }
+    var store = tested.node.store
     let (content, other) = (content(3, 20, 30), content(3, 25, 8))
     #expect(try receive(content, 0..<10, in: &store))
     try store.discardReceived(fingerprint: other.snapshot.fingerprint)

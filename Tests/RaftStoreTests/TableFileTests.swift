@@ -182,7 +182,7 @@ struct TableFileTests {
   @Test("a damaged state fails its check and isn't sent to another node; the error says how to replace it")
   func damagedState() throws {
     let volume = folder.path + "/volume"
-    do { _ = try Volume.open(VolumeOptions(path: volume)) }
+    do { _ = try Volume.open(.withDatabases(volume)) }
     _ = try Layout.write(to: volume + "/data-1", seed: 4)
     #expect(try VolumeCheck.report(on: volume) { _ in nil }.defects.allSatisfy { !$0.what.contains("sst") })
     let files = try tables(in: volume + "/data-1")

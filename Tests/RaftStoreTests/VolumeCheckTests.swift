@@ -15,7 +15,7 @@ struct VolumeCheckTests {
   /// A node with a log of 21 entries, a snapshot at entry 9, and nothing before entry 6.
   init() throws {
     folder = try TestFolder()
-    var node = try WritingNode(Volume.open(VolumeOptions(path: folder.path + "/volume")))
+    var node = try WritingNode(Volume.open(.withDatabases(folder.path + "/volume")))
     let identity = NodeIdentity(node: NodeID(1), cluster: ClusterID(9), address: "127.0.0.1:1")
     try node.store.setIdentity(identity)
     try node.perform(.found)
@@ -117,7 +117,7 @@ struct VolumeCheckTests {
     let copy = folder.path + "/copy"
     try FileManager.default.copyItem(atPath: path + "/consensus", toPath: copy)
     do {
-      var node = try WritingNode(Volume.open(VolumeOptions(path: path)))
+      var node = try WritingNode(Volume.open(.withDatabases(path)))
       try node.perform(.append(2, after: entryID(2, 21), term: 2, commit: 9))
     }
     try FileManager.default.removeItem(atPath: path + "/consensus")
@@ -168,13 +168,13 @@ struct VolumeCheckTests {
     let reader = try VolumeFolder(reading: path)
     defer { withExtendedLifetime(reader) {} }
     #expect(try report().isSound)
-    #expect(throws: StoreError.self) { _ = try Volume.open(VolumeOptions(path: path)) }
+    #expect(throws: StoreError.self) { _ = try Volume.open(.withDatabases(path)) }
   }
 
   @Test("fails while the node runs, and where there is no volume, without creating one")
   func refusals() throws {
     do {
-      let open = try Volume.open(VolumeOptions(path: path))
+      let open = try Volume.open(.withDatabases(path))
       let reason = #expect(throws: VolumeRefusal.self) { try report() }
       guard case .inUse(let text) = reason else { return #expect(Bool(false), "\(reason as Any)") }
       #expect(text.contains("stop the node first"))

@@ -13,7 +13,7 @@ struct VolumeMoveTests {
   init() throws { folder = try TestFolder() }
 
   private func open(_ path: String, movingAt level: UInt8? = nil) throws -> any LogStore & SnapshotStore {
-    var options = VolumeOptions(path: path)
+    var options = VolumeOptions.withDatabases(path)
     options.segmentsLevel = level
     return try Volume.open(options)
   }

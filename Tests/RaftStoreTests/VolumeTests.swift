@@ -26,7 +26,7 @@ struct VolumeTests {
       #expect(store.keepsLogBehindSnapshot)
     }
     let text = try String(contentsOfFile: path + "/VOLUME", encoding: .utf8)
-    #expect(text == "raftnode volume, format 1\n")
+    #expect(text == "raftnode volume, format 3\n")
     let attributes = try FileManager.default.attributesOfItem(atPath: path)
     #expect(attributes[.posixPermissions] as? Int == 0o700)
   }
@@ -85,8 +85,8 @@ struct VolumeTests {
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     _ = try Volume.open(VolumeOptions(path: path))
-    try "raftnode volume, format 3\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
-    #expect(reason(path).contains("is of format 3, and this version reads formats 1 and 2"))
+    try "raftnode volume, format 4\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
+    #expect(reason(path).contains("is of format 4, and this version reads formats 1 to 3"))
     try "something\n".write(toFile: path + "/VOLUME", atomically: true, encoding: .utf8)
     #expect(reason(path).contains("VOLUME does not say"))
   }
@@ -147,7 +147,7 @@ struct VolumeTests {
     defer { withExtendedLifetime(folder) {} }
     let path = folder.path + "/volume"
     do {
-      var node = try WritingNode(Volume.open(VolumeOptions(path: path)))
+      var node = try WritingNode(Volume.open(.withDatabases(path)))
       try node.perform(.found)
       for number in 0..<5 {
         try node.perform(
@@ -166,7 +166,7 @@ struct VolumeTests {
       damaged[position] ^= 0x10
       try damaged.write(to: URL(filePath: copy + "/consensus/" + name))
       do {
-        var store = try Volume.open(VolumeOptions(path: copy))
+        var store = try Volume.open(.withDatabases(copy))
         let state = try #require(try store.recover(), "the log is gone, unnoticed, by byte \(position)")
         #expect(state.entries.count == 21, "a shorter log is taken for whole, by byte \(position)")
       } catch StoreError.corrupt(let reason) {
@@ -186,7 +186,7 @@ struct VolumeTests {
       let files = try FileManager.default.contentsOfDirectory(atPath: path + "/consensus")
       return path + "/consensus/" + (try #require(files.filter { $0.hasSuffix(".log") }.max()))
     }
-    var node = try WritingNode(Volume.open(VolumeOptions(path: path)))
+    var node = try WritingNode(Volume.open(.withDatabases(path)))
     try node.perform(.found, .append(4, after: entryID(1, 1), term: 2, commit: 1))
     let before = try Data(contentsOf: URL(filePath: log()))
     try node.perform(.append(4, after: entryID(2, 5), term: 2, commit: 1))
@@ -206,7 +206,7 @@ struct VolumeTests {
         let copy = folder.path + "/copy"
         try FileManager.default.copyItem(atPath: path, toPath: copy)
         defer { try? FileManager.default.removeItem(atPath: copy) }
-        var store = try Volume.open(VolumeOptions(path: copy))
+        var store = try Volume.open(.withDatabases(copy))
         let state = try #require(try store.recover())
         // If only zeros are missing, the write is complete.
         #expect([5, 9].contains(state.entries.count), "cut at \(length) of \(after.count), \(zeros) zeros")
@@ -220,7 +220,7 @@ struct VolumeTests {
     defer { withExtendedLifetime(folder) {} }
     let path = try writtenTwice(in: folder.path).path
     // Opening moves the log into a table.
-    _ = try Volume.open(VolumeOptions(path: path))
+    _ = try Volume.open(.withDatabases(path))
     let names = try FileManager.default.contentsOfDirectory(atPath: path + "/consensus")
     let table = URL(filePath: path + "/consensus/" + (try #require(names.first { $0.hasSuffix(".sst") })))
     try Data(contentsOf: table).dropLast(missing).write(to: table)
@@ -241,7 +241,7 @@ struct VolumeTests {
     try FileManager.default.removeItem(atPath: log)
     #expect(reason(path).contains("consensus/*.log is missing"))
     try after.write(to: URL(filePath: log))
-    var store = try Volume.open(VolumeOptions(path: path))
+    var store = try Volume.open(.withDatabases(path))
     #expect(try store.recover()?.entries.count == 9)
   }
 }

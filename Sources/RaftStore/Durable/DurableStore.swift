@@ -45,6 +45,8 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   let unsynced: UnsyncedMark?
   /// The log of a volume, and the feature level at which it moves into segments; nil if no move is due.
   package var move: (log: VolumeLog, level: UInt8)?
+  /// The stores of a volume whose snapshots are to move into files; nil if no move is due.
+  package var snapshotMove: (snapshots: VolumeSnapshots, log: VolumeLog)?
   /// The number of writes of term, vote and entries so far.
   var writes: UInt64 = 0
   /// The newest generation of a state.
@@ -130,6 +132,7 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
       if isEssential { synced?.note(writes) }
       if snapshot != nil { try states?.removeAll(but: base.state) }
       try moveIfDue()
+      if snapshotMove != nil { try moveSnapshotsIfDue() }
     } catch {
       write.abandon()
       throw error
@@ -199,12 +202,15 @@ public struct DurableStore<Backend: OrderedStore>: LogStore {
   /// Moves the log into segments once the level is committed, because no older version can run from then on.
   /// Counter-example to moving when the entry arrives: the next leader drops it, and the operator goes back.
   private mutating func moveIfDue() throws(StoreError) {
-    guard let (log, level) = move,
-      let committed = configurations.last(where: { $0.index <= commitIndex }) ?? base.baseConfiguration,
-      committed.configuration.level >= level
-    else { return }
+    guard let (log, level) = move, let committed = committedConfiguration, committed.level >= level else {
+      return
+    }
     try change { _ throws(StoreError) in try log.moveToSegments() }
     move = nil
+  }
+
+  var committedConfiguration: Configuration? {
+    (configurations.last { $0.index <= commitIndex } ?? base.baseConfiguration)?.configuration
   }
 
   // MARK: - Records

@@ -77,7 +77,7 @@ package enum StoredKey {
 enum StoredRecord {
   /// The only version so far.
   static let version: UInt8 = 1
-  private static let headerBytes = 5
+  static let headerBytes = 5
 
   /// Creates the value for `key`, with content of about `capacity` bytes.
   static func write(_ key: Bytes, capacity: Int = 64, _ content: (inout ByteWriter) -> Void) -> Bytes {

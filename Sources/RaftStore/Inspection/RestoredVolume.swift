@@ -50,7 +50,10 @@ package enum RestoredVolume {
     _ write: (SnapshotDraft, IndexedConfiguration) throws(StoreError) -> Snapshot
   ) throws(VolumeRefusal) {
     try inEmptyFolder(path) { () throws(StoreError) in
-      var store = try Volume.open(VolumeOptions(path: path))
+      var options = VolumeOptions(path: path)
+      // The program that wrote the snapshot may be older than the tool that restores it.
+      options.beginsWithDatabases = level < Volume.filesLevel
+      var store = try Volume.open(options)
       guard try store.recover() == nil else { throw .notEmpty }
       let configuration = try configuration(of: identity, at: last, level: level, version: version)
       if isPacked { store.lastState = BaseRecord.packedState }

@@ -29,8 +29,9 @@ package struct VolumeCheck {
   package static func report(
     on path: String, progress: @escaping Progress, tell: @escaping (String) -> Void = { _ in }
   ) throws(VolumeRefusal) -> VolumeReport {
-    guard Volume.isSupported else { throw .failed("\(Volume.unsupported)") }
-    var check = VolumeCheck(try VolumeFolder(reading: path), progress, tell)
+    let folder = try VolumeFolder(reading: path)
+    do throws(StoreError) { try Volume.expectReadable(folder) } catch { throw .failed("\(error)") }
+    var check = VolumeCheck(folder, progress, tell)
     check.run()
     return check.report
   }
@@ -44,7 +45,7 @@ package struct VolumeCheck {
 
   private mutating func run() {
     countFiles()
-    let opened: (any OrderedView)? = folder.format == .segments ? openSegments() : open("consensus")
+    let opened: (any OrderedView)? = folder.format == .database ? open("consensus") : openSegments()
     guard let consensus = opened else { return }
     readRecords(in: consensus)
     checkState()
@@ -52,7 +53,8 @@ package struct VolumeCheck {
     checkOtherRecords(in: consensus)
     checkEnds()
     checkSynced()
-    if let snapshots = open("snapshots") { checkPieces(in: snapshots) }
+    let snapshots: (any OrderedView)? = folder.format == .files ? openChunks() : open("snapshots")
+    if let snapshots { checkPieces(in: snapshots) }
   }
 
   private mutating func countFiles() {
@@ -80,6 +82,15 @@ package struct VolumeCheck {
           "\(ending.file) ends in an unfinished write at byte \(ending.offset), which is ignored")
       }
       return log
+    } catch {
+      report.note(error)
+      return nil
+    }
+  }
+
+  private mutating func openChunks() -> ChunkFiles? {
+    do throws(StoreError) {
+      return try ChunkFiles(in: SystemFolder(path: "\(folder.path)/snapshots"))
     } catch {
       report.note(error)
       return nil
@@ -275,7 +286,7 @@ package struct VolumeCheck {
     }
   }
 
-  private mutating func checkPieces(in snapshots: RocksDatabase) {
+  private mutating func checkPieces(in snapshots: any OrderedView) {
     var fingerprint = SnapshotFingerprint()
     var (count, strays): (UInt64, UInt64) = (0, 0)
     var isWhole = true
@@ -283,6 +294,11 @@ package struct VolumeCheck {
     scan(snapshots, "pieces of snapshots", from: [], to: nil) { check, key, record throws(StoreError) in
       guard let place = StoredKey.place(of: key), StoredKey.isPiece(key) else {
         throw .corrupt("\(check.folder.path)/snapshots holds a record under a key of no meaning: \(key)")
+      }
+      // A power failure may have torn the file of an unfinished snapshot.
+      if check.folder.format == .files, place.generation != named {
+        strays += UInt64(record.count - StoredRecord.headerBytes)
+        return
       }
       let piece = try StoredRecord.read(
         key, record, "the piece at \(place.offset) of snapshot \(place.generation)"

@@ -1,10 +1,11 @@
 import RaftCore
 
-/// A store of a ``Volume``. It is a RocksDB database, except for a log that has moved into segment files.
+/// A store of a ``Volume``. Depending on the volume's format, it is a RocksDB database, or plain files.
 public struct RocksBackend: OrderedStore {
   private enum Storage {
     case database(RocksDatabase)
     case log(VolumeLog)
+    case snapshots(VolumeSnapshots)
   }
 
   private let storage: Storage
@@ -12,13 +13,16 @@ public struct RocksBackend: OrderedStore {
 
   init(_ database: RocksDatabase) { storage = .database(database) }
 
-  init(_ log: VolumeLog) { storage = .log(log) }
+  package init(_ log: VolumeLog) { storage = .log(log) }
+
+  package init(_ snapshots: VolumeSnapshots) { storage = .snapshots(snapshots) }
 
   /// Returns the value of `key`, or nil if there is none.
   public func get(_ key: Bytes) throws(StoreError) -> Bytes? {
     switch storage {
     case .database(let database): try database.get(key)
     case .log(let log): try log.read { pairs throws(StoreError) in try pairs.get(key) }
+    case .snapshots(let snapshots): try snapshots.use { store throws(StoreError) in try store.get(key) }
     }
   }
 
@@ -31,6 +35,8 @@ public struct RocksBackend: OrderedStore {
     case .database(let database): try database.scan(from: lower, to: upper, visit)
     case .log(let log):
       try log.read { pairs throws(StoreError) in try pairs.scan(from: lower, to: upper, visit) }
+    case .snapshots(let snapshots):
+      try snapshots.use { store throws(StoreError) in try store.scan(from: lower, to: upper, visit) }
     }
   }
 
@@ -43,6 +49,7 @@ public struct RocksBackend: OrderedStore {
     switch storage {
     case .database(let database): try database.syncLog()
     case .log(let log): try log.sync()
+    case .snapshots(let snapshots): try snapshots.use { store throws(StoreError) in try store.sync() }
     }
   }
 
@@ -51,14 +58,17 @@ public struct RocksBackend: OrderedStore {
     switch storage {
     case .database(let database): try database.flush()
     case .log(let log): try log.sync()
+    case .snapshots(let snapshots): try snapshots.use { store throws(StoreError) in try store.flush() }
     }
   }
 
   /// Creates a folder next to the database with everything applied so far.
   ///
-  /// - Throws: ``StoreError``, also for the log, because a node must never start from a copy of it.
+  /// - Throws: ``StoreError``, also for a log or snapshots, because a node must never start from a copy of them.
   public mutating func checkpoint() throws(StoreError) -> String {
-    guard case .database(let database) = storage else { throw .failed("a node's log is never copied") }
+    guard case .database(let database) = storage else {
+      throw .failed("a node's log and snapshots are never copied")
+    }
     copies += 1
     let folder = "\(database.path)-copy-\(copies)"
     try database.checkpoint(to: folder)
@@ -73,6 +83,9 @@ public struct RocksBackend: OrderedStore {
       database.noteRemovals(in: batch)
       database.reclaimSpace()
     case .log(let log): try log.write(batch, isSynced: isSynced)
+    case .snapshots(let snapshots):
+      try snapshots.use { store throws(StoreError) in try isSynced ? store.commit(batch) : store.apply(batch)
+      }
     }
   }
 }

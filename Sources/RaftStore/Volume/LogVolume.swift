@@ -49,8 +49,32 @@ struct SystemVolume: LogVolume {
   var segmentBytes: Int { SegmentLog.segmentBytes }
 
   private var logPath: String { "\(path)/consensus" }
+  private var snapshotsPath: String { "\(path)/snapshots" }
   private var options: RocksDatabase.Options {
     RocksDatabase.Options(hasLog: true, cacheBytes: 1 << 20, writeBufferBytes: writeBufferBytes)
+  }
+
+  /// Gives a new volume of format 3 its empty log. The folder `snapshots` is made afterwards, so a volume that has it
+  /// and no log has lost the log.
+  func beginLog(_ synced: any SyncedCount) throws(StoreError) {
+    guard format == .files, synced.value == 0, !VolumeFolder.isFolder(snapshotsPath) else { return }
+    try VolumeFolder.makePrivateFolder(logPath)
+    guard try logFolder.names().allSatisfy({ SegmentName.number(in: $0) == nil }) else { return }
+    _ = try SegmentLog(copying: MemoryBackend(), to: logFolder)
+  }
+
+  func openSnapshots() throws(StoreError) -> VolumeSnapshots {
+    try VolumeFolder.makePrivateFolder(snapshotsPath)
+    return try VolumeSnapshots(in: self, SystemFolder(path: snapshotsPath)) { () throws(StoreError) in
+      try openSnapshotDatabase()
+    }
+  }
+
+  func openSnapshotDatabase() throws(StoreError) -> RocksBackend {
+    RocksBackend(
+      try LogFiles.openDatabase(
+        at: snapshotsPath, .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20),
+        holding: folder))
   }
 
   func checkDatabase(against synced: any SyncedCount) throws(StoreError) {

@@ -15,6 +15,10 @@ public struct VolumeOptions: Hashable, Sendable {
   /// The feature level from which the log is kept in segment files, which older versions can't read. If it is
   /// nil, the volume keeps its format.
   package var segmentsLevel: UInt8?
+  /// Whether a new volume gets format 1, which older versions read, if this build has RocksDB.
+  package var beginsWithDatabases = false
+  /// Whether the snapshots move from a database into files at ``Volume/filesLevel``.
+  package var movesSnapshots = false
   /// Whether a state consists of the machine's own files, instead of a database.
   package var hasMachineFiles = false
   /// The size that flushes of the state may reach, if that exceeds ``writeBufferBytes``.
@@ -26,7 +30,8 @@ public struct VolumeOptions: Hashable, Sendable {
 
 /// A folder that holds everything a node stores.
 public enum Volume {
-  /// Whether this build can open volumes. True unless the package trait `RocksDB` was disabled.
+  /// Whether this build can open every volume. True unless the package trait `RocksDB` was disabled. Without it, a volume
+  /// can't keep a ``MachineState``, and one from a version before 0.7 doesn't open.
   public static var isSupported: Bool {
     #if RocksDB
     true
@@ -35,11 +40,23 @@ public enum Volume {
     #endif
   }
 
-  /// The error thrown by a build that cannot open volumes.
+  /// The first feature level of the versions that read format 3.
+  package static let filesLevel: UInt8 = 9
+
+  /// The error thrown by a build without RocksDB when it needs a database.
   static let unsupported = StoreError.failed(
     "this build has no database: build it with the package trait RocksDB, or use the memory store")
 
-  /// Opens a node's databases.
+  /// Throws if a volume has a format for which this build lacks RocksDB.
+  static func expectReadable(_ folder: VolumeFolder) throws(StoreError) {
+    guard !isSupported, folder.format != .files else { return }
+    throw .failed(
+      "\(folder.path) is of format \(folder.format.rawValue), which needs the package trait RocksDB: build with that trait. "
+        + "Such a build converts the directory of an ordinary state machine once all members are upgraded, unless "
+        + "heldLevel is below \(filesLevel); its file VOLUME then says format 3, which needs no trait")
+  }
+
+  /// Opens a node's stores.
   ///
   /// - Parameters:
   ///   - options: The folder and its settings.
@@ -49,24 +66,30 @@ public enum Volume {
   public static func open(
     _ options: VolumeOptions, keepsState: Bool = false
   ) throws(StoreError) -> DurableStore<RocksBackend> {
-    guard isSupported else { throw unsupported }
-    let folder = try VolumeFolder(at: options.path, needsLinks: keepsState && !options.hasMachineFiles)
+    let needsDatabase = keepsState && !options.hasMachineFiles
+    guard isSupported || !needsDatabase else { throw unsupported }
+    let folder = try VolumeFolder(
+      at: options.path, needsLinks: needsDatabase,
+      newFormat: needsDatabase || options.beginsWithDatabases && isSupported ? .database : .files)
+    try expectReadable(folder)
     let synced = try SyncedFile(in: options.path)
-    let log = try VolumeLog(
-      in: SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes), synced)
-    let snapshots = try LogFiles.openDatabase(
-      at: options.path + "/snapshots", .init(hasLog: false, cacheBytes: 1 << 20, writeBufferBytes: 4 << 20),
-      holding: folder)
+    let volume = SystemVolume(folder: folder, writeBufferBytes: options.writeBufferBytes)
+    try volume.beginLog(synced)
+    let log = try VolumeLog(in: volume, synced)
+    // A volume whose state is a database gains nothing from a move.
+    let snapshots = needsDatabase && folder.format != .files ? nil : try volume.openSnapshots()
+    let data = if let snapshots { RocksBackend(snapshots) } else { try volume.openSnapshotDatabase() }
     try VolumeFolder.syncFolder(options.path)
     var states: (any StateHome)?
     if keepsState {
       states = options.hasMachineFiles ? MachineFolders(in: folder) : try StateFolders(in: folder, options)
     }
     var store = DurableStore(
-      consensus: RocksBackend(log), data: RocksBackend(snapshots),
+      consensus: RocksBackend(log), data: data,
       states: states, isSynced: options.isSynced,
       synced: synced, unsynced: try UnsyncedMark(in: options.path, isSynced: options.isSynced))
     store.move = options.segmentsLevel.map { (log, $0) }
+    if options.movesSnapshots { store.snapshotMove = snapshots.map { ($0, log) } }
     return store
   }
 }

@@ -4,11 +4,14 @@ import RaftSystem
 ///
 /// `@unchecked Sendable` because nothing in it changes once it is open, and the lock belongs to the open file.
 package final class VolumeFolder: @unchecked Sendable {
-  /// The formats, which differ in the files of the consensus store.
+  /// The formats, which differ in the files of the consensus store and the data store.
   package enum Format: Int, Sendable {
-    /// The format of new volumes, and the only one that versions 0.2 and 0.3 read.
+    /// Both are RocksDB databases. This is the only format that versions 0.2 and 0.3 read.
     case database = 1
+    /// The log is in segments.
     case segments = 2
+    /// The snapshots are in plain files too. Versions before 0.7 don't read this.
+    case files = 3
   }
 
   /// The name of a backup that is downloaded into the folder in which it will be restored.
@@ -29,10 +32,11 @@ package final class VolumeFolder: @unchecked Sendable {
   ///   - path: The folder.
   ///   - needsLinks: Whether to refuse a new volume on a file system without hard links. An existing volume
   ///     opens anyway, so that its data can be moved.
+  ///   - newFormat: The format of a new volume.
   ///   - makeLink: Makes a hard link, and returns 0 or the error number.
   /// - Throws: ``StoreError/failed(_:)`` with a message that names the folder, the problem and a remedy.
   init(
-    at path: String, needsLinks: Bool,
+    at path: String, needsLinks: Bool, newFormat: Format = .database,
     makeLink: (String, String) -> Int32 = { link($0, $1) == 0 ? 0 : errno }
   ) throws(StoreError) {
     self.path = path
@@ -43,7 +47,8 @@ package final class VolumeFolder: @unchecked Sendable {
       format = found
     } else {
       if needsLinks { try Self.expectLinks(in: path, makeLink) }
-      try Self.writeMark(path, .database)
+      try Self.writeMark(path, newFormat)
+      format = newFormat
     }
   }
 
@@ -78,7 +83,7 @@ package final class VolumeFolder: @unchecked Sendable {
   }
 
   private static func unknown(_ format: Int, _ path: String) -> String {
-    "\(path) is of format \(format), and this version reads formats 1 and 2"
+    "\(path) is of format \(format), and this version reads formats 1 to 3"
   }
 
   private static func takeLock(reading path: String) throws(VolumeRefusal) -> Int32 {

@@ -2,7 +2,7 @@ import RaftCore
 import Synchronization
 
 /// The consensus store of a volume, in the folder `consensus`. It is a RocksDB database in format 1, and
-/// a ``SegmentLog`` in format 2.
+/// a ``SegmentLog`` in later formats.
 package final class VolumeLog: Sendable {
   private enum Storage {
     case database(any LogDatabase)
@@ -17,7 +17,7 @@ package final class VolumeLog: Sendable {
     let opened: Storage
     switch volume.format {
     case .database: opened = .database(try Self.openDatabase(in: volume, synced))
-    case .segments: opened = .segments(try Self.openSegments(in: volume, synced))
+    case .segments, .files: opened = .segments(try Self.openSegments(in: volume, synced))
     }
     self.volume = volume
     storage = Mutex(opened)
@@ -57,6 +57,8 @@ package final class VolumeLog: Sendable {
           + "back from a copy, or \(folder.path)/CURRENT is missing")
     }
   }
+
+  var isInSegments: Bool { storage.withLock { if case .segments = $0 { true } else { false } } }
 
   /// Moves the store from the database into segments, unless it is there already or the copy fails.
   ///

@@ -108,7 +108,7 @@ final class SimulatedVolume: LogVolume, SyncedCount, @unchecked Sendable {
     let isHit =
       switch format {
       case .database: Bool.random(using: &random) ? database.rot(&random) != nil : database.loseLastEntry()
-      case .segments:
+      case .segments, .files:
         folder.names().randomElement(using: &random).flatMap { folder.files[$0] }?.flipBit(&random) ?? false
       }
     isDamaged = isDamaged || isHit

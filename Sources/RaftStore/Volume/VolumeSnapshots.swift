@@ -1,0 +1,81 @@
+import RaftCore
+import Synchronization
+
+/// The data store of a volume, in the folder `snapshots`. It is a RocksDB database in formats 1 and 2, and
+/// ``ChunkFiles`` in format 3. The thread that writes a snapshot shares it with the one that uses the log.
+package final class VolumeSnapshots: Sendable {
+  private let volume: any LogVolume
+  private let folder: any SegmentFolder
+  private let storage: Mutex<any OrderedStore>
+
+  /// Opens the store, and removes what an interrupted move has left.
+  package init(
+    in volume: any LogVolume, _ folder: any SegmentFolder,
+    openDatabase: () throws(StoreError) -> any OrderedStore
+  ) throws(StoreError) {
+    let opened: any OrderedStore
+    if volume.format == .files {
+      // The former process may have ended before the new format was durable.
+      try volume.syncMark()
+      try ConsensusDatabase.remove(from: folder)
+      opened = try ChunkFiles(in: folder)
+    } else {
+      // Without the database, the files are the only snapshots.
+      let hasChunks = try !ChunkFiles.numbers(in: folder).isEmpty
+      if hasChunks, try !folder.names().contains("CURRENT") {
+        throw .corrupt(
+          "\(volume.path)/VOLUME says format \(volume.format.rawValue), and \(folder.path) holds the files of format 3: "
+            + "VOLUME has been put back from a copy, or \(folder.path)/CURRENT is missing")
+      }
+      try ChunkFiles.remove(from: folder)
+      opened = try openDatabase()
+    }
+    self.volume = volume
+    self.folder = folder
+    storage = Mutex(opened)
+  }
+
+  /// Moves the log into segments, and then the snapshots into files, unless they are there already or a copy fails.
+  ///
+  /// As for the log, the file `VOLUME` switches, and the next start removes whichever files are left over.
+  func moveToFiles(after log: VolumeLog) throws(StoreError) {
+    try log.moveToSegments()
+    guard log.isInSegments else { return }
+    let hasMoved = try storage.withLock { storage throws(StoreError) in
+      guard !(storage is ChunkFiles) else { return false }
+      let files: ChunkFiles
+      do throws(StoreError) {
+        files = try ChunkFiles(copying: storage, to: folder)
+      } catch {
+        try? ChunkFiles.remove(from: folder)
+        // The database is intact, so a disk without room for the copy needn't stop the node.
+        guard case .failed = error else { throw error }
+        return false
+      }
+      try volume.mark(as: .files)
+      storage = files
+      return true
+    }
+    if hasMoved { try ConsensusDatabase.remove(from: folder) }
+  }
+
+  /// Calls `body` with the store. It must not use this object in any other way.
+  func use<Value: Sendable>(
+    _ body: (inout any OrderedStore) throws(StoreError) -> Value
+  ) throws(StoreError) -> Value {
+    try storage.withLock { storage throws(StoreError) in try body(&storage) }
+  }
+}
+
+extension DurableStore {
+  /// Moves the snapshots into files once the operator can't downgrade anyway. That is when the level is committed, or at
+  /// once for the only member, which waits for nobody before it raises the level.
+  mutating func moveSnapshotsIfDue() throws(StoreError) {
+    guard let (snapshots, log) = snapshotMove, let committed = committedConfiguration else { return }
+    if committed.level < Volume.filesLevel {
+      guard committed.members.count == 1, try committed.members[0].id == identity()?.node else { return }
+    }
+    try change { _ throws(StoreError) in try snapshots.moveToFiles(after: log) }
+    snapshotMove = nil
+  }
+}
