@@ -1,7 +1,7 @@
 import RaftCore
 
 /// A carrier of frames between nodes. A transport only maintains connections, and the layer above makes all
-/// decisions.
+/// decisions. For a replica, conform to ``ReplicaTransport``.
 public protocol Transport: AnyObject {
   /// Sets this node's identity. Links established under another identity are dropped and established again.
   func setIdentity(_ identity: LocalIdentity)

@@ -203,8 +203,10 @@ extension LocalIdentity {
     for id in ids { writer.write(id.rawValue) }
     Self.write(former?.members ?? [], into: &writer)
     writer.write(level)
-    if machineVersion > 1 || machineOutline != nil { writer.write(machineVersion) }
-    if let machineOutline { writer.write(machineOutline.text) }
+    let hasTexts = machineOutline != nil || clusterName != nil
+    if machineVersion > 1 || hasTexts { writer.write(machineVersion) }
+    if hasTexts { writer.write(machineOutline?.text ?? "") }
+    if let clusterName { writer.write(clusterName) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -230,6 +232,7 @@ extension LocalIdentity {
       address: address, founders: founders, store: store, former: former, level: level)
     if reader.remaining >= 4 { machineVersion = max(try reader.readUInt32(), 1) }
     if reader.remaining >= 4 { machineOutline = MachineOutline(try reader.readString()) }
+    if reader.remaining >= 4 { clusterName = try ClusterName.read(from: &reader) }
   }
 
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {

@@ -46,6 +46,8 @@ public struct LocalIdentity: Hashable, Sendable {
   package var machineVersion: UInt32 = 1
   /// The names in that machine; nil if it, or the version of the node, doesn't reveal them.
   package var machineOutline: MachineOutline?
+  /// The name that the operator has given to the node's cluster; nil if there is none.
+  package var clusterName: String?
 
   /// Creates an identity. The founders may be in any order.
   ///
@@ -131,6 +133,7 @@ extension LocalIdentity {
         "\(other.address) belongs to cluster \(theirs) and \(address) to cluster \(mine): they are kept apart"
       )
     }
+    if let refusal = refusalByName(of: other) { return refusal }
     // Two members are never kept apart, however much an upgrade renames.
     if cluster == nil || other.cluster == nil, let mine = machineOutline, let theirs = other.machineOutline,
       !mine.fits(theirs)

@@ -26,6 +26,9 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// away and try again.
   public private(set) var identity: LocalIdentity?
 
+  /// A program's own transport, which then has all links to peers. This one opens no socket.
+  package var guest: GuestLinks?
+
   /// The protection of connections, or nil for plain text.
   private(set) var security: TransportSecurity?
   /// Whether nodes must prove their identity and connections are encrypted.
@@ -99,6 +102,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   public func listen(on endpoint: Endpoint) throws(TransportError) {
     loop.preconditionOnLoop()
     precondition(listener == nil && !isStopping, "a transport listens once")
+    guard guest == nil else { return }
     listener = try StreamListener(loop: loop, endpoint: endpoint, port: freePort.take()) {
       [weak self] descriptor, remote in
       guard let self else {
@@ -116,6 +120,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     loop.preconditionOnLoop()
     guard identity != self.identity, !isStopping else { return }
     self.identity = identity
+    guest?.setIdentity(identity)
     for link in outbound { link.stop(isFlushing: false) }
     outbound = []
     for link in peers { link.drop() }
@@ -127,6 +132,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
   /// and whenever certificates have changed.
   public func protect(by security: TransportSecurity) {
     loop.preconditionOnLoop()
+    guard guest == nil else { return }
     let isFirst = self.security == nil
     self.security = security
     if !isFirst { judgeAgain(Array(connections.values)[...]) }
@@ -161,6 +167,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     guard !isStopping else { return }
     var sorted: [String] = []
     for address in addresses.sorted() where address != sorted.last { sorted.append(address) }
+    if let guest { return guest.setPeers(sorted) }
     self.addresses = sorted
     for link in outbound where !isWanted(link.address) { link.stop(isFlushing: true) }
     outbound.removeAll { !isWanted($0.address) }
@@ -177,12 +184,13 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     for link in outbound where link.trafficClass == trafficClass && link.node == node {
       if link.send(frames) { return true }
     }
-    return false
+    return guest?.send(frames, to: node, class: trafficClass) ?? false
   }
 
   /// Returns the number of bytes sent to the node at an address, since the start or since it became a peer.
   public func sentBytes(to address: String) -> UInt64 {
     loop.preconditionOnLoop()
+    if let guest { return guest.sentBytes(to: address) }
     return outbound.reduce(0) { $1.address == address ? $0 &+ $1.sentBytes : $0 }
   }
 
@@ -201,6 +209,7 @@ public final class DispatchTransport: Transport, @unchecked Sendable {
     isStopping = true
     idleTimer?.cancel()
     delegate = nil
+    if let guest { return guest.stop(then: completion) }
     stopped = completion
     for link in outbound { link.stop(isFlushing: true) }
     outbound = []
@@ -381,7 +390,8 @@ extension DispatchTransport {
 
   /// Whether a link of that class to a node is established, at any address.
   package func hasLink(to node: NodeID, class trafficClass: TrafficClass) -> Bool {
-    outbound.contains { $0.trafficClass == trafficClass && $0.node == node }
+    guest?.hasLink(to: node, class: trafficClass)
+      ?? outbound.contains { $0.trafficClass == trafficClass && $0.node == node }
   }
 
   /// Whether a node also sends to this one over another connection of that class.
