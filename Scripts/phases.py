@@ -6,10 +6,13 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
+from harness.cluster import free_ports
+
 ROOT = Path(__file__).resolve().parents[1]
 BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
 RELEASE = ".build/release/raftnode"
 SQLITE = "Examples/ReplicatedSQLite"
+NIO = "Examples/NIOTransport"
 
 # These tests need modules, packages and programs that no others do, which take minutes to build.
 LONG_FOLDERS = ("EndToEndTests", "RaftSimulationTests", "RaftNodeSimulationTests", "RaftServiceTests")
@@ -171,6 +174,8 @@ def build_more(tests: list[Test]) -> list[Check]:
         tool("build for embedding", "Scripts/python.sh Tests/Scenarios/test-embedding.py --build .build/embedding"),
         tool("build for SQLite", f"Scripts/build.sh --package-path {SQLITE} --build-tests"),
         tool("released SQLite", f"Scripts/check-api.py example ReplicatedSQLite {SQLITE}", "build for SQLite"),
+        tool("build for NIO", f"Scripts/build.sh --package-path {NIO}"),
+        tool("build without RocksDB", "Scripts/python.sh Tests/Scenarios/test-without-rocksdb.py --build .build/plain"),
         tool("coverage", "make fuzz-coverage"),
         *suites(test for test in tests if test.phase == "build-more"),
     ]
@@ -191,6 +196,8 @@ def packages(_: list[Test]) -> list[Check]:
     program = f"{SQLITE}/.build/debug/ReplicatedSQLitePackageTests.xctest"
     return [
         scenario("embedding", "test-embedding.py --run .build/embedding"),
+        scenario("without RocksDB", "test-without-rocksdb.py --run .build/plain"),
+        Check("NIO", [f"{NIO}/.build/debug/NIOTransport", *(f"127.0.0.1:{port}" for port in free_ports(3))]),
         Check("SQLite", [program, "--testing-library", "swift-testing", "--no-parallel"]),
     ]
 

@@ -145,6 +145,10 @@ struct LaunchPlan: Hashable, Sendable {
     (settings.allowsPlainPeers, settings.volume.isSynced) = (options.plainPeers, !options.noSync)
     (settings.leavesOnStop, settings.replica.foundsWithLeaseReads) = (options.leaveOnStop, options.leaseReads)
     if let name = options.masterName { settings.masterName = try Self.masterName(name) }
+    if let name = options.clusterName, !ClusterName.isValid(name) {
+      throw UsageError("--cluster-name is '\(name)'; it must be \(ClusterName.rule)")
+    }
+    settings.replica.clusterName = options.clusterName
     settings.showsKeysToAll = options.browseKeys
     let disk = settings.store == .durable ? space(BufferLimits.existingFolder(at: settings.volume.path)) : nil
     settings.fit(into: memory, disk: disk?.total)

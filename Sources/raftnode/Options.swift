@@ -35,6 +35,12 @@ struct Options: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
+      "The name of the cluster. A new node bootstraps or joins a cluster only with nodes of the same name. (default: none)",
+      valueName: "name"))
+  var clusterName: String?
+
+  @Option(
+    help: ArgumentHelp(
       "The cluster's key file, which raftnode key new creates. Use the same key on all nodes. It encrypts all "
         + "connections, and nodes authenticate each other with it.", valueName: "file"), completion: .file())
   var key: String?

@@ -4,7 +4,8 @@ import Testing
 @testable import RaftSmokeTests
 
 extension EndToEnd {
-  /// Builds the library again, as a dependency of a separate program.
+  /// Builds the library again, as a dependency of a separate program. `Tests/Scenarios/test-without-rocksdb.py` does so
+  /// without the trait.
   @Suite("The README's program and its Package.swift", .tags(.heavy))
   struct ReadmePackageTests {
     /// The README's first Swift block that contains `text`.
@@ -73,28 +74,6 @@ extension EndToEnd {
         #expect(try run.awaitEnd(within: 60) == .exited(0), "\(run.errors)")
         #expect(run.output == "\(count)\n\(count)\n")
       }
-    }
-
-    @Test("needs no RocksDB without the trait, and reports an error if asked to store data on disk")
-    func withoutDatabase() throws {
-      let path = #".package(path: "../raftnode""#
-      let manifest = try block(with: "import PackageDescription")
-      let package = try Package("no-traits", manifest.replacing("\(path))", with: "\(path), traits: [])"))
-      let folder = try TemporaryFolder()
-      defer { folder.remove() }
-      // With an argument, the program stores its data on disk.
-      let program = try block(with: "StateMachine").replacing(
-        #".folder("counter")"#, with: #"CommandLine.arguments.count > 1 ? .folder("counter") : .memory()"#)
-      let executable = try package.build(program)
-      let libraries = try ChildProcess("ldd", [executable])
-      #expect(try libraries.awaitEnd() == .exited(0))
-      #expect(libraries.output.contains("libssl") && !libraries.output.contains("rocksdb"))
-      let inMemory = try ChildProcess(executable, [])
-      #expect(try inMemory.awaitEnd(within: 60) == .exited(0), "\(inMemory.errors)")
-      #expect(inMemory.output == "1\n1\n")
-      let onDisk = try ChildProcess("env", ["-C", folder.path, executable, "disk"])
-      #expect(try onDisk.awaitEnd(within: 60) != .exited(0))
-      #expect(onDisk.errors.contains("build it with the package trait RocksDB"), "\(onDisk.errors)")
     }
   }
 }

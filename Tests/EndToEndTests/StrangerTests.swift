@@ -6,6 +6,24 @@ import Testing
 extension EndToEnd {
   @Suite("Nodes that are not what their address suggests")
   struct StrangerTests {
+    @Test(
+      "and are new with another cluster name, or with none, don't join",
+      arguments: [["--cluster-name", "b"], []])
+    func anotherName(_ options: [String]) async throws {
+      let member = try NodeProcess(at: try Port(), options: ["--cluster-name", "a"])
+      defer { member.send(SIGKILL) }
+      try member.awaitLeader()
+      let stranger = try NodeProcess(at: try Port(), peers: [member.address], options: options)
+      defer { stranger.send(SIGKILL) }
+      try stranger.awaitLog("the cluster name 'a'")
+      let fellow = try NodeProcess(at: try Port(), peers: [member.address], options: ["--cluster-name", "a"])
+      defer { fellow.send(SIGKILL) }
+      try fellow.awaitLeader()
+      try eventually("only the node of the same name has joined") {
+        try member.status()?.members.map(\.address).sorted() == [member.address, fellow.address].sorted()
+      }
+    }
+
     @Test("and are of another cluster, are kept apart, with a line on both sides (scenario 58)")
     func anotherCluster() async throws {
       let folder = try TemporaryFolder()

@@ -160,7 +160,7 @@ struct TypedInputTests {
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """
       role wireProtocol distribution order givenIP ip listen peers address new hosts store database config every place
-      Options.volume Options.certificate Options.authority Options.revoked
+      Options.clusterName Options.volume Options.certificate Options.authority Options.revoked
       OperatorCommand.certificate OperatorCommand.authority
       logLag PastOptions.at PastOptions.before PastOptions.command HistoryCommand.since HistoryCommand.until
       """

@@ -22,9 +22,9 @@ from typing import Any
 
 from harness.cluster import eventually, free_ports
 from harness.operating import operate
+from harness.publishing import publish
 
 ROOT = Path(__file__).resolve().parents[2]
-VERSION = "0.4.0"
 # The repository of each package, its lowest version, and one of its products.
 NEIGHBOURS = (
     ("apple/swift-nio", "2.101.0", "NIO"),
@@ -42,19 +42,6 @@ ABSENT_METRICS = re.compile(r"raftnode_(\w*keys\w*|connections|client_\w+|login_
 def expect(condition: object, problem: str) -> None:
     if not condition:
         sys.exit(f"FAILED: {problem}")
-
-
-def publish(folder: Path) -> str:
-    """Puts the files of the checkout into a new repository with a tag, and returns the dependency on it."""
-    listing = subprocess.check_output(["git", "ls-files", "-coz", "--exclude-standard"], cwd=ROOT, text=True)
-    for name in listing.split("\0"):
-        if (ROOT / name).is_file():
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / name, folder / name)
-    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "init.defaultBranch=main"]
-    for step in (["init", "-q"], ["add", "."], ["commit", "-qm", VERSION], ["tag", VERSION]):
-        subprocess.run(git + step, cwd=folder, check=True)
-    return f'.package(url: "{folder.as_uri()}", from: "{VERSION}")'
 
 
 def load_with_neighbours(folder: Path, raftnode: str, name: str) -> subprocess.CompletedProcess[str]:

@@ -101,6 +101,7 @@ extension Cluster {
       store: identity.store, former: founding?.former, level: identity.level)
     identity.machineVersion = options.announcedVersion
     identity.machineOutline = options.machineOutline
+    identity.clusterName = options.clusterName
     act(.identify(identity))
   }
 

@@ -146,6 +146,7 @@ package struct Cluster: Sendable {
     )
     identity.machineVersion = options.announcedVersion
     identity.machineOutline = options.machineOutline
+    identity.clusterName = options.clusterName
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
     around.probed = around.given

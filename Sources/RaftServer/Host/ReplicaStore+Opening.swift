@@ -65,6 +65,9 @@ extension ReplicaStore {
         }
       var opened = try OpenedStore(
         store, kind, blank: blank, address: address, newNode: newNode, folder: folderPath)
+      if let folderPath {
+        try ClusterNameFile(in: folderPath).claim(for: replica.clusterName, isMember: opened.recovered != nil)
+      }
       try machineFile?.claim(holding: opened.recovered)
       if case .durable(let volume) = self, let log = opened.recovered {
         opened.applier.witness = ApplyWitness(
@@ -93,6 +96,8 @@ extension VolumeOptions {
     var options = self
     let mayMove = replica.heldLevel == nil && replica.featureLevel >= FeatureLevel.ofSegments
     options.segmentsLevel = mayMove ? FeatureLevel.ofSegments : nil
+    options.movesSnapshots = replica.announcedLevel >= Volume.filesLevel
+    options.beginsWithDatabases = !options.movesSnapshots
     return options
   }
 }

@@ -76,6 +76,10 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var handoverMilliseconds: UInt64 = 2_000
   /// The time that a leaving node waits for its removal, in milliseconds, 1 or more. Default 10,000.
   public var leaveMilliseconds: UInt64 = 10_000
+  /// The name of the cluster: 1 to 64 ASCII letters, digits, dots, hyphens or underscores. A new replica bootstraps or joins
+  /// a cluster only with replicas of the same name. The default, nil, matches only replicas without a name. See
+  /// <doc:RunningForMonths#Name-the-cluster>.
+  public var clusterName: String?
   /// Whether this node, as leader, lets new nodes join only after ``Replica/permitJoining(at:)``. Must be the
   /// same on all nodes. Default false.
   public var joiningNeedsPermission = false
@@ -211,6 +215,9 @@ public struct ReplicaOptions: Hashable, Sendable {
       faults.append(
         "transport.frameBytesMax is \(transport.frameBytesMax) and must hold the largest message: commandBytesMax or "
           + "raft.messageBytesMax, and 5 bytes for each of raft.messageEntriesMax")
+    }
+    if let clusterName, !ClusterName.isValid(clusterName) {
+      faults.append("clusterName is '\(clusterName)' and must be \(ClusterName.rule)")
     }
     faults += checks?.faults ?? []
     do { _ = try raft.validated() } catch { faults += error.faults }

@@ -10,8 +10,8 @@ public enum ReplicaStore: Sendable {
   /// restart. It bootstraps a new cluster only together with all of them, if all have lost their data.
   case memory(hint: String? = nil)
   /// On stable storage, in a directory that belongs to the node. An acknowledged write is durable on a
-  /// majority. After a restart, the node keeps its identity. Requires the package trait `RocksDB`, which is
-  /// on by default.
+  /// majority. After a restart, the node keeps its identity. Only a `StoredStateMachine`, such as the key-value
+  /// store, and a directory from a version before 0.7 need the package trait `RocksDB`, which is on by default.
   case durable(VolumeOptions)
   /// In a store of your own: a `DurableStore` on top of your ordered stores, or any other type that conforms
   /// to `LogStore` and `SnapshotStore`. Test it with the suites of `RaftStoreConformance`.

@@ -63,7 +63,16 @@ public final class Replica<Machine: StateMachine>: Sendable {
     security: TransportSecurity? = nil,
     clients: (@Sendable (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?)? = nil
   ) async throws -> Replica<Machine> {
-    let port = try FreePort(for: address, listeningAt: place ?? address)
+    try await launch(
+      machine, at: address, place, peers, store, options, security, transport: nil, clients: clients)
+  }
+
+  static func launch(
+    _ machine: Machine, at address: String, _ place: String?, _ peers: [String], _ store: ReplicaStore,
+    _ options: ReplicaOptions, _ security: TransportSecurity?, transport: (any ReplicaTransport)?,
+    clients: (@Sendable (Replica<Machine>, StreamConnection, Bytes) -> (any StreamHandler)?)?
+  ) async throws -> Replica<Machine> {
+    let port = transport == nil ? try FreePort(for: address, listeningAt: place ?? address) : nil
     let endpoint = try port?.endpoint ?? Endpoint(address)
     let listening = try port?.endpoint ?? Endpoint(place ?? address)
     let peers = try peers.map { try Endpoint($0).description }
@@ -107,6 +116,7 @@ public final class Replica<Machine: StateMachine>: Sendable {
       random: random, loop: loop)
     described?.emptiedFields.warn { [notices = replica.host.observers.checks] in notices.send($0) }
     loop.async { replica.host.transport.freePort = port }
+    if let transport { try await GuestLinks.start(transport, for: replica.host.transport, at: listening) }
     try await replica.listen(on: listening, opened, since: start, security, clients: clients)
     if case .durable(let volume) = store { replica.host.watchSpace(of: volume.path) }
     return replica

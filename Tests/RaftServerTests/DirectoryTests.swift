@@ -1,0 +1,74 @@
+import Foundation
+import RaftCore
+import RaftServer
+import RaftStore
+import RaftTestSupport
+import Testing
+
+@Suite("The format and the cluster name of a replica's directory", .realTime, .timeLimit(.minutes(1)))
+struct DirectoryTests {
+  private func start(
+    in folder: TemporaryFolder, at address: String, peers: [String] = [], name: String? = nil,
+    heldLevel: UInt8? = nil
+  ) async throws -> CodableReplica<Ledger> {
+    var options = ReplicaOptions.steady
+    options.clusterName = name
+    options.heldLevel = heldLevel
+    options.snapshotEntries = 2
+    options.retainedEntries = 0
+    return try await Replica.start(
+      Ledger(), at: address, peers: peers, store: .folder(folder.path), options: options)
+  }
+
+  @Test("a held level keeps the format of older versions, and one start without it converts the directory")
+  func conversion() async throws {
+    let (folder, address) = (try TemporaryFolder(), try reservedAddress())
+    defer { folder.remove() }
+    var words: [String] = []
+    for (level, format) in [(UInt8?(8), 1), (8, 1), (nil, 3), (8, 3)] {
+      let replica = try await start(in: folder, at: address, heldLevel: level)
+      try await replica.ready()
+      #expect(try await replica.read { $0.words } == words)
+      for _ in 0..<5 {
+        words.append("word \(words.count)")
+        try await replica.propose(.add(words[words.count - 1]))
+      }
+      await replica.stop()
+      let mark = try String(contentsOfFile: folder.path + "/VOLUME", encoding: .utf8)
+      #expect(mark == "raftnode volume, format \(format)\n")
+    }
+  }
+
+  @Test("a mistyped name can be corrected until the replica has joined; then its directory refuses another")
+  func names() async throws {
+    let (folder, addresses) = (try TemporaryFolder(), try reservedAddresses(2))
+    defer { folder.remove() }
+    var options = ReplicaOptions.steady
+    options.clusterName = "a"
+    let member = try await Replica.start(Ledger(), at: addresses[0], options: options)
+    for name in ["b", nil] {
+      let stranger = try await start(in: folder, at: addresses[1], peers: addresses, name: name)
+      let refusal = await stranger.events.first { if case .refused = $0 { true } else { false } }
+      #expect(refusal?.description.contains("the cluster name 'a'") == true)
+      await stranger.stop()
+    }
+    await member.stop()
+    let own = try await start(in: folder, at: addresses[1], name: "a")
+    try await own.ready()
+    await own.stop()
+    let error = await #expect(throws: StoreError.self) {
+      try await start(in: folder, at: addresses[1], name: "b")
+    }
+    #expect(error?.description.contains("belongs to the cluster 'a'") == true)
+    try FileManager.default.removeItem(atPath: folder.path + "/NAME")
+    try await start(in: folder, at: addresses[1], name: "b").stop()
+  }
+
+  @Test("an invalid name is an invalid option", arguments: ["", "a b", String(repeating: "a", count: 65)])
+  func invalidName(_ name: String) {
+    var options = ReplicaOptions()
+    options.clusterName = name
+    let error = #expect(throws: ReplicaOptionsError.self) { try options.validated() }
+    #expect(error?.description.hasPrefix("clusterName is '\(name)'") == true)
+  }
+}

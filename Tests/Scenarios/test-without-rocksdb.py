@@ -1,0 +1,124 @@
+"""Builds the README's counter with `traits: []`, outside the checkout and from a git URL, and kills it while it writes.
+
+It needs only Python's standard library, so that `make test-fresh` can run it on a Debian without RocksDB.
+"""
+
+import argparse
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from harness.cluster import free_ports
+from harness.publishing import ROOT, publish
+
+KILLS = 20
+# The README's program, but at any address and with frequent snapshots. With a second argument, it keeps counting.
+CHANGES = {
+    'let replica = try await Replica.start(Counter(), at: "127.0.0.1:5000", store: .folder("counter"))': """
+var options = ReplicaOptions()
+(options.snapshotEntries, options.retainedEntries) = (7, 0)
+let replica = try await Replica.start(
+  Counter(), at: CommandLine.arguments[1], store: .folder("counter"), options: options)""",
+    "await replica.stop()": """
+while CommandLine.arguments.count > 2 { print(try await replica.propose(1)) }
+await replica.stop()""",
+}
+
+
+def expect(condition: object, problem: str) -> None:
+    if not condition:
+        sys.exit(f"FAILED: {problem}")
+
+
+def readme_block(word: str, changes: dict[str, str]) -> str:
+    blocks = [part.partition("```")[0] for part in (ROOT / "README.md").read_text().split("```swift\n")[1:]]
+    block = next(block for block in blocks if word in block)
+    for old, new in changes.items():
+        expect(old in block, f"the README lacks {old}")
+        block = block.replace(old, new)
+    return block
+
+
+def build(folder: Path) -> Path:
+    dependency = publish(folder / "raftnode").removesuffix(")") + ", traits: [])"
+    app = folder / "app"
+    (app / "Sources").mkdir(parents=True)
+    manifest = readme_block("import PackageDescription", {'.package(path: "../raftnode")': dependency})
+    (app / "Package.swift").write_text(manifest)
+    (app / "Sources/main.swift").write_text(readme_block("StateMachine", CHANGES))
+    subprocess.run(["swift", "package", "--quiet", "resolve"], cwd=app, check=True)
+    start = time.monotonic()
+    subprocess.run([ROOT / "Scripts/build.sh", "--quiet"], cwd=app, check=True)
+    print(f"ok  builds in {time.monotonic() - start:.0f} s", flush=True)
+    program = app / ".build/debug/App"
+    libraries = subprocess.check_output(["ldd", program], text=True)
+    expect("libssl" in libraries and "rocksdb" not in libraries, f"the program links:\n{libraries}")
+    return program
+
+
+def run(command: list[str], folder: Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60, check=False)
+
+
+def check_kills(command: list[str], folder: Path) -> None:
+    folder.mkdir()
+    for count in (1, 2):
+        done = run(command, folder)
+        expect(done.stdout == f"{count}\n{count}\n" and done.returncode == 0, f"run {count} ends with {done}")
+    chance, last = random.Random(1), 2
+    for _ in range(KILLS):
+        with subprocess.Popen(["stdbuf", "-oL", *command, "on"], cwd=folder, stdout=subprocess.PIPE) as process:
+            assert process.stdout
+            lines = [process.stdout.readline() for _ in range(chance.randint(3, 40))]
+            process.kill()
+            expect(all(lines), "the program has ended by itself")
+            numbers = [int(line) for line in lines + process.stdout.readlines()]
+        # The command that the kill interrupted may have been stored.
+        expect(numbers[0] - last in (1, 2), f"after {last} and a kill, the counter goes on with {numbers[0]}")
+        last = numbers[-1]
+    expect(int(run(command, folder).stdout.split()[0]) - last in (1, 2), f"the last kill has changed {last}")
+    expect(list(folder.glob("counter/snapshots/*.chunks")), "the program has saved no snapshot")
+    print(f"ok  counts to {last} through {KILLS} kills, and loses nothing", flush=True)
+
+
+def check_older_directory(command: list[str], folder: Path) -> None:
+    def contents() -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.name != "LOCK"}
+
+    folder.mkdir()
+    recorded = ROOT / "Tests/Recorded/0.6.0/volume.tar.gz"
+    subprocess.run(["tar", "--extract", "--no-same-owner", "--file", recorded], cwd=folder, check=True)
+    (folder / "content").rename(folder / "counter")
+    before = contents()
+    refused = run(command, folder)
+    expect(refused.returncode != 0 and "needs the package trait RocksDB" in refused.stderr, f"it ends with {refused}")
+    expect(contents() == before, "the directory of version 0.6 was changed")
+    print("ok  names the trait that a directory of version 0.6 needs, and leaves it unchanged", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", type=Path, metavar="FOLDER", help="only build, and leave the program in FOLDER")
+    parser.add_argument("--run", type=Path, metavar="FOLDER", help="only run the program that --build has left")
+    options = parser.parse_args()
+    os.environ.pop("RAFT_STRICT", None)
+    os.environ |= {"WHOLE_MODULES": "1", "SWIFT_BACKTRACE": "enable=no"}
+    with tempfile.TemporaryDirectory(prefix="raftnode-") as name:
+        folder = Path(name)
+        program = options.run.resolve() / "App" if options.run else build(folder)
+        if options.build:
+            options.build.mkdir(parents=True, exist_ok=True)
+            shutil.copy(program, options.build)
+            return
+        command = [str(program), f"127.0.0.1:{free_ports(1)[0]}"]
+        check_kills(command, folder / "new")
+        check_older_directory(command, folder / "older")
+
+
+if __name__ == "__main__":
+    main()
