@@ -15,6 +15,10 @@ extension ReplicaError: LocalizedError {
   public var errorDescription: String? { description }
 }
 
+extension IdempotencyKeyError: LocalizedError {
+  public var errorDescription: String? { description }
+}
+
 extension MembershipError: LocalizedError {
   public var errorDescription: String? { description }
 }

@@ -65,7 +65,8 @@ private struct Cursor {
 
   mutating func move(to offset: UInt64) { self.offset = offset }
 
-  /// Skips what the replica writes before the machine's records: the head, the sessions, and the parts of large commands.
+  /// Skips what the replica writes before the machine's records: the head, the sessions, the parts of large commands, and
+  /// the idempotency keys.
   mutating func skipHead() throws(VolumeRefusal) {
     let mark = UInt8(try number(1))
     guard mark != SnapshotLabel.mark else {
@@ -87,6 +88,7 @@ private struct Cursor {
       _ = try take(24)
       for _ in 0..<(try number(8)) { _ = try take(try number(4)) }
     }
+    for _ in 0..<(head.hasIdempotencyKeys ? try number(8) : 0) { _ = (try take(40), try take(try number(4))) }
   }
 
   /// Returns the next key and value; nil at the end.

@@ -16,6 +16,13 @@ package enum OperationKind: UInt8, Sendable {
   case backup = 5
   /// Replaces the ``TimeOffset``.
   case timeOffset = 6
+  /// Runs a command unless its idempotency key is known. An ``IdempotencyStamp`` precedes the command.
+  case keyedCommand = 7
+  /// Carries the last part of such a stamp and its large command.
+  case keyedPart = 8
+
+  /// Whether the operation has an idempotency key.
+  package var isKeyed: Bool { self == .keyedCommand || self == .keyedPart }
 }
 
 /// The origin of a node's batches. Their numbers start at 1 in every term.
@@ -131,7 +138,7 @@ package struct BatchReader: Sendable {
 
   private static func kind(_ byte: UInt8) throws(MalformedBytes) -> OperationKind {
     guard let kind = OperationKind(rawValue: byte) else {
-      throw MalformedBytes("an operation kind is 1 to 6", offset: 1)
+      throw MalformedBytes("an operation kind is 1 to 8", offset: 1)
     }
     return kind
   }

@@ -130,7 +130,8 @@ struct ClientWrites: Sendable {
   mutating func addPart(of write: LargeWrites.Write?, bytes: Int, _ body: (inout ByteWriter) -> Void) {
     var batch = Batch(capacity: BatchLayout.headerBytes + 2 * BatchLayout.operationBytes + bytes)
     batch.isPart = true
-    let end = batch.writer.writeOperation(.part, write?.stamp ?? .none, body).upperBound
+    let kind: OperationKind = write?.pieces.isKeyed == true ? .keyedPart : .part
+    let end = batch.writer.writeOperation(kind, write?.stamp ?? .none, body).upperBound
     let deadline = write?.deadline ?? Deadline(ticks: Ticks(.max))
     batch.operations = [.init(ticket: write?.ticket ?? 0, deadline: deadline, end: end, isOver: write == nil)]
     batch.firstDeadline = deadline.ticks

@@ -173,6 +173,8 @@ extension Driver {
     case .configured: result = .success(.configured)
     case .sessionExpired: result = .failure(.unknown(.sessionExpired))
     case .unreadable: result = .failure(.notExecuted(.unreadable))
+    case .reusedKey: result = .failure(IdempotencyKeyError.carrierOfReuse)
+    case .tooManyKeys: result = .failure(IdempotencyKeyError.carrierOfTooManyKeys)
     }
     completions.append(EndedWrite(ticket: ticket, result: result, revision: revision))
   }

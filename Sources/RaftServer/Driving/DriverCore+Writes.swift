@@ -16,7 +16,8 @@ extension DriverCore {
   ) -> UInt64 {
     if let encoded, encoded.count - BatchLayout.operationBytes > options.commandBytesMax {
       return submit(
-        CommandPieces([encoded[...]]), session: session, level: level, version: version, deadline: deadline)
+        CommandPieces(encoded[...], isKeyed: kind.isKeyed), session: session, level: level, version: version,
+        deadline: deadline)
     }
     let ticket = takeTicket()
     guard admits(ticket, level: level, version: version) else { return ticket }
@@ -28,7 +29,8 @@ extension DriverCore {
     case .added: break
     case .unreadable: endings.append((ticket, .notExecuted(.unreadable)))
     case .large(let bytes):
-      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: CommandPieces([bytes])))
+      let pieces = CommandPieces(bytes, isKeyed: kind.isKeyed)
+      submit(.init(ticket: ticket, stamp: session, deadline: deadline, pieces: pieces))
     }
     return ticket
   }
@@ -190,14 +192,23 @@ extension DriverCore {
     var batch = batch
     do {
       while let operation = try batch.next() {
-        guard operation.kind != .command || isReadable(operation.command) else { return false }
+        if operation.kind == .command {
+          guard isReadable(operation.command) else { return false }
+          continue
+        }
+        if operation.kind.isKeyed, node.configuration.level < FeatureLevel.ofIdempotencyKeys { return false }
+        if operation.kind == .keyedCommand {
+          var command = operation.command
+          _ = try IdempotencyStamp(from: &command)
+          guard isReadable(command) else { return false }
+        }
         if operation.kind == .backup {
           _ = try BackupTable.change(in: operation.command, at: node.configuration.level)
         }
         if operation.kind == .timeOffset {
           _ = try TimeOffset(body: operation.command, at: node.configuration.level)
         }
-        guard operation.kind == .part else { continue }
+        guard operation.kind == .part || operation.kind == .keyedPart else { continue }
         guard node.configuration.level >= FeatureLevel.ofChains else { return false }
         _ = try ChainPart(operation.command)
       }

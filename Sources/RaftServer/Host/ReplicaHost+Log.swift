@@ -62,7 +62,9 @@ extension ReplicaHost: AppliedLog {
         continue
       }
       while let operation = try? batch.next() {
-        if operation.kind == .part || operation.kind == .timeOffset { return batch.time }
+        if operation.kind == .part || operation.kind == .timeOffset || operation.kind.isKeyed {
+          return batch.time
+        }
         if operation.kind == .command, !machine.isHousekeeping(operation.command) {
           return batch.time
         }

@@ -18,6 +18,10 @@ package enum AppliedEffect<Outcome: Sendable>: Sendable {
   case part
   /// A large command can't be decoded, so nothing ran.
   case unreadable
+  /// A different command has run with the same idempotency key, so nothing ran.
+  case reusedKey
+  /// There is no room for another idempotency key, so nothing ran.
+  case tooManyKeys
 
   func map<Other>(_ convert: (Outcome) -> Other) -> AppliedEffect<Other> {
     switch self {
@@ -29,6 +33,8 @@ package enum AppliedEffect<Outcome: Sendable>: Sendable {
     case .sessionExpired: .sessionExpired
     case .part: .part
     case .unreadable: .unreadable
+    case .reusedKey: .reusedKey
+    case .tooManyKeys: .tooManyKeys
     }
   }
 }

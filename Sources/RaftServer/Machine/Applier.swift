@@ -7,6 +7,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
   private var sessions: SessionTable
   private(set) var chains = ChainTable()
   var backups = BackupTable()
+  private(set) var idempotency = IdempotencyTable()
   /// The last entry that has been applied completely.
   package private(set) var last = EntryID.zero
   /// The remaining operations of the entry being applied; nil between entries.
@@ -170,6 +171,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
       try reader.expectEnd()
       return try run(command, of: operation, as: next, at: index)
     case .part: return try run(part: operation, as: next, at: index, known)
+    case .keyedCommand, .keyedPart: return try run(keyed: operation, as: next, at: index)
     }
   }
 
@@ -190,6 +192,48 @@ package struct Applier<Machine: StateMachine>: Sendable {
       return isWhole ? .unreadable : .part
     }
     return try run(command, of: operation, as: next, at: index)
+  }
+
+  @inline(never)
+  private mutating func run(keyed operation: BatchReader.Operation, as next: Revision, at index: LogIndex)
+    throws(MalformedBytes) -> AppliedEffect<AnyOutcome>
+  {
+    guard level >= FeatureLevel.ofIdempotencyKeys, let node = batch?.origin else {
+      throw MalformedBytes("an idempotency key at feature level \(level)", offset: operation.command.offset)
+    }
+    var reader = operation.command
+    if operation.kind == .keyedPart {
+      guard var parts = try chains.add(ChainPart(reader), from: node, at: time, in: state) else {
+        return .part
+      }
+      reader = ByteReader(ChainTable.join(&parts))
+    }
+    let stamp: IdempotencyStamp
+    let command: Machine.Command
+    do throws(MalformedBytes) {
+      stamp = try IdempotencyStamp(from: &reader)
+      if let kept = checked?.take(matching: reader) {
+        command = kept.command(as: Machine.Command.self)
+      } else {
+        command = try Machine.Command(from: &reader)
+        try reader.expectEnd()
+      }
+    } catch {
+      // The leader can't check a large command, so it must not stop the replicas.
+      if operation.kind == .keyedPart { return .unreadable }
+      throw error
+    }
+    switch idempotency.judge(stamp, at: time, in: state) {
+    case .answer(let outcome): return .repeated(outcome)
+    case .reused: return .reusedKey
+    case .full: return .tooManyKeys
+    case .execute: break
+    }
+    let effect = try run(command, of: operation, as: next, at: index, isKeyed: true)
+    if case .outcome(let outcome) = effect {
+      idempotency.remember(outcome.value(as: Machine.Outcome.self).encoded(), for: stamp, at: time, in: state)
+    }
+    return effect
   }
 
   @inline(never)
@@ -218,7 +262,8 @@ package struct Applier<Machine: StateMachine>: Sendable {
 
   @inline(__always)
   private mutating func run(
-    _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex
+    _ command: Machine.Command, of operation: BatchReader.Operation, as next: Revision, at index: LogIndex,
+    isKeyed: Bool = false
   ) throws(MalformedBytes) -> AppliedEffect<AnyOutcome> {
     switch sessions.judge(operation.stamp, at: index) {
     case .expired: return .sessionExpired
@@ -231,7 +276,7 @@ package struct Applier<Machine: StateMachine>: Sendable {
     context.isOfFirstFormat = batch?.source == nil
     context.machineVersion = Int(version)
     context.timeOffset = timeOffset
-    if hasShortcuts, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
+    if hasShortcuts, !isKeyed, case .none = record { context.isOutcomePrivate = operation.stamp.session == 0 }
     context.continuesEntry = hasShortcuts && hasRunCommand
     hasRunCommand = true
     let outcome =
@@ -256,12 +301,14 @@ extension Applier {
   func snapshot(into writer: inout SnapshotWriter) {
     var head = SnapshotHead(level: level, last: last, time: time, revision: revision.number)
     (head.hasChains, head.hasBackups) = (!chains.isEmpty, backups.current != nil)
+    head.hasIdempotencyKeys = !idempotency.isEmpty
     if timeOffset != .zero { head.timeOffset = timeOffset.milliseconds }
     writer.write(raw: head.mark)
     for number in head.numbers { writer.write(number) }
     sessions.encode(into: &writer)
     if !chains.isEmpty { chains.encode(into: &writer) }
     if let backups = backups.current { writer.write(backups) }
+    if !idempotency.isEmpty { idempotency.encode(into: &writer) }
     machine.snapshot(into: &writer)
   }
 
@@ -298,7 +345,8 @@ extension Applier {
     if let offset = head.timeOffset { store(TimeOffset(milliseconds: offset)) }
     guard max(last.term.rawValue, last.index.rawValue, time, revision.number) <= Self.highestNumber,
       head.timeOffset == nil || level >= FeatureLevel.ofTimeOffsets,
-      !head.hasBackups || level >= FeatureLevel.ofReplicaBackups
+      !head.hasBackups || level >= FeatureLevel.ofReplicaBackups,
+      !head.hasIdempotencyKeys || level >= FeatureLevel.ofIdempotencyKeys
     else {
       throw MalformedBytes(
         "a snapshot of entry \(last) at time \(time), which no cluster can reach", offset: 1)
@@ -306,6 +354,7 @@ extension Applier {
     try sessions.restore(from: &reader, last: last.index)
     if head.hasChains { try chains.restore(from: &reader, in: state) }
     if head.hasBackups { backups.set(try reader.read(), in: state) }
+    if head.hasIdempotencyKeys { try idempotency.restore(from: &reader, in: state) }
     try machine.restore(from: &reader)
     machine.resume(after: revision.number)
     Machine.makeKnownShortcuts()?.resume(&machine, at: level)
@@ -345,6 +394,7 @@ extension Applier {
         try readSessions(from: state)
         try chains.load(from: state)
         try backups.load(from: state)
+        try idempotency.load(from: state)
         if let record = state.own(Self.offsetKey) { timeOffset = try TimeOffset(decoding: record) }
       } catch {
         throw .corrupt("the record of how far the state has come is damaged: \(error)")

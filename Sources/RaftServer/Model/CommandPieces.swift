@@ -13,6 +13,8 @@ package struct CommandPieces: Sendable {
   package let piece: @Sendable (Int) -> ArraySlice<UInt8>
   /// The command that the pieces decode to; nil if only its bytes are known.
   var command: (any Sendable)?
+  /// Whether an ``IdempotencyStamp`` precedes the command.
+  private(set) var isKeyed = false
 
   package init(count: Int, bytes: Int, piece: @escaping @Sendable (Int) -> ArraySlice<UInt8>) {
     (self.count, self.bytes, self.piece) = (count, bytes, piece)
@@ -20,6 +22,11 @@ package struct CommandPieces: Sendable {
 
   package init(_ pieces: [ArraySlice<UInt8>]) {
     self.init(count: pieces.count, bytes: pieces.reduce(0) { $0 + $1.count }) { pieces[$0] }
+  }
+
+  init(_ bytes: ArraySlice<UInt8>, isKeyed: Bool) {
+    self.init([bytes])
+    self.isKeyed = isKeyed
   }
 
   /// Returns the same pieces after another one.

@@ -13,7 +13,8 @@ public enum FeatureLevel {
   public static let lowest: UInt8 = 1
   /// The highest level that this version supports. Level 2 added users, level 3 backups, level 4 scripts, level 5
   /// collections, level 6 settings, level 7 packed collections and the log archive, level 8 shared steps and
-  /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, and long values in chunks.
+  /// corrected replies, and level 9 backpressure, exact counts of deliveries, collections as trees, long values in chunks, and
+  /// idempotency keys.
   public static let highest: UInt8 = 9
 }
 
@@ -51,4 +52,6 @@ extension FeatureLevel {
   package static var ofDeliveryReports: UInt8 { 9 }
   /// The level from which a database stores long values in chunks.
   static var ofChunkedValues: UInt8 { 9 }
+  /// The level from which a command may have an idempotency key.
+  static var ofIdempotencyKeys: UInt8 { 9 }
 }

@@ -97,6 +97,15 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var sessionsMax = 10_000
   /// The maximum number of unacknowledged commands per session. Must be the same on all nodes. Default 1,024.
   public var sessionOutcomesMax = 1_024
+  /// The time for which the cluster remembers an idempotency key after its command has run: always the lower bound, which
+  /// must be positive, and up to the upper bound while there is room. Default 10 minutes to 24 hours.
+  ///
+  /// This option and ``idempotencyKeyBytesMax`` travel with each command, and apply to all keys. Replicas with different
+  /// values stay equal, but the lowest values take effect.
+  public var idempotencyKeyRetention: ClosedRange<Duration> = .seconds(600) ... .seconds(86_400)
+  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 200 bytes and its encoded outcome, and the newest
+  /// one may exceed the limit. Default 64 MiB.
+  public var idempotencyKeyBytesMax = 64 << 20
   /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
   /// makes it behave like another version, which is meant for upgrade tests.
   public var featureLevel = FeatureLevel.highest
@@ -188,7 +197,7 @@ public struct ReplicaOptions: Hashable, Sendable {
       ("handoverMilliseconds", Int(clamping: handoverMilliseconds)), ("sessionsMax", sessionsMax),
       ("leaveMilliseconds", Int(clamping: leaveMilliseconds)), ("votersMin", votersMin),
       ("sessionOutcomesMax", sessionOutcomesMax), ("heldLevel", Int(heldLevel ?? 1)),
-      ("heldMachineVersion", heldMachineVersion ?? 1),
+      ("heldMachineVersion", heldMachineVersion ?? 1), ("idempotencyKeyBytesMax", idempotencyKeyBytesMax),
     ] where value < 1 {
       faults.append("\(name) is \(value) and must be at least 1")
     }
@@ -203,6 +212,9 @@ public struct ReplicaOptions: Hashable, Sendable {
     }
     if let bytes = chosenLargeBytesMax, UInt32(exactly: bytes) == nil {
       faults.append("largeCommandBytesMax is \(bytes) and must be 0 to \(UInt32.max)")
+    }
+    if idempotencyKeyRetention.lowerBound <= .zero {
+      faults.append("idempotencyKeyRetention is \(idempotencyKeyRetention) and must begin above zero")
     }
     if retainedEntries < 0 { faults.append("retainedEntries is \(retainedEntries) and must not be negative") }
     // A message with one large command, or with many small ones, must fit into a frame. Otherwise no follower

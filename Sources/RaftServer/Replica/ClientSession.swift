@@ -1,7 +1,8 @@
 import RaftCore
 
-/// A client session (thesis §6.3). Each of its commands runs exactly once, no matter how often it's sent or
-/// through which replica.
+/// A client session (thesis §6.3). Each call of `propose` runs its command at most once, although the session
+/// may send it several times. A second call is a new command, even after the first has failed. To retry a call, use an
+/// idempotency key instead; see <doc:CommandsAndRetries>.
 ///
 /// The cluster remembers the outcome of each command until a later command acknowledges it. If a session
 /// stays idle while many others are active, the cluster may drop it. Its commands then fail with
@@ -19,14 +20,14 @@ public actor ClientSession<Machine: StateMachine> {
     self.id = id
   }
 
-  /// Runs a command exactly once. If the outcome is unknown, retries up to `attempts` times.
+  /// Runs a command at most once. If the outcome is unknown, sends it up to `attempts` times.
   ///
   /// - Parameters:
   ///   - command: The command to run.
   ///   - attempts: The maximum number of times to send it.
   ///   - milliseconds: The timeout for each attempt.
   /// - Throws: The ``ReplicaError`` of the last attempt. After `.unknown`, the command may still have run,
-  ///   but only once.
+  ///   and another call would run it again.
   public func propose(
     _ command: Machine.Command, attempts: Int = 5, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Outcome {

@@ -72,7 +72,7 @@ extension CodableMachine {
 }
 
 extension ClientSession {
-  /// Runs a command exactly once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
+  /// Runs a command at most once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
   @discardableResult
   public func propose<State>(
     _ command: State.Command, attempts: Int = 5, timeout: Duration? = nil

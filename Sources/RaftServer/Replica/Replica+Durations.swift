@@ -56,7 +56,7 @@ extension Replica {
 }
 
 extension ClientSession {
-  /// Runs a command exactly once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
+  /// Runs a command at most once, like ``propose(_:attempts:within:)``. The timeout is for each attempt.
   public func propose(
     _ command: Machine.Command, attempts: Int = 5, timeout: Duration
   ) async throws(ReplicaError) -> Machine.Outcome {

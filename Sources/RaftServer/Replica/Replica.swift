@@ -204,8 +204,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
   /// - Returns: The state machine's response, once a majority holds the command and this replica has applied
   ///   it.
   /// - Throws: ``ReplicaError``: `.notExecuted` if the command did not and will not take effect, or
-  ///   `.unknown` if it might have. After `.unknown`, don't resend a command that isn't idempotent. See
-  ///   ``openSession(within:)`` instead.
+  ///   `.unknown` if it might have. Each call runs the command anew. To retry safely, give every call the same
+  ///   idempotency key; see <doc:CommandsAndRetries>.
   public func propose(
     _ command: Machine.Command, within milliseconds: UInt64? = nil
   ) async throws(ReplicaError) -> Machine.Outcome {
@@ -267,8 +267,8 @@ public final class Replica<Machine: StateMachine>: Sendable {
 
   // MARK: - Sessions
 
-  /// Opens a client session. Within it, a command that ended as `.unknown` can be resent without running
-  /// twice.
+  /// Opens a client session, which resends a command within one call, and runs it once. To retry a call that has
+  /// failed, use an idempotency key instead; see <doc:CommandsAndRetries>.
   public func openSession(within milliseconds: UInt64? = nil) async throws(ReplicaError) -> ClientSession<
     Machine
   > {

@@ -11,18 +11,22 @@ package struct SnapshotHead {
   /// The flags in the revision.
   private static var backupsFlag: UInt64 { 1 << 63 }
   private static var offsetFlag: UInt64 { 1 << 62 }
+  /// The flag in the time.
+  private static var idempotencyFlag: UInt64 { 1 << 63 }
 
   package let level: UInt8
   /// The last applied entry, so that the snapshot can't be mistaken for another one.
   package let last: EntryID
   /// The time of the log and the revision at the last command.
-  package let time: UInt64
+  package private(set) var time: UInt64
   package private(set) var revision: UInt64
   /// The milliseconds by which the time of day is later than that of the log; nil if they agree.
   package var timeOffset: Int64?
   /// Whether the parts of large commands follow the sessions, and whether the backup state comes before the machine.
   package var hasChains = false
   package var hasBackups = false
+  /// Whether idempotency keys come directly before the machine.
+  package var hasIdempotencyKeys = false
 
   package init(level: UInt8, last: EntryID, time: UInt64, revision: UInt64) {
     (self.level, self.last, self.time, self.revision) = (level, last, time, revision)
@@ -36,6 +40,8 @@ package struct SnapshotHead {
     let last = EntryID(term: Term(try next()), index: LogIndex(try next()))
     self.init(level: Self.level(in: mark), last: last, time: try next(), revision: last.index.rawValue)
     hasChains = mark & Self.chainsFlag != 0
+    hasIdempotencyKeys = time & Self.idempotencyFlag != 0
+    time &= ~Self.idempotencyFlag
     guard mark & Self.revisionFlag != 0 else { return }
     let number = try next()
     revision = number & ~(Self.backupsFlag | Self.offsetFlag)
@@ -48,7 +54,8 @@ package struct SnapshotHead {
 
   package var numbers: [UInt64] {
     let flags = (hasBackups ? Self.backupsFlag : 0) | (timeOffset == nil ? 0 : Self.offsetFlag)
-    var numbers = [last.term.rawValue, last.index.rawValue, time, revision | flags]
+    let flaggedTime = time | (hasIdempotencyKeys ? Self.idempotencyFlag : 0)
+    var numbers = [last.term.rawValue, last.index.rawValue, flaggedTime, revision | flags]
     if let timeOffset { numbers.append(UInt64(bitPattern: timeOffset)) }
     return numbers
   }

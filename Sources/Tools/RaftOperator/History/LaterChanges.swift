@@ -27,7 +27,8 @@ struct LaterChanges {
           while let operation = try? batch.next() {
             let isChange =
               operation.kind == .command
-              ? !isKeyValue || !KeyValueCommand.isHousekeeping(operation.command) : operation.kind == .part
+              ? !isKeyValue || !KeyValueCommand.isHousekeeping(operation.command)
+              : operation.kind == .part || operation.kind == .keyedCommand
             if isChange { (count, time) = (count + 1, batch.time &+ base.time &- base.logTime) }
           }
         }

@@ -1,0 +1,89 @@
+import RaftCore
+import RaftTransport
+
+extension Replica {
+  /// Runs a command once, however often it is proposed with the same key, and through whichever replicas. Every call
+  /// returns the outcome of that one run. See <doc:CommandsAndRetries>.
+  ///
+  /// - Parameters:
+  ///   - command: The command to run.
+  ///   - idempotencyKey: The caller's name for this request, of any length. The cluster remembers it for
+  ///     ``ReplicaOptions/idempotencyKeyRetention``. With nil, each call runs the command.
+  ///   - timeout: The timeout; defaults to the one in the options.
+  /// - Throws: ``IdempotencyKeyError``, or ``ReplicaError``, after which it is safe to call again with the same key.
+  ///   Until all members run version 0.7, a key is rejected as ``ReplicaError/Reason/notSupportedYet``.
+  @_disfavoredOverload
+  public func propose(_ command: Machine.Command, idempotencyKey: String?, timeout: Duration? = nil)
+    async throws
+    -> Machine.Outcome
+  {
+    let milliseconds = timeout?.wholeMilliseconds
+    guard let idempotencyKey else { return try await propose(command, stamp: .none, within: milliseconds) }
+    let operation = try stamp(command.encoded(), with: idempotencyKey)
+    let level = max(Machine.level(of: command), FeatureLevel.ofIdempotencyKeys)
+    let version = Machine.version(of: command)
+    do throws(ReplicaError) {
+      let result = try await LoopCall.run(
+        on: loop, ifCancelled: ReplicaError.notExecuted(.deadline), orElse: .unknown(.deadline)
+      ) { [host] done in
+        host.write(keyed: operation, level: level, version: version, within: milliseconds, then: done)
+      }
+      return try Self.outcome(in: .success(result)).get()
+    } catch {
+      if let rejection = IdempotencyKeyError(carriedBy: error) { throw rejection }
+      throw error
+    }
+  }
+
+  /// Runs a command of a ``CodableStateMachine`` once, however often it is proposed with the same key, and returns the
+  /// outcome of that run. See <doc:CommandsAndRetries>.
+  ///
+  /// - Throws: ``IdempotencyKeyError``, or ``ReplicaError``, after which it is safe to call again with the same key.
+  @discardableResult
+  public func propose<State>(_ command: State.Command, idempotencyKey: String?, timeout: Duration? = nil)
+    async throws -> State.Outcome where Machine == CodableMachine<State>
+  {
+    try await propose(Machine.Command(command), idempotencyKey: idempotencyKey, timeout: timeout).value
+  }
+
+  /// Returns the body of the operation for an encoded command.
+  private func stamp(_ command: Bytes, with key: String) throws -> Bytes {
+    guard !key.isEmpty else { throw IdempotencyKeyError.empty }
+    // A committed command that can't be decoded would stop every replica.
+    guard access.blank.commandCheck(ByteReader(command)) else { throw ReplicaError.notExecuted(.unreadable) }
+    let retention = host.options.idempotencyKeyRetention
+    let stamp = IdempotencyStamp(
+      key: key, command: command,
+      retention: retention.lowerBound.wholeMilliseconds...retention.upperBound.wholeMilliseconds,
+      bytesMax: host.options.idempotencyKeyBytesMax)
+    return stamp.encoded() + command
+  }
+}
+
+extension ReplicaHost {
+  /// Accepts a command with its stamp. Returns a function that withdraws it.
+  fileprivate func write(
+    keyed operation: Bytes, level: UInt8, version: Int, within milliseconds: UInt64?,
+    then handler: @escaping WriteHandler
+  ) -> () -> Void {
+    var ticket: UInt64?
+    let submit = { [self] (milliseconds: UInt64?) in
+      ticket = write(
+        .keyedCommand, session: .none, level: level, version: version, within: milliseconds,
+        encoded: operation,
+        command: { $0.writeRaw(operation) }, then: handler)
+    }
+    if committedLevel >= level {
+      submit(milliseconds)
+    } else {
+      // A node that has just started doesn't know yet which level is committed. After a read, it does.
+      let start = loop.milliseconds
+      let waiter = CurrentWaiter(result: .success(())) { [loop] result in
+        if case .failure(let error) = result { return handler(.failure(error)) }
+        submit(milliseconds.map { $0 - min($0, loop.milliseconds - start) })
+      }
+      ticket = read(waiter, within: milliseconds)
+    }
+    return { [self] in cancel(ticket) }
+  }
+}
