@@ -219,6 +219,7 @@ let package = Package(
     program("Examples/KeyValueExample", "RaftCore RaftServer RaftKV"),
     program("Examples/SimulateYourMachine", "RaftCore RaftServer RaftSimulation"),
     program("Examples/ClusterWithKey", "RaftCore RaftTransport RaftServer"),
+    program("Examples/SeatBooking", "RaftCore RaftServer"),
     program("Examples/ReadmeExample", "RaftCore RaftServer"),
 
     .testTarget(name: "RaftTestSupport", path: "Tests/TestSupport", swiftSettings: settings + [asWhole]),

@@ -11,7 +11,7 @@ protocol DescribedMachine {
 
 extension CodableMachine: DescribedMachine {
   var fault: String? {
-    guard State.self is AnyClass else { return nil }
+    guard State.self is AnyClass else { return (State.self as? any TypedStateMachine.Type)?.faultOfCommands }
     return
       "\(State.self) is a class, so commands would change it while other threads read it; make it a struct"
   }

@@ -1,0 +1,99 @@
+/// Any command of a ``TypedStateMachine``. You meet it in a replica's changes, and in simulations.
+///
+/// It is stored like the case of an enum: as one field, which has the command's ``TypedCommand/name``.
+public struct AnyTypedCommand<State: TypedStateMachine>: Codable, Sendable, CustomStringConvertible,
+  NamedCommand
+{
+  /// The command.
+  public let value: any TypedCommand<State>
+
+  /// Wraps a command.
+  public init(_ value: some TypedCommand<State>) { self.value = value }
+
+  public var description: String { "\(value)" }
+
+  package var nameForOperators: String { type(of: value).name }
+
+  public func encode(to encoder: any Encoder) throws {
+    try type(of: value).checkListing()
+    var fields = encoder.container(keyedBy: PlainKey.self)
+    try fields.encode(value, forKey: PlainKey(stringValue: type(of: value).name))
+  }
+
+  public init(from decoder: any Decoder) throws {
+    let fields = try decoder.container(keyedBy: PlainKey.self)
+    self = try State.command(namedIn: fields).command(in: fields)
+  }
+}
+
+/// The reply or the refusal of any command of a ``TypedStateMachine``.
+public struct AnyTypedReply<State: TypedStateMachine>: Codable, Sendable, CustomStringConvertible {
+  private let name: String
+  private let stored: any Encodable & Sendable & CustomStringConvertible
+
+  fileprivate init<Command: TypedCommand>(_ stored: StoredReply<Command>) {
+    name = Command.name
+    self.stored = stored
+  }
+
+  /// Returns the reply or the refusal; nil if it belongs to another type of command.
+  public func result<Command: TypedCommand<State>>(of type: Command.Type) -> Result<
+    Command.Reply, Command.Failure
+  >? {
+    (stored as? StoredReply<Command>)?.result
+  }
+
+  public var description: String { stored.description }
+
+  public func encode(to encoder: any Encoder) throws {
+    var fields = encoder.container(keyedBy: PlainKey.self)
+    try fields.encode(stored, forKey: PlainKey(stringValue: name))
+  }
+
+  public init(from decoder: any Decoder) throws {
+    let fields = try decoder.container(keyedBy: PlainKey.self)
+    self = try State.command(namedIn: fields).reply(in: fields)
+  }
+}
+
+private struct StoredReply<Command: TypedCommand>: Codable, Sendable, CustomStringConvertible {
+  let result: Result<Command.Reply, Command.Failure>
+
+  init(_ result: Result<Command.Reply, Command.Failure>) { self.result = result }
+  init(from decoder: any Decoder) throws { result = try StoredOutcome(from: decoder).value }
+  func encode(to encoder: any Encoder) throws { try StoredOutcome(result).encode(to: encoder) }
+  var description: String { "\(result)" }
+}
+
+extension TypedStateMachine {
+  fileprivate static func command(namedIn fields: KeyedDecodingContainer<PlainKey>) throws
+    -> any TypedCommand<Self>.Type
+  {
+    let names = fields.allKeys.map(\.stringValue)
+    if names.count == 1, let command = commands.first(where: { $0.name == names[0] }) { return command }
+    let reason =
+      "\(Self.self).commands has no command with the name '\(names.prefix(3).joined(separator: ", "))'"
+    throw DecodingError.dataCorrupted(.init(codingPath: fields.codingPath, debugDescription: reason))
+  }
+}
+
+// The steps that need the type of the command.
+extension TypedCommand {
+  func reply(applyingTo state: inout State, at context: ApplyContext) -> AnyTypedReply<State> {
+    do throws(Failure) {
+      return AnyTypedReply(StoredReply<Self>(.success(try apply(to: &state, at: context))))
+    } catch {
+      return AnyTypedReply(StoredReply<Self>(.failure(error)))
+    }
+  }
+
+  fileprivate static func command(in fields: KeyedDecodingContainer<PlainKey>) throws -> AnyTypedCommand<
+    State
+  > {
+    AnyTypedCommand(try fields.decode(Self.self, forKey: PlainKey(stringValue: name)))
+  }
+
+  fileprivate static func reply(in fields: KeyedDecodingContainer<PlainKey>) throws -> AnyTypedReply<State> {
+    AnyTypedReply(try fields.decode(StoredReply<Self>.self, forKey: PlainKey(stringValue: name)))
+  }
+}

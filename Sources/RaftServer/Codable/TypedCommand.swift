@@ -1,0 +1,93 @@
+/// A command of a ``TypedStateMachine``, with its own types for the reply and for a refusal. See <doc:CommandsAndRetries>.
+///
+/// Its fields may change like those of any command of a ``CodableStateMachine``.
+public protocol TypedCommand<State>: Codable, Sendable {
+  /// The state machine that lists this command.
+  associatedtype State: TypedStateMachine
+  /// The result of the command: a `Codable` type, or `Void`.
+  associatedtype Reply: Sendable
+  /// The error with which the command refuses.
+  associatedtype Failure: Error & Codable = Never
+
+  /// The name under which logs store the command. Never change it; the type itself may be renamed.
+  static var name: String { get }
+
+  /// The first ``CodableStateMachine/version`` of the state machine that has this command. The default is 1.
+  static var version: Int { get }
+
+  /// Applies the command. It must be deterministic: no clock, no randomness, and no result that depends on the order of
+  /// a `Dictionary` or `Set`.
+  ///
+  /// - Throws: A refusal, which `propose` throws to its caller. It undoes nothing, so throw before you change the state.
+  func apply(to state: inout State, at context: ApplyContext) throws(Failure) -> Reply
+
+  /// Exists only for replies that can be stored. A constraint on ``Reply`` would exclude `Void`.
+  @_documentation(visibility: package)
+  static func requireCodableReply()
+}
+
+extension TypedCommand {
+  /// The first version.
+  public static var version: Int { 1 }
+
+  @_documentation(visibility: package)
+  @available(
+    *, unavailable,
+    message:
+      "apply must return a Codable type or Void, and may throw only a Codable type that it names, as in throws(MyError)"
+  )
+  public static func requireCodableReply() {}
+}
+
+extension TypedCommand where Reply: Codable {
+  @_documentation(visibility: package)
+  public static func requireCodableReply() {}
+}
+
+extension TypedCommand where Reply == Void {
+  @_documentation(visibility: package)
+  public static func requireCodableReply() {}
+}
+
+/// A ``CodableStateMachine`` whose commands are separate types, each with its own reply. It only has the state, and a
+/// list of those types. See <doc:CommandsAndRetries>.
+public protocol TypedStateMachine: CodableStateMachine
+where Command == AnyTypedCommand<Self>, Outcome == AnyTypedReply<Self> {
+  /// All types of commands, in any order. A replica decodes its log with them, so keep a type here for as long as a log
+  /// or a backup may hold it.
+  static var commands: [any TypedCommand<Self>.Type] { get }
+}
+
+extension TypedStateMachine {
+  /// Lets the command apply itself.
+  public mutating func apply(_ command: AnyTypedCommand<Self>, at context: ApplyContext) -> AnyTypedReply<
+    Self
+  > {
+    command.value.reply(applyingTo: &self, at: context)
+  }
+
+  /// Returns the ``TypedCommand/version`` of the command's type.
+  public static func version(of command: AnyTypedCommand<Self>) -> Int { type(of: command.value).version }
+
+  /// The mistake in ``commands``; nil if there is none.
+  static var faultOfCommands: String? {
+    for (position, command) in commands.enumerated() {
+      if let other = commands[..<position].first(where: { $0.name == command.name }) {
+        return
+          "\(Self.self).commands has two commands with the name '\(command.name)': \(other) and \(command)"
+      }
+      if command.version > version {
+        return "\(command) has version \(command.version), so \(Self.self).version must be at least that"
+      }
+    }
+    return nil
+  }
+}
+
+extension TypedCommand {
+  /// Throws unless the stored name leads back to this type.
+  static func checkListing() throws(ReplicaOptionsError) {
+    if let listed = State.commands.first(where: { $0.name == name }), listed == Self.self { return }
+    throw ReplicaOptionsError(faults: ["\(Self.self) is missing from \(State.self).commands"])
+  }
+}

@@ -1,0 +1,33 @@
+extension Replica {
+  /// Runs a command on all replicas, and returns its reply. See <doc:CommandsAndRetries>.
+  ///
+  /// - Parameters:
+  ///   - command: The command to run.
+  ///   - idempotencyKey: The caller's name for this request. All calls with the same key run the command once, and
+  ///     get the reply or the refusal of that run. With nil, each call runs the command.
+  ///   - timeout: The timeout; defaults to the one in the options.
+  /// - Throws: The command's own ``TypedCommand/Failure``; ``ReplicaError``, after which it is safe to call again with the
+  ///   same key; ``IdempotencyKeyError``; or ``ReplicaOptionsError`` if the state machine doesn't list the command.
+  @discardableResult
+  public func propose<Command: TypedCommand>(
+    _ command: Command, idempotencyKey: String? = nil, timeout: Duration? = nil
+  ) async throws -> Command.Reply where Machine == CodableMachine<Command.State> {
+    try Command.checkListing()
+    let wrapped = Machine.Command(AnyTypedCommand(command))
+    let outcome: Machine.Outcome = try await propose(
+      wrapped, idempotencyKey: idempotencyKey, timeout: timeout)
+    guard let result = outcome.value.result(of: Command.self) else { throw ReplicaError.unknown(.unreadable) }
+    return try result.get()
+  }
+}
+
+extension AppliedCommand {
+  /// Returns this change with the types of one command; nil if it is of another command.
+  public func `as`<Typed: TypedCommand>(_ type: Typed.Type) -> AppliedCommand<
+    Typed, Result<Typed.Reply, Typed.Failure>
+  >?
+  where Command == AnyTypedCommand<Typed.State>, Outcome == AnyTypedReply<Typed.State> {
+    guard let command = command.value as? Typed, let result = outcome.result(of: type) else { return nil }
+    return .init(command: command, outcome: result, context: context)
+  }
+}
