@@ -6,6 +6,7 @@ struct ModuleTests {
   private static let toolchain = [
     ("Darwin Glibc Musl", "RaftSystem"),
     ("Foundation FoundationEssentials", "RaftService"),
+    ("_Concurrency", "RaftTesting"),
     (
       "Dispatch",
       "RaftSystem RaftTransport RaftServer RaftKV RaftProcess RaftOperator raftnode raftfuzz RaftNodeSimulation"

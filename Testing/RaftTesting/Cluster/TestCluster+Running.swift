@@ -4,7 +4,7 @@ import RaftServer
 import RaftTransport
 
 extension TestCluster {
-  /// Starts replicas of a state machine, runs a test once they are ready, and stops them.
+  /// Starts replicas of a state machine, runs a test once they are ready, compares their states, and stops them.
   ///
   /// - Parameters:
   ///   - machine: The machine in its initial state. The expression is evaluated for each start of a node.
@@ -15,18 +15,29 @@ extension TestCluster {
   ///   - timeLimit: The simulated time after which the test fails.
   ///   - body: The test.
   /// - Returns: The result of `body`.
-  /// - Throws: The first error of `body`, of ``onEachNode(_:)`` or of a node's start; or ``TestClusterError``.
+  /// - Throws: The first error of `body`, of ``onEachNode(_:)`` or of a node's start, whose seed goes to standard
+  ///   error; or ``TestClusterError``.
   public static func run<Machine: StateMachine, Value: Sendable>(
     _ machine: @autoclosure @escaping @Sendable () -> Machine, in folder: String? = nil, nodes: Int = 3,
     seed: UInt64 = 1,
     options: ReplicaOptions = ReplicaOptions(), timeLimit: Duration = .seconds(300),
     _ body: @escaping @Sendable (TestCluster) async throws -> Value
   ) async throws -> Value where Node == Replica<Machine> {
-    let boot: Boot = { site in
-      let replica = try site.start(machine(), options: options, folder: folder)
-      return TestProcess(replica, around: replica) { await replica.stop() }
-    }
+    let boot = boot(machine, in: folder, options: options)
     return try await run(count: nodes, seed: seed, timeLimit: timeLimit, boot: boot, body: body)
+  }
+
+  static func boot<Machine>(
+    _ machine: @escaping @Sendable () -> Machine, in folder: String?, options: ReplicaOptions
+  )
+    -> Boot where Node == Replica<Machine>
+  {
+    { site in
+      let replica = try site.start(machine(), options: options, folder: folder)
+      var process = TestProcess(replica, around: replica) { await replica.stop() }
+      process.probe = StateProbe(of: replica, blank: machine)
+      return process
+    }
   }
 
   /// Runs a test with replicas of a `CodableStateMachine`, like ``run(_:in:nodes:seed:options:timeLimit:_:)``.
@@ -49,14 +60,17 @@ extension TestCluster where Node == KeyValueStore {
     timeLimit: Duration = .seconds(300), _ body: @escaping @Sendable (TestCluster) async throws -> Value
   ) async throws -> Value {
     try options.validate()
-    let boot: Boot = { site in
+    return try await run(count: nodes, seed: seed, timeLimit: timeLimit, boot: boot(options), body: body)
+  }
+
+  static func boot(_ options: KeyValueStore.Options) -> Boot {
+    { site in
       let port = try ClientPort(options.limits)
       let replica = try site.start(KeyValueMachine(), options: options.replica, clients: port.accept)
       let store = KeyValueStore(
         embedding: replica, port: port, options: options, on: SimulatedThread.makeLoop(in: site.system))
       return TestProcess(store, around: replica) { await store.close() }
     }
-    return try await run(count: nodes, seed: seed, timeLimit: timeLimit, boot: boot, body: body)
   }
 
   /// Returns a client on a host of its own, like `KeyValueStore.connect`. It begins with node 0, and turns to the next

@@ -2,6 +2,7 @@ import RaftCore
 // Because of this export, tests only need `import RaftTesting`.
 @_exported import RaftServer
 import RaftSimulation
+import RaftSystem
 import RaftTransport
 import Synchronization
 
@@ -23,18 +24,25 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   public let indices: Range<Int>
   let testRun: TestRun
   private let boot: Boot
+  /// The source of the nodes that clients choose.
+  private let balancer: Mutex<RandomSource>
   /// The latest process of each node. All further properties are confined to the scheduler's thread.
   private let processes = Mutex<[TestProcess<Node>]>([])
-  private let network: SocketNetwork
+  let network: SocketNetwork
   private var random: RandomSource
   private var hosts: [Host] = []
   private var services: [Service] = []
+  private var faults: RandomFaults<Node>?
+  /// The directions in which nothing arrives, because of the test's own partition and because of random faults.
+  private var ownCuts: [(from: Int, to: Int)] = [] { didSet { network.cuts = ownCuts + randomCuts } }
+  var randomCuts: [(from: Int, to: Int)] = [] { didSet { network.cuts = ownCuts + randomCuts } }
   /// The functions that close the clients.
   var clients: [@Sendable () async -> Void] = []
 
   private init(_ run: TestRun, count: Int, boot: @escaping Boot) {
     (testRun, indices, self.boot) = (run, 0..<count, boot)
     random = RandomSource(seed: RandomSource.mix(run.seed))
+    balancer = Mutex(RandomSource(seed: RandomSource.mix(run.seed ^ (1 << 63))))
     // The last host is that of the clients.
     network = SocketNetwork(
       NodePlan(seed: run.seed, hosts: count + 1, hasDisks: true), on: run.scheduler.timeline)
@@ -43,19 +51,40 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   }
 
   static func run<Value: Sendable>(
-    count: Int, seed: UInt64, timeLimit: Duration, boot: @escaping Boot,
+    count: Int, seed: UInt64, plan: FaultPlan? = nil, timeLimit: Duration, boot: @escaping Boot,
     body: @escaping @Sendable (TestCluster) async throws -> Value
   ) async throws -> Value {
-    let run = TestRun(seed: seed)
+    let run = TestRun(seed: seed, isSearch: plan != nil)
     guard (1...9).contains(count) else { throw run.error("nodes is \(count) and must be 1 to 9") }
-    return try await run.perform(within: timeLimit) {
-      try Task.checkCancellation()
-      let cluster = TestCluster(run, count: count, boot: boot)
-      (run.describe, run.tearDown) = (cluster.describe, cluster.tearDown)
-      try await cluster.form()
-      return try await body(cluster)
+    do {
+      return try await run.perform(within: timeLimit) {
+        try Task.checkCancellation()
+        let cluster = TestCluster(run, count: count, boot: boot)
+        (run.describe, run.tearDown) = (cluster.describe, cluster.tearDown)
+        try await cluster.form()
+        if let plan, !run.isEnding {
+          cluster.faults = RandomFaults(plan, in: cluster)
+          cluster.faults?.begin(for: timeLimit / 2)
+        }
+        let value = try await body(cluster)
+        try await cluster.conclude()
+        return value
+      }
+    } catch {
+      if error is TestClusterError || Task.isCancelled { throw error }
+      // A failed `#require` has reported itself, and its description is a long dump.
+      let name = "\(type(of: error))"
+      let text = name == "ExpectationFailedError" ? name : "\(name): \(error)"
+      let report = run.error("the test has thrown \(text)", from: error)
+      if run.isSearch { throw report }
+      // Tests catch the error of a single run by its type, so it can't be wrapped.
+      StandardError.write("TestCluster: \(report)")
+      throw error
     }
   }
+
+  /// The seed of this run, for the random choices of your test.
+  public var seed: UInt64 { testRun.seed }
 
   // MARK: - Nodes
 
@@ -65,7 +94,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   /// Waits until a majority follows a leader that it can reach, and returns that leader's number.
   public func leader() async throws -> Int {
     while true {
-      if let leader = try await inside({ self.indices.first(where: self.isFollowed) }) { return leader }
+      if let leader = try await inside({ self.currentLeader }) { return leader }
       try await advance(by: .milliseconds(10))
     }
   }
@@ -102,14 +131,27 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
   public func restart(_ index: Int) async throws {
     try await inside { [self] in
       crash(index)
-      let crashed = hosts[index].system
-      await hosts[index].closing?.value
-      guard !testRun.isEnding else { throw CancellationError() }
-      // Another task may have restarted it meanwhile.
-      guard hosts[index].system === crashed else { return }
-      crashed.machine.disk?.recover(&random)
-      try start(index)
+      try await revive(index)
     }
+  }
+
+  /// Starts a node again if it has crashed.
+  func revive(_ index: Int) async throws {
+    let crashed = hosts[index].system
+    guard !crashed.hasPower else { return }
+    await hosts[index].closing?.value
+    guard !testRun.isEnding else { throw CancellationError() }
+    // Another task may have restarted it meanwhile.
+    guard hosts[index].system === crashed else { return }
+    crashed.machine.disk?.recover(&random)
+    try start(index)
+  }
+
+  /// Ends the random faults and the test's own partition, and starts the crashed nodes again.
+  func endFaults() async throws {
+    faults.take()?.end()
+    ownCuts = []
+    for index in indices { try await revive(index) }
   }
 
   /// Splits the network silently, in place of any earlier partition. The nodes that aren't named form one more group,
@@ -118,7 +160,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     for index in groups.joined() { check(index) }
     let sides = indices.map { index in groups.firstIndex { $0.contains(index) } }
     testRun.scheduler.perform { [self] in
-      network.cuts = indices.flatMap { one in
+      ownCuts = indices.flatMap { one in
         indices.filter { sides[$0] != sides[one] }.map { (from: one, to: $0) }
       }
     }
@@ -149,11 +191,30 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     SimulatedSystem(host: host, in: network, random: random.split())
   }
 
+  func system(of index: Int) -> SimulatedSystem { hosts[index].system }
+
+  /// Returns whether a node has neither crashed nor been stopped.
+  func isRunning(_ index: Int) -> Bool { hosts[index].system.hasPower && !process(index).isStopping() }
+
+  /// Returns a random node: another one than `last`, if there is one.
+  func drawNode(besides last: Int?) -> Int {
+    let choices = indices.filter { $0 != last || indices.count == 1 }
+    return balancer.withLock { $0.pick(choices) }
+  }
+
+  /// Cancels the application's work on all nodes for good.
+  func stopServices() {
+    services = []
+    for index in hosts.indices {
+      for service in exchange(&hosts[index].services, with: []) { service.cancel() }
+    }
+  }
+
   private func check(_ index: Int) {
     precondition(indices.contains(index), "there is no node \(index); the cluster has \(indices)")
   }
 
-  private func process(_ index: Int) -> TestProcess<Node> {
+  func process(_ index: Int) -> TestProcess<Node> {
     check(index)
     return processes.withLock { $0[index] }
   }
@@ -180,6 +241,8 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     }
     hosts[index].services.append(task)
   }
+
+  var currentLeader: Int? { indices.first(where: isFollowed) }
 
   private func isFollowed(_ leader: Int) -> Bool {
     guard hosts[leader].system.hasPower, let term = process(leader).leadingTerm() else { return false }
@@ -208,6 +271,7 @@ public final class TestCluster<Node: Sendable>: @unchecked Sendable {
     for close in exchange(&clients, with: []) { testRun.spawn { await close() } }
     for index in hosts.indices { crash(index) }
     (services, network.cuts) = ([], [])
+    faults = nil
     network.listeners = network.listeners.map { _ in nil }
     testRun.spawn { [self] in
       for closing in hosts.map(\.closing) { await closing?.value }

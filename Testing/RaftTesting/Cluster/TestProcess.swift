@@ -7,6 +7,10 @@ import RaftTransport
 struct TestProcess<Node: Sendable>: Sendable {
   let node: Node
   let ready: @Sendable () async throws -> Void
+  let isReady: @Sendable () -> Bool
+  let isStopping: @Sendable () -> Bool
+  /// Returns the number of writes that it has accepted, and that are pending or have succeeded.
+  let writeCount: @Sendable () -> Int
   let status: @Sendable () -> NodeStatus
   /// Returns the term in which the replica leads and has applied all earlier terms.
   let leadingTerm: @Sendable () -> Term?
@@ -14,10 +18,18 @@ struct TestProcess<Node: Sendable>: Sendable {
   let halt: @Sendable () -> Void
   /// Waits until the process has left its disk.
   let close: @Sendable () async -> Void
+  /// The way to compare its state; nil if that isn't done.
+  var probe: StateProbe?
 
   init<Machine>(_ node: Node, around replica: Replica<Machine>, close: @escaping @Sendable () async -> Void) {
     (self.node, self.close) = (node, close)
     ready = { try await replica.ready() }
+    isReady = { replica.unreadyReason == nil }
+    isStopping = { replica.isStopping }
+    writeCount = {
+      let metrics = replica.currentMetrics
+      return metrics.pendingWrites + Int(metrics.writeDurations.count)
+    }
     status = { replica.currentStatus }
     leadingTerm = { replica.leadingTerm }
     halt = { replica.loop.async { replica.stop(within: 0) {} } }

@@ -1,10 +1,5 @@
+import RaftServer
 import Synchronization
-
-/// The reason why a ``TestCluster`` has ended a test.
-public struct TestClusterError: Error, CustomStringConvertible {
-  /// The seed, what has happened, and what to do.
-  public let description: String
-}
 
 /// The course of one test: its tasks, its first error, and the limits that keep it from hanging.
 ///
@@ -16,9 +11,14 @@ package final class TestRun: @unchecked Sendable {
   private static let idleLooksMax = 30
   /// The simulated time that cancelled tasks have for their end, in seconds.
   private static let grace = 60
+  private static let shownFaultsMax = 40
 
   let scheduler = TaskScheduler()
   let seed: UInt64
+  /// Whether the run is part of a search, and so has random faults.
+  let isSearch: Bool
+  /// Whether the test's closure has returned, so that its limits no longer apply.
+  var hasBodyReturned = false
   /// Returns the state of the nodes, for the message of a timeout.
   var describe: (() -> String)?
   /// Stops the nodes.
@@ -27,12 +27,37 @@ package final class TestRun: @unchecked Sendable {
   private var tasks: [(number: Int, task: Task<Void, Never>)] = []
   private var lastNumber = 0
   private let firstError = Mutex<(any Error)?>(nil)
+  private let faults = Mutex<[String]>([])
+  private let startTime: UInt64
   private let verdict = AsyncStream.makeStream(of: Void.self)
 
-  init(seed: UInt64) { self.seed = seed }
+  init(seed: UInt64, isSearch: Bool) {
+    self.seed = seed
+    self.isSearch = isSearch
+    startTime = scheduler.timeline.now
+  }
 
-  func error(_ reason: String) -> TestClusterError {
-    TestClusterError(description: "seed \(seed): \(reason)")
+  /// The simulated time since the start, as in "1.025 s".
+  var timeText: String {
+    let milliseconds = (scheduler.timeline.now - startTime) / 1_000_000
+    return "\(milliseconds / 1_000).\(String(1_000 + milliseconds % 1_000).dropFirst()) s"
+  }
+
+  /// Notes a random fault, or its end.
+  func record(_ fault: String) { faults.withLock { $0.append("\(timeText): \(fault)") } }
+
+  /// Returns an error with the seed and, in a search, the faults so far.
+  func error(_ reason: String, from underlying: (any Error)? = nil) -> TestClusterError {
+    let faults = faults.withLock { $0 }
+    var lines = ["seed \(seed): \(reason)"]
+    if isSearch {
+      let shown = faults.suffix(Self.shownFaultsMax)
+      lines.append(shown.count < faults.count ? "The last of \(faults.count) faults:" : "Faults:")
+      lines += (shown.isEmpty ? ["none"] : shown).map { "  " + $0 }
+      lines.append("To repeat this run, search with seeds: \(seed)...\(seed)")
+    }
+    return TestClusterError(
+      description: lines.joined(separator: "\n"), seed: seed, faults: faults, underlyingError: underlying)
   }
 
   /// Runs `body` on the scheduler, and waits for the end of all tasks that ``spawn(_:)`` has started.
@@ -67,8 +92,16 @@ package final class TestRun: @unchecked Sendable {
       end(error($0))
       if scheduler.isAbandoned { finish() }
     }
+    scheduler.whenRealSleepIsDue = { [self] duration in
+      guard !hasBodyReturned else { return }
+      end(
+        error(
+          "a task sleeps for \(Duration.milliseconds(duration.wholeMilliseconds)) on a real clock, as with Task.sleep. That "
+            + "is outside the simulation, so it wouldn't wake in time. Give your code a Clock, and pass it cluster.clock"
+        ))
+    }
     scheduler.timeline.after(limit.wholeNanoseconds) { [self] in
-      guard !isEnding else { return }
+      guard !isEnding, !hasBodyReturned else { return }
       end(
         error(
           "the test hasn't ended after \(limit) of simulated time (\(describe?() ?? "no node runs")). It waits for "
@@ -95,6 +128,8 @@ package final class TestRun: @unchecked Sendable {
   func end(_ failure: (any Error)?) {
     if let failure { note(failure) }
     guard !exchange(&isEnding, with: true) else { return }
+    scheduler.delays = nil
+    scheduler.whenRealSleepIsDue = nil
     for (_, task) in tasks { task.cancel() }
     describe = nil
     tearDown.take()?()

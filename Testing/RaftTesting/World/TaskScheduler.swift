@@ -15,6 +15,10 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
   let timeline = Timeline()
   /// Receives the reason why the run can't go on. Time passes by itself for as long as this is set.
   var whenBroken: ((String) -> Void)?
+  /// Receives the duration of a sleep on a real clock that has outlasted its time in the simulation.
+  var whenRealSleepIsDue: ((Duration) -> Void)?
+  /// The delays of tasks; nil if each resumes at once.
+  var delays: TaskDelays?
   /// The number of jobs and events so far.
   let steps = Atomic(0)
   private let inbox = Mutex(Inbox())
@@ -22,6 +26,12 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
   /// The number of times that tasks have made others ready since the last event.
   private var rounds = 0
   private var lastJobTime: UInt64 = 0
+  /// The number of times that tasks have become ready, and the events that wait for a higher number.
+  private var wakeUps = 0
+  private var countdowns: [(wakeUps: Int, action: () -> Void)] = []
+  private var isWakingPromptly = false
+  private var realSleeps: [(number: Int, sleep: RealSleep)] = []
+  private var lastSleepNumber = 0
 
   private static let roundsMax = 200_000
   /// The time in which the last timers of stopped nodes fire.
@@ -33,7 +43,49 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
   package func enqueue(_ job: consuming ExecutorJob) {
     let job = UnownedJob(job)
     let run: @Sendable () -> Void = { job.runSynchronously(on: self.asUnownedTaskExecutor()) }
-    if isCurrent { post(run) } else { postFromOutside(run) }
+    guard isCurrent else { return postFromOutside(run) }
+    guard !isWakingPromptly else { return post(run) }
+    wakeUps += 1
+    while let due = countdowns.firstIndex(where: { $0.wakeUps <= wakeUps }) {
+      timeline.after(0, countdowns.remove(at: due).action)
+    }
+    if let delay = delays?.next() { timeline.after(delay) { self.post(run) } } else { post(run) }
+  }
+
+  /// Runs `body`. The tasks that it wakes aren't the application's, so they are neither delayed nor counted.
+  func wakePromptly(_ body: () -> Void) {
+    isWakingPromptly = true
+    body()
+    isWakingPromptly = false
+  }
+
+  /// Runs `action` as an event, once tasks have become ready a number of times.
+  func after(wakeUps count: Int, _ action: @escaping () -> Void) {
+    countdowns.append((wakeUps + count, action))
+  }
+
+  /// Takes over a sleep on a real clock. It is a mistake only if it isn't cancelled in time, as a timeout usually is.
+  func add(_ sleep: RealSleep) {
+    guard isCurrent, whenRealSleepIsDue != nil else { return sleep.leaveSimulation(of: self) }
+    lastSleepNumber += 1
+    realSleeps.append((lastSleepNumber, sleep))
+    // The duration lacks the few real microseconds since the call.
+    timeline.after(sleep.duration.wholeNanoseconds / 1_000_000 * 1_000_000) { [number = lastSleepNumber] in
+      self.endRealSleep(number)
+    }
+  }
+
+  /// Ends all sleeps on a real clock, as if they were due.
+  func endRealSleeps() { for (number, _) in realSleeps { endRealSleep(number) } }
+
+  private func endRealSleep(_ number: Int) {
+    guard let report = whenRealSleepIsDue,
+      let position = realSleeps.firstIndex(where: { $0.number == number })
+    else { return }
+    let sleep = realSleeps.remove(at: position).sleep
+    let before = wakeUps
+    sleep.timer.runSynchronously(on: asUnownedTaskExecutor())
+    if wakeUps > before { report(sleep.duration) }
   }
 
   /// Runs `body` at once. If the caller is on another thread, that breaks the run, and `body` runs later.
@@ -71,6 +123,7 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
       thread.store(SystemThread.current, ordering: .relaxed)
       while step() {}
       timeline.end()
+      for (_, sleep) in exchange(&realSleeps, with: []) { sleep.leaveSimulation(of: self) }
       thread.store(0, ordering: .relaxed)
     } while keepsThread()
   }

@@ -60,6 +60,26 @@ struct StoreClusterTests {
     #expect(traces[0] == traces[1])
   }
 
+  @Test("under random faults, a write with an idempotency key runs once")
+  func searching() async throws {
+    try await TestCluster<KeyValueStore>.search(seeds: 1...3) { cluster in
+      func put(_ value: String, through index: Int) async throws {
+        let replica = try #require(cluster[index].replica)
+        let command = KeyValueCommand.put(
+          namespace: Array("default".utf8), key: [0x6B], value: Array(value.utf8))
+        _ = try await replica.propose(command, idempotencyKey: value)
+      }
+      for value in ["1", "2"] {
+        while (try? await put(value, through: 0)) == nil { try await cluster.advance(by: .milliseconds(100)) }
+      }
+      try await cluster.settle()
+      try await cluster.restart(1)
+      try await cluster[1].ready()
+      try await put("1", through: 1)
+      try #require(try await cluster[1].get("k", as: Int.self) == 2)
+    }
+  }
+
   @Test("keys expire and calls time out by the cluster's clock")
   func time() async throws {
     try await TestCluster<KeyValueStore>.run { cluster in
