@@ -70,10 +70,10 @@ func startNodes(at ports: [UInt16]) async throws -> [Replica<Auction>] {
 let given = CommandLine.arguments.dropFirst().compactMap { UInt16($0) }
 let replicas = try await startNodes(at: given.count == 3 ? given : [5_100, 5_101, 5_102])
 
-// Any node takes a command; the session makes sure that a repeated one runs once.
-let session = try await replicas[0].openSession()
+// Any node takes a command. With the same key, a repeated one runs once.
 for bid in [Auction.Bid("Ada", "lamp", 10), .init("Bob", "lamp", 12), .init("Cy", "lamp", 12)] {
-  print("\(bid.bidder) bids \(bid.amount): \(try await session.propose(bid) ? "leads" : "too low")")
+  let leads = try await replicas[0].propose(bid, idempotencyKey: "\(bid.bidder)/1")
+  print("\(bid.bidder) bids \(bid.amount): \(leads ? "leads" : "too low")")
 }
 
 // Any node answers, and sees every bid that was acknowledged before.

@@ -85,7 +85,7 @@ def build_service(folder: Path, raftnode: str) -> Path:
 
 
 def check_worker(folder: Path) -> None:
-    """Runs the example's test, and then again with a bug in the worker. Only the example is compiled again."""
+    """Runs the example's test, and then again with a bug in its client. Only the example is compiled again."""
 
     def run_test() -> subprocess.CompletedProcess[str]:
         command = [".build/debug/JobServicePackageTests.xctest", "--testing-library", "swift-testing"]
@@ -98,19 +98,18 @@ def check_worker(folder: Path) -> None:
     expect(test in article.read_text() and test.count("\n") <= 30, "the test isn't the article's, or is too long")
     sound = run_test()
     expect(sound.returncode == 0, f"the worker's test fails:\n{sound.stdout}")
-    # A new leader begins with the first job, although its predecessor has finished it.
-    right = "{ $0.jobs.enumerated().first { $1.result == nil } }"
-    wrong = "{ queue in queue.jobs.enumerated().first { $1.result == nil || queue.highestToken < token } }"
-    source = folder / "Sources/Queue.swift"
-    source.write_text(source.read_text().replace(right, wrong))
+    # The client retries blindly.
+    (folder / "Tests/WorkerTests.swift").write_text(test.replace(', idempotencyKey: "\\(number)"', ""))
     build(folder)
-    first, second = (sorted(re.findall(r"seed → (\d+).*finished → (\[.*?\])", run_test().stdout)) for _ in range(2))
+    seed_and_faults = re.compile(r"seed \d+(?=: the test has thrown)|\d+\.\d+ s: .*")
+    first, second = (seed_and_faults.findall(run_test().stdout) for _ in range(2))
     expect(first and first == second, f"the planted bug isn't found in the same way twice: {first}, {second}")
     print(f"ok  the worker's test passes, and a planted bug fails it twice with {first}", flush=True)
 
 
-def fetch(place: str, data: bytes | None = None) -> str:
+def fetch(place: str, data: bytes | None = None, key: str | None = None) -> str:
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    direct.addheaders = [] if key is None else [("Idempotency-Key", key)]
     with direct.open(f"http://{place}", data, timeout=30) as response:
         return str(response.read(), "utf-8")
 
@@ -130,9 +129,9 @@ class Server:
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(self.command, stdout=log, stderr=log)
 
-    def ask(self, body: object = None) -> Any:
+    def ask(self, body: object = None, key: str | None = None) -> Any:
         data = None if body is None else json.dumps(body).encode()
-        return json.loads(fetch(f"127.0.0.1:{self.port}/jobs", data))
+        return json.loads(fetch(f"127.0.0.1:{self.port}/jobs", data, key))
 
     def health(self) -> Any:
         return json.loads(fetch(f"{self.address}/health"))
@@ -176,7 +175,7 @@ def three_servers(executable: Path, folder: Path) -> Iterator[list[Server]]:
 
 
 def await_results(servers: list[Server], texts: list[str]) -> None:
-    done = [{"text": text, "result": text.upper()} for text in texts]
+    done = {"jobs": texts, "results": [text.upper() for text in texts]}
     eventually("every server has all jobs, done", lambda: all(server.ask() == done for server in servers))
 
 
@@ -238,7 +237,7 @@ def check_service(executable: Path, folder: Path) -> None:
     with three_servers(executable, folder) as servers:
         await_results(servers, [])
         for number, text in enumerate(texts[:30]):
-            expect(servers[number % 3].ask({"text": text}) == {"job": number}, f"{text} got another number")
+            expect(servers[number % 3].ask({"text": text}, key=text) == {"job": number}, f"{text} got another number")
         leader = max(servers, key=Server.latest_term_as_leader)
         expect(leader.latest_term_as_leader() > 0, "no server has logged that it leads")
         leader.kill()
@@ -247,6 +246,8 @@ def check_service(executable: Path, folder: Path) -> None:
             expect(others[number % 2].ask({"text": text}) == {"job": number}, f"{text} got another number")
         leader.start()
         await_results(servers, texts)
+        for server in servers:
+            expect(server.ask({"text": texts[7]}, key=texts[7]) == {"job": 7}, "a retry got another number")
         print(f"ok  all {len(texts)} jobs are done at every server, although the leader was killed", flush=True)
         check_operations(servers, texts, folder / "backups")
 
