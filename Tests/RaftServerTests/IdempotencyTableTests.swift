@@ -6,7 +6,7 @@ import Testing
 
 @Suite("The table of idempotency keys")
 struct IdempotencyTableTests {
-  private static let recordBytes = IdempotencyTable.recordBytes + 1
+  private static let recordBytes = IdempotencyTable.recordBytes
 
   /// Returns the stamp for a table of three keys, which stay for 10 to 100 ms.
   private func stamp(_ key: Int, command: UInt8 = 0, keys: Int = 3) -> IdempotencyStamp {
@@ -53,6 +53,25 @@ struct IdempotencyTableTests {
     #expect(run(stamp(3), at: 10, on: &table) == .execute)
     #expect(run(stamp(1), at: 10, on: &table) == .answer([1]))
     #expect(table.bytes == 3 * Self.recordBytes)
+  }
+
+  @Test("the size of outcomes changes neither which commands run nor what replicas compare")
+  func longOutcomes() throws {
+    var (short, long) = (IdempotencyTable(), IdempotencyTable())
+    let (state, outcome) = (MachineState(MemoryDevice(), generation: 1), Bytes(repeating: 7, count: 250))
+    for key in 0..<20 {
+      let (next, time) = (stamp(key), UInt8(5 * key))
+      let verdict = long.judge(next, at: UInt64(time), in: state)
+      #expect(run(next, at: time, on: &short) == verdict)
+      long.remember(outcome, for: next, at: UInt64(time), in: state)
+    }
+    var loaded = IdempotencyTable()
+    try loaded.load(from: state)
+    #expect(long.outcomeBytes == 500 && bytes(of: loaded) == bytes(of: long))
+    #expect(run(stamp(17), at: 99, on: &long) == .answer([]))
+    #expect(run(stamp(18), at: 99, on: &long) == .answer(outcome))
+    (short.omitsOutcomes, long.omitsOutcomes) = (true, true)
+    #expect(bytes(of: short) == bytes(of: long))
   }
 
   @Test("a snapshot and a stored state have the same keys, and a missing record is noticed")

@@ -465,6 +465,7 @@ extension Applier {
   var comparable: Applier {
     var copy = self
     copy.revision = Revision(max(revision.number, last.index.rawValue))
+    copy.idempotency.omitsOutcomes = true
     return copy
   }
 

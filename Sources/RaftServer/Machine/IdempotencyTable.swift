@@ -4,6 +4,9 @@ import RaftStore
 
 /// The idempotency keys of recent commands, with their outcomes. The table is replicated state, the same on every node.
 /// While it is empty, it takes no byte in a snapshot or in a stored state.
+///
+/// Only the number and the age of keys decide whether a command runs. During a rolling upgrade, replicas may encode one
+/// outcome in different ways. If its size counted, only some of them would forget a key, and run its retry.
 struct IdempotencyTable: Sendable {
   /// The memory that a key counts as, besides its outcome, in bytes. It covers the spare room of both collections.
   static let recordBytes = 200
@@ -17,9 +20,8 @@ struct IdempotencyTable: Sendable {
     let command: IdempotencyStamp.Fingerprint
     /// The log time at which the command ran.
     let time: UInt64
-    let outcome: Bytes
-
-    var bytes: Int { IdempotencyTable.recordBytes + outcome.count }
+    /// The encoded outcome; empty once it is forgotten.
+    var outcome: Bytes
 
     func age(at now: UInt64) -> UInt64 { now - min(now, time) }
 
@@ -60,8 +62,14 @@ struct IdempotencyTable: Sendable {
   private var firstNumber: UInt64 = 0
   /// The number of each key's newest record. Only accessed by key, never iterated.
   private var numbers: [IdempotencyStamp.Fingerprint: UInt64] = [:]
-  /// The size of all records, as they count towards the limit.
-  private(set) var bytes = 0
+  /// The size of all outcomes, and the number of the oldest record that may have one.
+  private(set) var outcomeBytes = 0
+  private var firstWithOutcome: UInt64 = 0
+  /// Whether a snapshot leaves out the outcomes, as the one that replicas compare does.
+  var omitsOutcomes = false
+
+  /// The size of all keys, as they count towards the limit.
+  var bytes: Int { records.count * Self.recordBytes }
 
   var isEmpty: Bool { records.isEmpty }
 
@@ -86,11 +94,20 @@ struct IdempotencyTable: Sendable {
     return .execute
   }
 
-  /// Records the outcome of a command.
+  /// Records the outcome of a command. Beyond the limit, the oldest outcomes are forgotten, but their keys stay.
   mutating func remember(
     _ outcome: Bytes, for stamp: IdempotencyStamp, at time: UInt64, in state: MachineState?
   ) {
     append(Record(stamp, time: time, outcome: outcome), in: state)
+    firstWithOutcome = max(firstWithOutcome, firstNumber)
+    while outcomeBytes > stamp.bytesMax, firstWithOutcome + 1 < nextNumber {
+      let place = Int(firstWithOutcome - firstNumber)
+      if !records[place].outcome.isEmpty {
+        outcomeBytes -= exchange(&records[place].outcome, with: []).count
+        state?.setOwn(records[place].encoded(), for: Self.storedKey(firstWithOutcome))
+      }
+      firstWithOutcome += 1
+    }
   }
 
   private var nextNumber: UInt64 { firstNumber + UInt64(records.count) }
@@ -101,7 +118,7 @@ struct IdempotencyTable: Sendable {
     state?.setOwn(record.encoded(), for: Self.storedKey(nextNumber))
     numbers[record.key] = nextNumber
     records.append(record)
-    bytes += record.bytes
+    outcomeBytes += record.outcome.count
   }
 
   private mutating func removeOldest(in state: MachineState?) {
@@ -109,12 +126,18 @@ struct IdempotencyTable: Sendable {
     state?.setOwn(nil, for: Self.storedKey(firstNumber))
     if numbers[record.key] == firstNumber { numbers[record.key] = nil }
     firstNumber += 1
-    bytes -= record.bytes
+    outcomeBytes -= record.outcome.count
   }
 
   // MARK: - Snapshots and stored states
 
-  func encode(into writer: inout SnapshotWriter) { writer.write(contentsOf: records) }
+  func encode(into writer: inout SnapshotWriter) {
+    writer.write(UInt64(records.count))
+    for var record in records {
+      if omitsOutcomes { record.outcome = [] }
+      writer.write(record)
+    }
+  }
 
   /// Restores an empty table from a snapshot, and stores it in `state`.
   mutating func restore(from reader: inout SnapshotReader, in state: MachineState?) throws(MalformedBytes) {

@@ -33,7 +33,7 @@ struct IdempotencyStamp: ByteCodable {
   /// The age from which a key may be forgotten to make room, and the age at which it is forgotten anyway.
   let millisecondsMin: UInt64
   let millisecondsMax: UInt64
-  /// The size of all keys and outcomes from which a new key needs room.
+  /// The size of all keys from which a new one needs room, and that of all outcomes beyond which old ones are forgotten.
   let bytesMax: UInt64
 
   init(key: String, command: Bytes, retention: ClosedRange<UInt64>, bytesMax: Int) {

@@ -103,8 +103,8 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// This option and ``idempotencyKeyBytesMax`` travel with each command, and apply to all keys. Replicas with different
   /// values stay equal, but the lowest values take effect.
   public var idempotencyKeyRetention: ClosedRange<Duration> = .seconds(600) ... .seconds(86_400)
-  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 200 bytes and its encoded outcome, and the newest
-  /// one may exceed the limit. Default 64 MiB.
+  /// The memory for idempotency keys in bytes, 1 or more. A key counts as 200 bytes. Their encoded outcomes may take as much
+  /// again. Default 64 MiB.
   public var idempotencyKeyBytesMax = 64 << 20
   /// The highest ``FeatureLevel`` that this replica reads and proposes. Any value other than the default
   /// makes it behave like another version, which is meant for upgrade tests.
