@@ -6,8 +6,6 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
-from harness.cluster import free_ports
-
 ROOT = Path(__file__).resolve().parents[1]
 BINARY = ROOT / ".build/debug/raftnodePackageTests.xctest"
 RELEASE = ".build/release/raftnode"
@@ -193,6 +191,9 @@ def upgrades(_: list[Test]) -> list[Check]:
 
 
 def packages(_: list[Test]) -> list[Check]:
+    # `make test` must work without the harness.
+    from harness.cluster import free_ports
+
     program = f"{SQLITE}/.build/debug/ReplicatedSQLitePackageTests.xctest"
     return [
         scenario("embedding", "test-embedding.py --run .build/embedding"),

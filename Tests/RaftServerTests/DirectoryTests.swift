@@ -60,6 +60,7 @@ struct DirectoryTests {
       try await start(in: folder, at: addresses[1], name: "b")
     }
     #expect(error?.description.contains("belongs to the cluster 'a'") == true)
+    await #expect(throws: (any Error).self) { try await start(in: folder, at: addresses[1], name: nil) }
     try FileManager.default.removeItem(atPath: folder.path + "/NAME")
     try await start(in: folder, at: addresses[1], name: "b").stop()
   }

@@ -21,6 +21,9 @@ package enum OperationKind: UInt8, Sendable {
   /// Carries the last part of such a stamp and its large command.
   case keyedPart = 8
 
+  /// The length of the stamp before a command with an idempotency key.
+  package static var keyStampBytes: Int { 56 }
+
   /// Whether the operation has an idempotency key.
   package var isKeyed: Bool { self == .keyedCommand || self == .keyedPart }
 }

@@ -19,10 +19,11 @@ struct ClusterNameFile {
     guard text != nil || errno == ENOENT else { throw .file(path, cannotBe: "read") }
     let stored = text?.split(whereSeparator: \.isWhitespace).first.map(String.init)
     if isMember, let stored {
-      guard let name, name != stored else { return }
+      guard name != stored else { return }
+      let own = name.map { "the cluster name '\($0)'" } ?? "no cluster name"
       throw .failed(
-        "the directory \(folder) belongs to the cluster '\(stored)', and this node has the cluster name '\(name)'. "
-          + "Choose another directory; or, to rename the cluster, remove \(path)")
+        "the directory \(folder) belongs to the cluster '\(stored)', and this node has \(own). "
+          + "Give it that name, or another directory; or, to rename the cluster, remove \(path)")
     }
     if name != stored { try PrivateFile.replace(path, with: (name ?? "") + "\n") }
   }

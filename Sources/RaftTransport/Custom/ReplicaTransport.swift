@@ -23,5 +23,6 @@ public struct TransportContext: Sendable {
   public let loop: EventLoop
   /// The receiver of the transport's events. Unlike other delegates, it may be called from any thread, and from within the
   /// methods of ``Transport``. The replica handles the events in the order of the calls. It accepts no clients.
+  /// Its `isMember` waits for the loop, so don't call it under a lock that those methods take.
   public let delegate: any TransportDelegate & Sendable
 }

@@ -75,10 +75,14 @@ extension TestCluster {
   where Node == Replica<Machine> {
     var index = drawNode(besides: nil)
     var pause = Duration.milliseconds(10)
+    var unsupportedCount = 0
     while true {
       do {
         return try await request(self[index])
       } catch let error as ReplicaError where error.reason != .tooLarge && error.reason != .unreadable {
+        // A level rises within moments after an upgrade. One that is held never does.
+        if error.reason == .notSupportedYet { unsupportedCount += 1 }
+        guard unsupportedCount < 60 else { throw error }
         try await advance(by: pause)
         pause = min(pause * 2, .seconds(1))
         index = drawNode(besides: index)

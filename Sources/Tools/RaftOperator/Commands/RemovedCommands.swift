@@ -16,7 +16,8 @@ enum RemovedCommands {
     var commands: [JSONValue] = []
     if decodes, case .payload(let payload) = entry.content, var batch = try? BatchReader(payload) {
       while var operation = try? batch.next() {
-        guard operation.kind == .command,
+        if operation.kind == .keyedCommand { _ = try? operation.command.readRaw(OperationKind.keyStampBytes) }
+        guard operation.kind == .command || operation.kind == .keyedCommand,
           let bytes = try? operation.command.readRaw(operation.command.remaining)
         else { continue }
         commands.append(json(ofCommand: Bytes(bytes)))

@@ -28,7 +28,7 @@ struct LaterChanges {
             let isChange =
               operation.kind == .command
               ? !isKeyValue || !KeyValueCommand.isHousekeeping(operation.command)
-              : operation.kind == .part || operation.kind == .keyedCommand
+              : operation.kind == .part || operation.kind.isKeyed
             if isChange { (count, time) = (count + 1, batch.time &+ base.time &- base.logTime) }
           }
         }
