@@ -76,12 +76,20 @@ struct FolderTests {
         for file in files {
           let used = wordsByPath[file.path] ?? words(in: file.code)
           let names =
-            Array(used.intersection(types)) + used.intersection(members).filter { file.code.has(".\($0)") }
+            Array(used.intersection(types)) + used.intersection(members).filter { usesMember($0, in: file) }
           found += names.filter { !known.contains($0) }.map { "\(file.path) uses \($0) of \(other)" }
         }
       }
     }
     return found.sorted()
+  }
+
+  /// Returns whether a file has a name after a dot. The start of a longer name, like `as` in `.async`, doesn't count.
+  private static func usesMember(_ name: String, in file: SourceTree.File) -> Bool {
+    file.codeLines.contains { line in
+      line.has(".\(name)")
+        && line.ranges(of: ".\(name)").contains { line[$0.upperBound...].first?.isLetter != true }
+    }
   }
 
   /// The names that the most basic modules declare. Extensions overload them, as with `write`.
