@@ -72,7 +72,7 @@ struct FolderTests {
         let types = Set(declarations.flatMap(\.types))
         let members = Set(
           declarations.flatMap(\.extensions).filter { !types.contains($0.type) }.map(\.member)
-        ).subtracting(basic).subtracting(["as"])  // also a keyword
+        ).subtracting(basic)
         for file in files {
           let used = wordsByPath[file.path] ?? words(in: file.code)
           let names =

@@ -1,6 +1,5 @@
 import RaftCore
-
-import class RaftSystem.MemoryBudget
+import RaftServer
 
 /// The budget for the work of one log entry or one batch of reads.
 ///
@@ -192,8 +191,8 @@ package struct WorkMeter: Hashable, Sendable {
     bytesUntilDraw = Self.drawBytes
     guard gatheredBytes <= totalBytesLeft else { throw refuse(with: .overMemory(of: totalBytesMax)) }
     let bytes = heldBytes + answeredBytes + scriptBytes + gatheredBytes
-    guard isQuery else { return MemoryBudget.shared.draw(forCommand: bytes) }
-    guard MemoryBudget.shared.draw(forRead: bytes) else { throw refuse(with: .noFreeMemory) }
+    guard isQuery else { return MachineMemory.draw(forCommand: bytes) }
+    guard MachineMemory.draw(forRead: bytes) else { throw refuse(with: .noFreeMemory) }
   }
 
   /// Rejects a script that has used up its memory.
