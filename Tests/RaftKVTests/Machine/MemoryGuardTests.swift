@@ -13,9 +13,12 @@ struct MemoryGuardTests {
   /// Returns a replica with two values of 1.5 MiB and a list of 6 MiB, whose commands may take 4 MiB.
   private func limitedLog() -> MachineLog {
     var log = MachineLog()
-    let element = String(repeating: "v", count: 1 << 19)
-    log.run(["SET a \(element + element + element)", "COPY a b"])
-    for _ in 0..<12 { log.run("RPUSH list \(element)") }
+    func store(_ command: String, _ key: String, bytes: Int) {
+      let words = [Bytes(command.utf8), Bytes(key.utf8), Bytes(repeating: 1, count: bytes)]
+      log.apply(.run([KeyValueCall(namespace: MachineLog.namespace, arguments: words)]))
+    }
+    for key in ["a", "b"] { store("SET", key, bytes: 3 << 19) }
+    for _ in 0..<12 { store("RPUSH", "list", bytes: 1 << 19) }
     log.apply(.run([ReservedCall.limitMemory(4 << 20).call]))
     return log
   }
@@ -27,14 +30,14 @@ struct MemoryGuardTests {
   }
 
   @Test(
-    "what a command holds, reads and answers counts together, also after a snapshot",
+    "what a command holds, reads and answers counts together",
     arguments: [
       "BITOP OR c a b", "LRANGE list 0 -1", "LPOP list 12", "SETBIT c 50000000 1",
       "EVAL return_#string.rep('x',5e6) 0",
       "EVAL local_s=string.rep('x',1e6)_for_i=1,4_do_redis.call('set',i,s)_end 0",
     ])
-  func sum(line: String) throws {
-    var log = try restored(limitedLog())
+  func sum(line: String) {
+    var log = limitedLog()
     #expect(log.run(line) == Self.tooMuch)
     #expect(log.run(["DBSIZE", "LLEN list"]) == [.integer(3), .integer(12)])
     log.apply(.run([ReservedCall.limitMemory(0).call]))
@@ -61,7 +64,10 @@ struct MemoryGuardTests {
   func postponing() throws {
     var log = MachineLog()
     for key in ["a", "b"] { #expect(log.run(["SETRANGE \(key) 17000000 x"], marks: .resumable).count == 1) }
+    log.run(["FLUSHALL", "SET a 1"])
+    log.apply(.run([ReservedCall.limitMemory(4 << 20).call]))
     log = try restored(log)
+    #expect(log.machine.memory.commandBytesMax == 4 << 20)
     #expect(log.run(["COPY a c"], marks: .resumable).isEmpty)
     #expect(log.run(["COPY a c"], marks: [.resumable, .transaction]).isEmpty)
     #expect(log.run(["INCR n", "GET n"], marks: .resumable) == [.integer(1), .bulk("1")])
