@@ -53,7 +53,12 @@ struct RESPTarget: FuzzTarget {
     let context = ApplyContext(revision: index, time: 1_700_000_000_000 + index)
     switch step {
     case .write(let calls):
-      connection.answer(.success(machine.apply(.run(calls), at: context)))
+      var outcome = machine.apply(.run(calls), at: context)
+      // The handler retries a step that was postponed.
+      if outcome == .replies([]) {
+        outcome = machine.apply(.run(calls, marks: [.resumable, .retry]), at: context)
+      }
+      connection.answer(.success(outcome))
     case .transaction(let calls, let watched):
       connection.answer(
         .success(machine.apply(.run(calls, watched: watched, marks: .transaction), at: context)))

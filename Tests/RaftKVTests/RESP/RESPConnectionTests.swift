@@ -63,8 +63,12 @@ struct RESPConnectionTests {
       let login = connection.state.session.login
       switch step {
       case .write(let calls):
-        connection.answer(
-          .success(machine.apply(login.marking(.pipeline(calls, at: connection.state.level)), at: context)))
+        var outcome = machine.apply(login.marking(.pipeline(calls, at: connection.state.level)), at: context)
+        // The handler retries a step that was postponed.
+        if outcome == .replies([]) {
+          outcome = machine.apply(login.marking(.run(calls, marks: [.resumable, .retry])), at: context)
+        }
+        connection.answer(.success(outcome))
       case .transaction(let calls, let watched):
         connection.answer(
           .success(
