@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 
 import pytest
-from harness.cluster import Cluster, eventually
+from harness.cluster import Cluster, eventually, with_memory
 
 MIB = 1 << 20
 VALUE = b"v" * MIB
@@ -184,10 +184,12 @@ def test_a_client_may_pause_before_it_reads(start, half_closes):
         assert len(redis.read().text) == 12 * MIB
 
 
-def test_a_paused_client_makes_room_for_a_larger_active_one(start):
-    node = start(*TIMEOUT)
-    with ExitStack() as stack:
-        active, *paused = (stack.enter_context(node.redis()) for _ in range(62))
+def test_a_paused_client_makes_room_for_a_larger_active_one(raftnode, tmp_path):
+    # From 2 GiB, clients have a fixed limit of 256 MiB, which the paused ones almost fill.
+    executable = with_memory(raftnode, 2_048, tmp_path)
+    with Cluster(executable, 1, store="memory", arguments=TIMEOUT) as cluster, ExitStack() as stack:
+        node = cluster.nodes[0]
+        active, *paused = (stack.enter_context(node.redis()) for _ in range(126))
         for client in paused:
             client.socket.sendall(b"*2\r\n$4\r\nECHO\r\n$%d\r\n" % (3 * MIB) + VALUE * 2)
         # Each MiB of a request earns another second.
