@@ -74,7 +74,7 @@ extension ReplicaHost {
     guard running.isRareSummaryOld, now >= running.nextRareSummary else { return }
     (running.isRareSummaryOld, running.nextRareSummary) = (false, now + Self.summaryMilliseconds)
     machine.summarizeRarely(&running.driver.ownApplier)
-    memory.state = running.driver.ownApplier.state
+    memory.cachedBytes = running.driver.ownApplier.state?.cachedBytes
   }
 
   /// Handles the beginning or the end of a driver, or of reapplying the log.

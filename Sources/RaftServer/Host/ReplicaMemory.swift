@@ -11,8 +11,9 @@ package final class ReplicaMemory {
   package var isTight = false
   /// Returns the memory of the clients' requests and replies.
   package var clients: () -> (requests: Int, replies: Int) = { (0, 0) }
-  /// The stored state when the machine was last free.
-  weak var state: MachineState?
+  /// The caches of the stored state when the machine was last free; nil if the data is in memory. This is a copy, because a
+  /// weak reference to the state would slow down every other reference to it.
+  var cachedBytes: Int?
 
   init(on loop: EventLoop) { budget = loop.world == nil ? .shared : nil }
 }

@@ -22,9 +22,9 @@ extension Replica {
     (usage.requests, usage.replies) = memory.clients()
     usage.history = access.shortcuts?.historyBytes ?? 0
     guard let running = host.running else { return usage }
-    if !running.driver.isMachineBusy { memory.state = running.driver.freeApplier.state }
-    if let state = memory.state {
-      usage.caches = state.cachedBytes
+    if !running.driver.isMachineBusy { memory.cachedBytes = running.driver.freeApplier.state?.cachedBytes }
+    if let cachedBytes = memory.cachedBytes {
+      usage.caches = cachedBytes
       usage.writeBuffers = running.driver.core.disk.recentBytes + running.driver.core.disk.sealedBytes
     } else {
       usage.data = dataSize.bytes
