@@ -31,11 +31,13 @@ struct MemoryBudgetTests {
     #expect(budget.commandBytes == 0)
   }
 
+  private func always() -> Bool { true }
+
   @Test("a long read gives up without room, and returns what it has drawn")
   func read() {
     let budget = Process(freeMebibytes: [500, 500, 1]).budget
     var results: [Bool] = []
-    budget.reading(while: { true }) {
+    budget.reading(while: always) {
       results.append(budget.draw(forRead: 2 << 20))
       #expect(budget[.reads] == 2 << 20 && budget.commandBytes == 0)
       results.append(budget.draw(forRead: 4 << 20))
@@ -48,7 +50,7 @@ struct MemoryBudgetTests {
     arguments: [(1, 1), (100, 3)])
   func waitingRead(valueMebibytes: Int, expectedLooks: Int) {
     let budget = Process(freeMebibytes: [300]).budget
-    budget.reading(while: { true }) { #expect(budget.draw(forRead: valueMebibytes << 20)) }
+    budget.reading(while: always) { #expect(budget.draw(forRead: valueMebibytes << 20)) }
     budget.change(.replies, by: 300 << 20)
     var looks = 0
     func isWanted() -> Bool {
