@@ -19,6 +19,13 @@ struct ClientPortTests {
     #expect(DetectedProtocol(of: Bytes(text.utf8)) == language)
   }
 
+  @Test(
+    "the clients' limit follows the budget that the port is given, not the memory of this machine",
+    arguments: [(Int.max, 256 << 20), (512 << 20, 512 << 20)])
+  func budget(bytes: Int, expected: Int) throws {
+    #expect(try ClientPort(JSONProtocolOptions(), budgetBytes: bytes).context.memory.bytesMax == expected)
+  }
+
   @Test("a client gets the connection limit error in its own protocol")
   func refusals() {
     func told(_ refusal: ClientRefusal, _ client: ClientProtocol) -> String {

@@ -31,14 +31,16 @@ final class ClientContext: @unchecked Sendable {
   /// Describes the process for `INFO` and metrics.
   let process: @Sendable () -> NodeUsage.Process?
 
-  /// - Parameter bytesMax: The maximum memory for all clients together.
-  init(bytesMax: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
+  /// - Parameters:
+  ///   - bytesMax: The maximum memory for all clients together.
+  ///   - budgetBytes: The size of the node's memory budget.
+  init(bytesMax: Int, budgetBytes: Int, process: @escaping @Sendable () -> NodeUsage.Process?) {
     // A program that has lowered the limit has no memory to spare for the largest requests.
     let isLowered = bytesMax < ClientMemory.defaultBytesMax
     // On a small node, the budget runs out before the default limit could protect anything.
-    let isLeftToBudget = bytesMax == ClientMemory.defaultBytesMax && MemoryBudget.shared.bytes < 2 << 30
+    let isLeftToBudget = bytesMax == ClientMemory.defaultBytesMax && budgetBytes < 2 << 30
     memory = ClientMemory(
-      bytesMax: isLeftToBudget ? MemoryBudget.shared.bytes : bytesMax,
+      bytesMax: isLeftToBudget ? budgetBytes : bytesMax,
       extraBytesMax: isLowered ? 0 : 512 << 20)
     self.process = process
   }
@@ -54,9 +56,9 @@ final class ClientContext: @unchecked Sendable {
     let turn = TurnRequests(of: replica)
     (self.turn, self.replica) = (turn, replica)
     backpressure = ClientBackpressure(memory, of: replica.memory, on: replica.loop)
-    replica.memory.clients = { [weak memory] in
-      let replies = memory?.holders.reduce(0) { $0 + (($1 as? ClientHandler)?.replyBytes ?? 0) } ?? 0
-      return (max((memory?.bytes ?? 0) - replies, 0), replies)
+    replica.memory.clients = { [memory] in
+      let replies = memory.holders.reduce(0) { $0 + (($1 as? ClientHandler)?.replyBytes ?? 0) }
+      return (max(memory.bytes - replies, 0), replies)
     }
     return turn
   }

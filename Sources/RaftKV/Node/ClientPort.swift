@@ -21,16 +21,25 @@ public final class ClientPort: @unchecked Sendable {
   ///     request have the same limits as in `json`.
   ///   - process: Describes the process for `INFO`.
   /// - Throws: ``JSONProtocolOptionsError`` if the options are invalid.
-  public init(
+  public convenience init(
     _ json: JSONProtocolOptions = JSONProtocolOptions(), _ resp: RESPOptions? = nil,
     process: @escaping @Sendable () -> NodeUsage.Process? = { nil }
   ) throws(JSONProtocolOptionsError) {
+    try self.init(json, resp, budgetBytes: MemoryBudget.shared.bytes, process: process)
+  }
+
+  /// - Parameter budgetBytes: The size of the node's memory budget. A simulation passes `.max`, or its runs would depend on
+  ///   the memory of the machine.
+  package init(
+    _ json: JSONProtocolOptions, _ resp: RESPOptions? = nil, budgetBytes: Int,
+    process: @escaping @Sendable () -> NodeUsage.Process? = { nil }
+  ) throws(JSONProtocolOptionsError) {
     let json = try json.validated()
-    context = ClientContext(bytesMax: json.clientBytesMax, process: process)
+    context = ClientContext(bytesMax: json.clientBytesMax, budgetBytes: budgetBytes, process: process)
     jsonClients = JSONClients(options: json, feed: context.feed)
     redisClients = RedisClients(
       options: resp ?? RESPOptions(like: json), feed: context.feed,
-      trackedBytesMax: min(json.clientBytesMax / 4, MemoryBudget.shared.bytes / 32))
+      trackedBytesMax: min(json.clientBytesMax / 4, budgetBytes / 32))
     page = PageSources(context) { [settings = redisClients.settings] in settings.slow }
     redisClients.settings.cluster = { [limiter = context.limiter] in limiter.currentSettings() }
   }

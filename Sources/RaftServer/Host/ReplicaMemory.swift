@@ -1,5 +1,4 @@
 import RaftCore
-import RaftStore
 import RaftSystem
 import RaftTransport
 

@@ -35,10 +35,7 @@ public final class MachineState: @unchecked Sendable {
   private var isSealed = false
   /// The values written to the device last. They are kept because recently changed keys are often read
   /// again, and a lookup here costs a tenth of one on the device.
-  private var written = StateChanges() {
-    didSet { writtenBytes.store(written.bytes, ordering: .relaxed) }
-  }
-  let writtenBytes = Atomic(0)
+  private var written = StateChanges()
   /// The keys on the device, except for the ``sealed`` ones.
   private(set) var filter = KeyFilter()
   /// The number of keys that the device was asked for in vain since the last seal, or would have been without a removed range.
@@ -245,6 +242,9 @@ public final class MachineState: @unchecked Sendable {
   /// The approximate memory used by changes that are not being written to the device yet, in bytes.
   package var recentBytes: Int { recent.bytes }
   package var recentRecords: Int { recent.count }
+
+  /// The memory that the state and its device hold, apart from unwritten changes.
+  package var cachedBytes: Int { written.bytes + (cache?.records.bytes ?? 0) + (database?.memoryBytes ?? 0) }
 
   /// Takes all changes, to be written by ``flush(_:)``. Call ``didFlush()`` when that is done, and before
   /// sealing again. Call this method only when the changes are those of complete entries, including the

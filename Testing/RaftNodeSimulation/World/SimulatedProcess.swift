@@ -50,7 +50,7 @@ final class SimulatedProcess: @unchecked Sendable {
   private func start(_ plan: NodePlan, on loop: EventLoop) throws {
     var (json, resp) = (JSONProtocolOptions(), RESPOptions())
     (json.outputBytesMax, resp.outputBytesMax) = (4 * plan.socketBytes, 4 * plan.socketBytes)
-    let port = try ClientPort(json, resp)
+    let port = try ClientPort(json, resp, budgetBytes: .max)
     var options = Self.options(plan)
     system.machine.configure(&options)
     disk = system.machine.disk

@@ -65,7 +65,7 @@ extension TestCluster where Node == KeyValueStore {
 
   static func boot(_ options: KeyValueStore.Options) -> Boot {
     { site in
-      let port = try ClientPort(options.limits)
+      let port = try ClientPort(options.limits, budgetBytes: .max)
       let replica = try site.start(KeyValueMachine(), options: options.replica, clients: port.accept)
       let store = KeyValueStore(
         embedding: replica, port: port, options: options, on: SimulatedThread.makeLoop(in: site.system))
