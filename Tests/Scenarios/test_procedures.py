@@ -8,11 +8,13 @@ import os
 import re
 import shlex
 import shutil
+import signal
 import socket
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from harness.calendars import Calendar
 from harness.cluster import Cluster, Node, eventually
 from harness.shell import Shell
 
@@ -40,22 +42,22 @@ class Operator:
             text = text.replace(f"-h 10.0.0.{number} -p 5000", f"-h 127.0.0.1 -p {node.port}")
         self.text = text.replace("s3://bucket/prefix", self.bucket.as_uri())
 
-    def follow(self, *numbers: int) -> str:
+    def follow(self, *numbers: int, status: int = 0) -> str:
         """Runs these steps of the section, or all of its commands. Returns their output."""
         block = self.text.split("```sh\n")[1].split("```")[0]
         steps = re.split(r"(?m)^# \d+\. .*\n", block)
         lines = "".join([steps[number] for number in numbers] or steps).splitlines()
         assert lines, "there is no command to run"
-        return "".join(self.run(line) for line in lines)
+        return "".join(self.run(line, status) for line in lines)
 
-    def run(self, command: str) -> str:
+    def run(self, command: str, status: int = 0) -> str:
         self.require_local(command)
         if command.startswith("export "):
             self.exports += f"{command}\n"
         elif command.startswith("raftnode --ip "):
             self.start(*shlex.split(command)[2:])
         else:
-            return self.shell.run(f"exec <<< {PASSWORD}\n{self.exports}{command}")
+            return self.shell.run(f"exec <<< {PASSWORD}\n{self.exports}{command}", status)
         return ""
 
     def require_local(self, command: str) -> None:
@@ -92,12 +94,27 @@ class Operator:
         self.follow()
         self.check()
 
-    def start_cluster(self) -> None:
+    def copy_key(self) -> None:
+        for node in self.machines[1:]:
+            # The rename keeps a running node from reading half a file.
+            shutil.copy(self.shell.folder / "cluster.key", node.folder / "new.key")
+            (node.folder / "new.key").replace(node.folder / "cluster.key")
+
+    def restart_each(self, page: str, heading: str, step: int) -> None:
+        """Does a rolling restart, in which this step of a section starts each node."""
+        for index, node in enumerate(self.members):
+            self.read("members.md", "Rolling restart", first=index)
+            self.follow(1)
+            assert node.stop() == 0
+            self.read(page, heading, first=index)
+            self.follow(step)
+
+    def start_cluster(self, without: str = "") -> None:
         """The check of this procedure sets the key `color` to `blue`."""
         self.read("security.md", "Starting a secure cluster")
+        self.text = self.text.replace(without, "")
         self.follow(1)
-        for node in self.machines[1:]:
-            shutil.copy(self.shell.folder / "cluster.key", node.folder)
+        self.copy_key()
         self.follow(2, 3, 4, 5)
         self.check()
         self.exports = ""
@@ -141,12 +158,80 @@ def test_a_secure_cluster_is_durable_and_needs_a_login(operator: Operator) -> No
     assert "NOAUTH" in operator.run(f"redis-cli --tls --cacert ca.pem -h 127.0.0.1 -p {port} GET color")
 
 
-def test_replacing_and_adding_nodes(operator: Operator) -> None:
+def test_enabling_tls_and_rotating_the_key(operator: Operator) -> None:
+    def distribute_key() -> None:
+        """SIGHUP spares the test the ten seconds until the nodes reload the file."""
+        operator.copy_key()
+        for node in operator.members:
+            node.process.send_signal(signal.SIGHUP)
+
+    addresses = ",".join(node.address for node in operator.members)
+    for node in operator.members:
+        operator.run(f"raftnode --ip {node.address} --peers {addresses} --store database")
+    operator.run(f"export RAFTNODE_ADDRS={addresses}")
+    operator.await_output("raftnode status", "No problems found")
+    operator.run("raftnode put color blue")
+
+    section = ("security.md", "Enabling TLS on a running cluster")
+    operator.read(*section)
+    operator.follow(1)
+    operator.copy_key()
+    operator.restart_each(*section, step=2)
+    operator.follow(3)
+    operator.restart_each(*section, step=4)
+    operator.check()
+
+    operator.run("cp cluster.key old.key")
+    operator.read("security.md", "Rotating the key")
+    operator.await_output("raftnode status", "No problems found")
+    operator.follow(1)
+    distribute_key()
+    operator.follow(2, 3)
+    distribute_key()
+    operator.await_output("raftnode status --key old.key", "not trusted here")
+    operator.check()
+    operator.expect_data(operator.members)
+
+
+def test_a_rolling_restart_makes_a_cluster_disk_backed(operator: Operator) -> None:
+    operator.start_cluster(without="--store database")
+    operator.restart_each("members.md", "Rolling restart", step=3)
+    operator.check()
+    assert "memory" not in operator.run("raftnode member list")
+    operator.expect_data(operator.members)
+
+
+def test_moving_and_repairing_a_node(operator: Operator) -> None:
+    operator.start_cluster()
+    operator.perform("verifying.md", "Repairing a node")
+    old, new = operator.machines[2:]
+    assert list(old.volume.glob("aside-*.snapshot"))
+
+    assert old.stop() == 0
+    old.volume.rename(new.volume)
+    operator.perform("members.md", "Moving a node")
+    assert old.address not in operator.run("raftnode member list")
+    operator.expect_data([new])
+
+
+def test_correcting_the_time(operator: Operator, tmp_path: Path) -> None:
+    calendar = Calendar(tmp_path, -7_200)
+    for node in operator.members:
+        node.environment.update(calendar.environment)
+    operator.start_cluster()
+    calendar.set(0)
+    operator.await_output("raftnode status", "raftnode clock correct")
+    operator.perform("clocks.md", "Correcting the cluster's time")
+
+
+def test_replacing_adding_and_removing_nodes(operator: Operator) -> None:
     operator.start_cluster()
     destroy(operator.members[2:])
     operator.perform("members.md", "Replacing a node")
     operator.perform("members.md", "Adding a node")
     operator.expect_data(operator.machines)
+    operator.perform("members.md", "Removing a node")
+    assert operator.machines[3].await_end() == 77
 
 
 def test_rolling_upgrade_and_downgrade(operator: Operator, raftnode: Path, previous: Path) -> None:
@@ -157,10 +242,9 @@ def test_rolling_upgrade_and_downgrade(operator: Operator, raftnode: Path, previ
         node.executable = previous if is_old else raftnode
         node.environment["RAFTNODE_HOLD_LEVEL"] = level if is_old and previous == raftnode else ""
 
-    def restart_each(heading: str, without: str = "") -> None:
+    def install_each(heading: str) -> None:
         for index, node in enumerate(operator.members):
             operator.read("upgrading.md", heading, first=index)
-            operator.text = operator.text.replace(without, "")
             operator.follow(1)
             assert node.stop() == 0
             install(node, is_old=heading == "Downgrade")
@@ -169,12 +253,9 @@ def test_rolling_upgrade_and_downgrade(operator: Operator, raftnode: Path, previ
     for node in operator.members:
         install(node, is_old=True)
     operator.start_cluster()
-    for heading in ("Rolling upgrade", "Downgrade", "Rolling upgrade"):
-        restart_each(heading)
+    for heading in ("Rolling upgrade", "Downgrade", "Rolling upgrade", "Finalizing the upgrade"):
+        install_each(heading)
         operator.check()
-    restart_each("Rolling upgrade", without=f"--hold-level {level}")
-    operator.read("upgrading.md", "Finalizing the upgrade")
-    operator.check()
     operator.expect_data(operator.members)
 
 
@@ -208,8 +289,11 @@ def test_a_lost_majority(operator: Operator) -> None:
     destroy(operator.members[1:])
     operator.read("recovery.md", "Diagnosing a lost majority")
     operator.check()
+    assert operator.members[1].address in operator.follow(1, status=1)
     operator.read("recovery.md", "Saving data without a majority")
     operator.follow()
     assert operator.members[0].stop() == 0
+    operator.read("recovery.md", "Diagnosing a lost majority")
+    assert "sound" in operator.follow(2)
     operator.perform("recovery.md", "Recovering from a lost majority")
     operator.expect_data(operator.members)
