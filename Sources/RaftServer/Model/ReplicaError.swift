@@ -80,12 +80,13 @@ extension ReplicaError.Reason {
     case .leaderChanged: "the leader changed before it confirmed the request"
     case .snapshot: "the node was caught up by a snapshot, which does not tell what has become of the request"
     case .unreadable:
-      "the request or its answer could not be read: it is invalid, the nodes run different versions, or data was damaged"
+      "the request or its answer could not be read: it is invalid, the nodes run different versions, or data was damaged. "
+        + "After a retry with an idempotency key, the command has run, but its reply no longer fits into idempotencyKeyBytesMax"
     case .notSupportedYet: "some members run a version that does not know this yet: upgrade them first"
     case .stopping: "the node is stopping"
     case .sessionExpired: "the client session is unknown or has expired"
     case .notReady:
-      "the node is in no cluster yet, or its data differs from the others' and needs repair; use another node"
+      "the node is in no cluster yet, is still catching up, or has data that differs from the others' and needs repair; use another node"
     case .dataFull:
       "the data has reached its limit, which is the lower of maxmemory and its share of the disks, or --data-bytes-max; delete something, or see raftnode status"
     case .diskFull: "the disk of this node has no room for a copy of its data"

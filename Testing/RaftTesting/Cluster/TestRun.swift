@@ -28,18 +28,16 @@ package final class TestRun: @unchecked Sendable {
   private var lastNumber = 0
   private let firstError = Mutex<(any Error)?>(nil)
   private let faults = Mutex<[String]>([])
-  private let startTime: UInt64
   private let verdict = AsyncStream.makeStream(of: Void.self)
 
   init(seed: UInt64, isSearch: Bool) {
     self.seed = seed
     self.isSearch = isSearch
-    startTime = scheduler.timeline.now
   }
 
   /// The simulated time since the start, as in "1.025 s".
   var timeText: String {
-    let milliseconds = (scheduler.timeline.now - startTime) / 1_000_000
+    let milliseconds = scheduler.timeline.now / 1_000_000
     return "\(milliseconds / 1_000).\(String(1_000 + milliseconds % 1_000).dropFirst()) s"
   }
 
