@@ -35,7 +35,7 @@ package final class TestRun: @unchecked Sendable {
     self.isSearch = isSearch
   }
 
-  /// The simulated time since the start, as in "1.025 s".
+  /// The time of the cluster's clock, as in "1.025 s".
   var timeText: String {
     let milliseconds = scheduler.timeline.now / 1_000_000
     return "\(milliseconds / 1_000).\(String(1_000 + milliseconds % 1_000).dropFirst()) s"
