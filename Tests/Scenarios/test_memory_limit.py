@@ -109,6 +109,22 @@ def test_in_memory_node_stops_a_pipeline_at_its_data_limit(small):
         expect_bits(cluster, stored)
 
 
+def test_in_memory_node_gives_up_its_snapshots_for_a_command(small):
+    with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:
+        with cluster.nodes[0].json(600) as operator:
+            copies = []
+            for _ in range(2):
+                for number in range(5):
+                    client.insist("SETBIT", f"k{number}", BIT, 1)
+                copies.append(operator.insist({"type": "snapshot"})["data"]["id"])
+                client.insist("FLUSHALL")
+            for number in range(4):
+                client.insist("SETBIT", f"other{number}", BIT, 1)
+            client.transaction([["SETBIT", f"k{number}", BIT, 1] for number in range(6)])
+            expect_bits(cluster, 6)
+            assert operator.ask({"type": "snapshot", "id": copies[0], "offset": 0})["error"]["code"] == "no_snapshot"
+
+
 def test_long_values_that_compress_well(small):
     value = bytes(50_000_000)
     with Cluster(small, 1, arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:

@@ -113,7 +113,12 @@ extension DriverCore {
 
   /// Sends a chunk of a snapshot to a peer.
   mutating func send(_ message: Message, with bytes: Bytes?) {
-    // The transfer may be over and the snapshot gone.
+    // The transfer may be over and the snapshot gone. A store in memory may also have given it up, and must take another.
+    if bytes == nil, !disk.keepsLogBehindSnapshot, case .installSnapshot(let piece) = message.body,
+      piece.fingerprint == disk.newest?.fingerprint
+    {
+      return withdrawSnapshot(piece.fingerprint)
+    }
     guard !isWithdrawn, let bytes, let configuration = node.configuration(for: message) else { return }
     let boot = boot
     effects.write(to: message.to, .bulk) {
@@ -141,10 +146,13 @@ extension DriverCore {
     let isUnfit =
       newest.last.index < node.baseIndex || (newest.fingerprint == disk.lastOfFiles && !sendsFiles)
     let isWanted = node.wantsSnapshot || node.snapshotsInUse.contains(newest)
-    guard isUnfit || !isWanted else { return }
+    if isUnfit || !isWanted { withdrawSnapshot(newest.fingerprint) }
+  }
+
+  private mutating func withdrawSnapshot(_ fingerprint: UInt64) {
     node.withdrawSnapshot()
     disk.newest = nil
-    disk.waiting.append(.withdraw(fingerprint: newest.fingerprint))
+    disk.waiting.append(.withdraw(fingerprint: fingerprint))
   }
 
   /// Takes a snapshot if the log has grown enough since the last one, or if a peer is waiting for one.

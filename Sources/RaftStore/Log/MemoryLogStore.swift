@@ -132,11 +132,13 @@ extension MemoryLogStore {
     // A snapshot that was installed in the meantime reaches further, and remains the node's own.
     guard snapshot.last.index > snapshots.last?.snapshot.last.index ?? .zero else { return }
     snapshots.append((snapshot, bytes))
+    bytes.offer()
   }
 
   /// Holds a snapshot until it is released.
   public mutating func hold(_ snapshot: Snapshot, _ draft: SnapshotDraft) {
     held.append((snapshot, draft.content ?? MemorySnapshot()))
+    draft.content?.offer()
   }
 
   /// Releases one held snapshot with this fingerprint.

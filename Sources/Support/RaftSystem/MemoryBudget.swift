@@ -1,5 +1,11 @@
 import Synchronization
 
+/// Memory that its owner can do without, such as a copy of the data that can be taken again.
+package protocol SpareMemory: AnyObject, Sendable {
+  /// Frees the memory. Any thread may call this.
+  func giveUp()
+}
+
 /// The memory of a process, which all of its replicas share.
 ///
 /// Free memory is measured, not added up, so the budget also covers RocksDB, the allocator and the embedding program. A
@@ -21,6 +27,10 @@ package final class MemoryBudget: Sendable {
     let bytes = Atomic(0)
   }
 
+  private struct Spare {
+    weak var memory: (any SpareMemory)?
+  }
+
   package static let shared = MemoryBudget(of: MemoryLimit())
   private static let currentRead = TaskLocal<Read?>(wrappedValue: nil)
   /// The longest times for which a committed command and a running read wait for memory, in milliseconds.
@@ -39,6 +49,7 @@ package final class MemoryBudget: Sendable {
   /// The most that a read has taken at once, which is about the size of the longest value.
   private let longestStep = Atomic(0)
   private let scans = Atomic(0)
+  private let spares = Mutex<[Spare]>([])
 
   /// - Parameter isFree: Returns whether the process can take so many more bytes.
   package init(bytes: Int, isFree: @escaping @Sendable (Int) -> Bool) {
@@ -95,6 +106,11 @@ package final class MemoryBudget: Sendable {
     return body()
   }
 
+  /// Lets a committed command take some memory if waiting hasn't made room. The oldest offer goes first.
+  package func offer(_ memory: any SpareMemory) {
+    spares.withLock { $0 = $0.filter { $0.memory != nil } + [Spare(memory: memory)] }
+  }
+
   // MARK: - Commands and reads
 
   /// Notes the memory that a committed command holds, and waits briefly if it has no room to grow.
@@ -131,6 +147,9 @@ package final class MemoryBudget: Sendable {
     waitingCommands.add(1, ordering: .relaxed)
     defer { waitingCommands.subtract(1, ordering: .relaxed) }
     while mayBeFreedSoon, commandWait ?? 0 < Self.patience.command, !hasRoom(toGrow: held) { usleep(5_000) }
+    while spares.withLock({ !$0.isEmpty }), !hasRoom(toGrow: held) {
+      spares.withLock { $0.isEmpty ? nil : $0.removeFirst() }?.memory?.giveUp()
+    }
   }
 
   /// Whether other work holds memory that it releases without the state machine.
