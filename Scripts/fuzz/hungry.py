@@ -13,7 +13,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -38,6 +38,7 @@ class Run:
         self.results: Counter[str] = Counter()
         self.peak_bytes = 0
         self.explained: list[float] = []
+        self.samples: dict[Node, deque[str]] = {node: deque(maxlen=8) for node in cluster.nodes}
         self.longest_pause = 0.0
         self.restarts = 0
         self.restarting: Node | None = None
@@ -65,12 +66,20 @@ class Run:
             if (latest := sum(map(len, self.load.acknowledged))) > count:
                 count, since = latest, time.monotonic()
 
-    def follow_components(self) -> None:
-        while not self.is_over.wait(1):
-            with suppress(OSError), random.choice(self.cluster.nodes).redis(60) as client:
-                fields = dict(re.findall(rb"(\w+):(\d+)\r", client.call("INFO", "memory").text))
-                if b"raft_mem_other" in fields:
-                    self.explained.append(1 - int(fields[b"raft_mem_other"]) / int(fields[b"used_memory_rss"]))
+    def follow_components(self, node: Node) -> None:
+        while not self.is_over.wait(0.25):
+            with suppress(OSError), node.redis(60) as client:
+                text = client.call("INFO", "memory").text.decode()
+                sizes = {name: int(size) for name, size in re.findall(r"(?:raft_mem|used_memory)_(\w+):(\d+)\r", text)}
+                if "other" in sizes:
+                    self.explained.append(1 - sizes["other"] / sizes["rss"])
+                    large = (f"{name} {size // MIB}" for name, size in sizes.items() if size >= 4 * MIB)
+                    self.samples[node].append(f"{time.strftime('%X')} {', '.join(large)}")
+
+    def describe_crash(self, node: Node) -> str:
+        report = re.search(r"Fatal error.*?(?=\n\nRegisters|\Z)", node.log, re.DOTALL)
+        heading = f"{node.address} crashed with status {node.await_end()}; its last sizes in MiB:"
+        return "\n".join([heading, *self.samples[node], report[0] if report else ""])
 
     def watch(self, seconds: float) -> None:
         end = time.monotonic() + seconds
@@ -79,7 +88,7 @@ class Run:
                 if not node.process:
                     continue
                 if not node.is_running:
-                    raise NeverHappened(f"{node.address} crashed with status {node.await_end()}")
+                    raise NeverHappened(self.describe_crash(node))
                 with suppress(OSError):
                     status = Path(f"/proc/{node.process.pid}/status").read_text()
                     for kibibytes in re.findall(r"VmHWM:\s*(\d+)", status):
@@ -99,14 +108,18 @@ class Run:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         self.watch(5)
         node.environment["LD_PRELOAD"] = str(self.slow_disk) if random.random() < 0.3 else ""
+        logged = len(node.log)
         node.start()
+        while "listens at" not in node.log[logged:]:
+            self.watch(0.2)
         self.watch(3)
         self.restarting = None
         self.restarts += 1
 
     def during_traffic(self, action: Callable[[], None]) -> None:
         threads = [threading.Thread(target=self.be_hungry, args=(n,), daemon=True) for n in range(self.options.clients)]
-        threads += [threading.Thread(target=job, daemon=True) for job in (self.follow_writes, self.follow_components)]
+        threads += [threading.Thread(target=self.follow_components, args=(n,), daemon=True) for n in self.cluster.nodes]
+        threads.append(threading.Thread(target=self.follow_writes, daemon=True))
         for thread in threads:
             thread.start()
         try:
