@@ -23,7 +23,9 @@ enum StoredSettings {
 
   /// Whether a pair of a snapshot is a known setting within its range.
   static func isReadable(_ key: Bytes, _ value: Bytes) -> Bool {
-    if [evictionKey, commandMemoryKey, createdKey].contains(key) { return value.count == 8 }
+    if [evictionKey, commandMemoryKey, createdKey].contains(key) || RenewableKeys.isRecord(key) {
+      return value.count == 8
+    }
     return ClusterSetting.allCases.contains { key == self.key(of: $0) && number(in: value, of: $0) != nil }
   }
 

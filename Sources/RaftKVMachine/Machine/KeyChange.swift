@@ -41,7 +41,7 @@ public struct KeyCondition: ByteCodable, Hashable {
 
 /// A change to one key.
 ///
-/// Layout: action (1 byte: 1 put, 2 put that expires, 3 delete, 4 add), namespace, key, and condition. A put
+/// Layout: action (1 byte: 1 put, 2 put that expires, 3 delete, 4 add, 5 renewable put), namespace, key, and condition. A put
 /// adds the value and, if it expires, the time to live in milliseconds. An addition adds the number. Byte
 /// strings have a length prefix.
 public struct KeyChange: ByteCodable, Hashable {
@@ -61,6 +61,8 @@ public struct KeyChange: ByteCodable, Hashable {
   public var action: Action
   /// The condition for the change.
   public var condition: KeyCondition
+  /// Whether it puts one of the ``RenewableKeys``. This needs a time to live, and feature level 9.
+  package var isRenewable = false
 
   /// Creates a change.
   public init(namespace: Bytes, key: Bytes, action: Action, condition: KeyCondition = KeyCondition()) {
@@ -80,7 +82,7 @@ public struct KeyChange: ByteCodable, Hashable {
   func encodeHead(into writer: inout ByteWriter) {
     switch action {
     case .put(_, nil): writer.write(1 as UInt8)
-    case .put: writer.write(2 as UInt8)
+    case .put: writer.write(isRenewable ? 5 : 2 as UInt8)
     case .delete: writer.write(3 as UInt8)
     case .add: writer.write(4 as UInt8)
     }
@@ -107,11 +109,12 @@ public struct KeyChange: ByteCodable, Hashable {
     condition = try KeyCondition(from: &reader)
     switch action {
     case 1: self.action = .put(try reader.readBytes(), milliseconds: nil)
-    case 2: self.action = .put(try reader.readBytes(), milliseconds: try reader.readUInt64())
+    case 2, 5: self.action = .put(try reader.readBytes(), milliseconds: try reader.readUInt64())
     case 3: self.action = .delete
     case 4: self.action = .add(Int64(bitPattern: try reader.readUInt64()))
     default: throw MalformedBytes("unknown change \(action)", offset: reader.offset)
     }
+    isRenewable = action == 5
   }
 }
 

@@ -16,6 +16,9 @@ extension KeyValueMachine {
       results.append(result)
     }
     keyspace.commit()
+    for change in changes where change.isRenewable {
+      renewable.add(change.key, in: change.namespace, to: &keyspace)
+    }
     return .made(version: keyspace.revision, results)
   }
 

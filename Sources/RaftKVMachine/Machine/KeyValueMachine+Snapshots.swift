@@ -28,7 +28,7 @@ extension KeyValueMachine {
     keyspace.loadTime()
     users = UserTable(in: keyspace.backend)
     settings = StoredSettings.read(from: keyspace.backend)
-    memory = MemoryGuard(in: keyspace.backend)
+    (memory, renewable) = (MemoryGuard(in: keyspace.backend), RenewableKeys())
     keepCounts()
   }
 }

@@ -20,7 +20,9 @@ extension KeyValueMachine {
       calls.indices.reduce(calls.isResumableCall ? FeatureLevel.ofBackpressure : FeatureLevel.lowest) {
         max($0, calls[$1].info?.level ?? ReservedCall.level(of: calls[$1]))
       }
-    case .put, .delete, .tick, .change: FeatureLevel.lowest
+    case .change(let changes):
+      changes.contains { $0.isRenewable } ? RenewableKeys.level : FeatureLevel.lowest
+    case .put, .delete, .tick: FeatureLevel.lowest
     }
   }
 

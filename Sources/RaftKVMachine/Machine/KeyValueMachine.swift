@@ -30,6 +30,7 @@ public struct KeyValueMachine: StateMachine {
   /// The settings of the cluster, as stored.
   package internal(set) var settings: ClusterSettings
   var memory: MemoryGuard
+  var renewable = RenewableKeys()
   var victims = VictimChooser()
   let use = KeyUse()
   /// The latest notable changes, which the replica logs.
@@ -85,6 +86,8 @@ public struct KeyValueMachine: StateMachine {
     if !context.continuesEntry { entryBytes = 0 }
     defer { entryBytes &+= keyspace.meter.heldBytes }
     if context.time > keyspace.time {
+      let gap = context.time - keyspace.time
+      if gap >= RenewableKeys.outageMin { renewable.outlast(gap, in: &keyspace) }
       keyspace.time = context.time
       keyspace.storeTime()
     }

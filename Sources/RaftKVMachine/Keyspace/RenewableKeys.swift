@@ -1,0 +1,92 @@
+import RaftCore
+
+/// The keys whose owners keep renewing them. An outage doesn't count towards their lifetime, because nobody can renew a key
+/// then. Otherwise, every living service would vanish at the moment at which the cluster recovers.
+///
+/// While any key can expire, the leader advances the log's time twice a second, so a longer gap in that time is an outage.
+///
+/// A record in ``StoredTable/settings`` names a key after its hash (8 bytes), and holds the version that is renewable (8 bytes, little-endian). Any other
+/// write makes it obsolete. Only commands of feature level 9 add records, and a new value for a constant needs a new level.
+struct RenewableKeys: Sendable {
+  static var level: UInt8 { 9 }
+  /// The shortest gap that is an outage, in milliseconds.
+  static var outageMin: UInt64 { 1_000 }
+  /// The part of a gap that still counts. Otherwise, no key would ever expire on a cluster whose ticks are slow.
+  private static var countedTime: UInt64 { 250 }
+  /// The limits on the work after one outage.
+  private static var keysMax: Int { 65_536 }
+  private static var bytesMax: Int { 16 << 20 }
+
+  private static let prefix = StoredTable.settings.prefix + [0xFC]
+  private static let end = StoredTable.settings.prefix + [0xFD]
+
+  /// False only if there are no records. It saves a scan at each command of an idle cluster.
+  private var mayHaveRecords = true
+
+  static func isRecord(_ key: Bytes) -> Bool { key.starts(with: prefix) }
+
+  /// Notes that the running command has put a renewable key. It also checks the next two records, so that obsolete ones don't
+  /// pile up. The hash makes those a random sample, even if each new name is the highest.
+  mutating func add(_ key: Bytes, in namespace: Bytes, to store: inout Keyspace) {
+    let stored = KeyLayout.storedKey(namespace: namespace, key: key)
+    var record = Self.prefix
+    record.append(littleEndian: ByteHash.hash(stored, seed: 0))
+    record += stored
+    store.backend.put(number: store.revision, for: record)
+    mayHaveRecords = true
+    var next = Self.records(from: record + [0], limit: 2, store)
+    if next.count < 2 { next += Self.records(from: Self.prefix, limit: 1, store) }
+    for other in next where Self.renewed(by: other, in: store) == nil { store.backend.delete(other) }
+  }
+
+  /// Postpones the expiries by an outage. Call it before the time advances. Versions stay, and watches see no change.
+  @inline(never)
+  mutating func outlast(_ outage: UInt64, in store: inout Keyspace) {
+    guard mayHaveRecords else { return }
+    let records = Self.records(from: Self.prefix, limit: Self.keysMax, store)
+    mayHaveRecords = !records.isEmpty
+    var bytes = 0
+    for record in records {
+      guard let (stored, size) = Self.renewed(by: record, in: store) else {
+        store.backend.delete(record)
+        continue
+      }
+      guard bytes + size <= Self.bytesMax else { continue }
+      bytes += size
+      store.postponeExpiry(of: stored, by: outage - Self.countedTime)
+    }
+  }
+
+  private static func records(from lower: Bytes, limit: Int, _ store: borrowing Keyspace) -> [Bytes] {
+    var found: [Bytes] = []
+    store.backend.scan(from: lower, to: end) { key, _ in
+      found.append(key)
+      return found.count < limit
+    }
+    return found
+  }
+
+  /// Returns the stored key that a record names, and the size of its value; nil if the record is obsolete.
+  private static func renewed(by record: Bytes, in store: borrowing Keyspace) -> (Bytes, Int)? {
+    let stored = Bytes(record.dropFirst(prefix.count + 8))
+    guard StoredTable(of: stored) == .values, let (header, size) = store.backend.head(of: stored),
+      header.version == store.backend.number(at: record), header.expiry ?? 0 > store.time,
+      !header.kind.isCollection
+    else { return nil }
+    return (stored, size)
+  }
+}
+
+extension Keyspace {
+  fileprivate mutating func postponeExpiry(of stored: Bytes, by delay: UInt64) {
+    guard let record = backend.get(stored), var header = StoredValue.Header(record), let old = header.expiry,
+      case (let new, false) = old.addingReportingOverflow(delay)
+    else { return }
+    header.expiry = new
+    backend.put(header.record(with: record[header.length...]).array, for: stored)
+    stored.lend {
+      ExpiryIndex.remove($0, at: old, in: &backend)
+      expiries.add($0, at: new, in: &backend)
+    }
+  }
+}
