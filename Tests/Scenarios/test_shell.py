@@ -119,7 +119,7 @@ def test_a_finished_job_keeps_its_status(shell: Shell) -> None:
 
 
 def test_leftovers_end_before_the_release(shell: Shell) -> None:
-    shell.run("raftnode lock job -- flock exclusive setsid -f sleep 600; flock -n exclusive true")
+    shell.run("raftnode lock job --linger 0.2 -- flock exclusive setsid -f sleep 600; flock -n exclusive true")
 
 
 def test_a_removed_lock_ends_the_command(shell: Shell) -> None:
@@ -168,7 +168,7 @@ def test_renewals_and_restarts_are_no_changes(shell: Shell) -> None:
     service = "exec raftnode register s/a here --ttl 3 -- sh -c 'echo >> started; sleep 600' 2>> notes"
     old = shell.start(service)
     shell.await_lines("started")
-    shell.start("raftnode watch s/ --current -- sh -c 'echo run $(cat) >> runs; exit 1'")
+    shell.start("raftnode watch s/ --current --no-retry -- sh -c 'echo run $(cat) >> runs; exit 1'")
     shell.await_lines("runs")
     new = shell.start(service)
     assert "another client" in shell.await_lines("notes")[0]

@@ -40,6 +40,18 @@ package enum LockKeys {
   /// The key that holds the name of an election's leader, and expires together with its lock.
   static func leader(_ name: String) -> String { name + "#raftnode.leader" }
 
+  /// The start of all keys of a lock.
+  static func prefix(_ name: String) -> String { name + "#raftnode." }
+
+  /// The key that describes the holder. Like those of waiters, it ends like the lock's own, so that older clients omit it too.
+  static func holder(_ name: String) -> String { lock(prefix(name) + "holder") }
+
+  static func waiter(_ id: UInt64, of name: String) -> String { lock(prefix(name) + "waiter.\(id)") }
+
+  static func isWaiter(_ key: String, of name: String) -> Bool {
+    key.utf8.starts(with: (prefix(name) + "waiter.").utf8) && contain(key)
+  }
+
   package static func contain(_ key: String?) -> Bool {
     guard let key else { return false }
     return [lock(""), leader("")].contains { key.utf8.reversed().starts(with: $0.utf8.reversed()) }

@@ -56,6 +56,7 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
     static let unreachable = Code(rawValue: "unreachable")
     static let stopping = Code(rawValue: "stopping")
     static let unreadable = Code(rawValue: "unreadable")
+    static let notSupportedYet = Code(rawValue: "not_supported_yet")
   }
 
   /// The kind of error.
@@ -73,6 +74,8 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
   var operation: Int?
   /// The token that is no longer valid, after ``Code/lockLost``.
   var lostToken: FencingToken?
+  /// The process that holds the lock, after ``Code/lockHeld``; nil if it is unknown.
+  package internal(set) var holder: LockHolder?
 
   init(_ code: Code, _ message: String, key: String? = nil) {
     (self.code, self.message, self.key) = (code, message, key)
@@ -82,6 +85,7 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
   public var description: String {
     (key.map { "\($0.debugDescription): " } ?? "") + message
       + (mayHaveBeenApplied ? " (the write may have been applied)" : "")
+      + (holder.map { ": \($0)" } ?? "")
   }
 
   static let cancelled = KeyValueError(.cancelled, "the task was cancelled")
@@ -114,19 +118,21 @@ extension KeyValueError {
   /// such answer, so no earlier copy has taken effect either.
   var isVerdict: Bool { [.conditionFailed, .wrongType, .overflow].contains(code) }
 
-  /// Whether the same request can succeed later, or on another node.
-  var isTemporary: Bool {
-    [
-      "unreachable", "no_leader", "deadline", "not_ready", "busy", "stopping", "snapshot", "leader_changed",
-      "too_many_connections", "too_many_sessions", "too_many_watches",
-    ].contains(code.rawValue)
-  }
+  var isTemporary: Bool { code.isTemporary }
 
   /// Whether a node doesn't accept the connection. Another node may, for example while keys are replaced.
   var isRejection: Bool { [.tlsFailed, .tlsRequired, .loginRequired].contains(code) }
 }
 
 extension KeyValueError.Code {
+  /// Whether the same request can succeed later, or on another node.
+  package var isTemporary: Bool {
+    [
+      "unreachable", "no_leader", "deadline", "not_ready", "busy", "stopping", "snapshot", "leader_changed",
+      "too_many_connections", "too_many_sessions", "too_many_watches",
+    ].contains(rawValue)
+  }
+
   fileprivate init(ofProtocol word: String) {
     switch word {
     case "not_text", "not_a_number": self = .wrongType

@@ -35,6 +35,7 @@ struct ScanPages: Sendable {
   private var items: ArraySlice<StoreAnswer> = []
   private var cursor: String?
   private var isLastPage = false
+  var includesLocks = false
   /// The version as of which the first page was read.
   private(set) var firstVersion: UInt64?
 
@@ -46,7 +47,9 @@ struct ScanPages: Sendable {
     guard !Task.isCancelled else { throw .cancelled }
     while items.isEmpty, !isLastPage {
       let page = try await store.perform(request.with("cursor", cursor), until: store.deadline(timeout))
-      items = page.objects("data").filter { !LockKeys.contain($0["key"]?.string) }[...]
+      items =
+        page.objects("data").filter { [includesLocks] in includesLocks || !LockKeys.contain($0["key"]?.string)
+        }[...]
       firstVersion = firstVersion ?? page["index"]?.integer()
       cursor = page["cursor"]?.string
       isLastPage = cursor == nil

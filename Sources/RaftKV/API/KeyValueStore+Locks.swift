@@ -2,8 +2,8 @@ extension KeyValueStore {
   /// Runs `body` while holding a lock that all clients of the cluster share.
   ///
   /// The store renews the lock while `body` runs, and releases it afterwards. If it can't renew the lock in time,
-  /// it cancels `body` before the lease ends. Locks aren't reentrant, and waiting clients get them in no
-  /// particular order.
+  /// it cancels `body` before the lease ends. It does so at once if the lock's key is removed. Locks aren't
+  /// reentrant. Waiting clients get them in order, but an attempt without `patience` takes a free lock in any case.
   ///
   /// - Parameters:
   ///   - name: The name of the lock. It is independent of a key with the same name.

@@ -20,6 +20,10 @@ public struct KeyValueStore: Sendable {
     /// The time for which a node may leave a request unanswered before the store turns to the next one. While
     /// all nodes are slow, the store waits up to 16 times as long. Default 1 second.
     public var failoverTimeout = Duration.seconds(1)
+    /// Whether a client learns the members of the cluster, and turns to them when all given nodes fail. It ignores the
+    /// members of a node that it reaches through another port than the node's own, as behind a proxy. It logs in at a member's
+    /// address before it can check that the node there is in the same cluster. Default false.
+    public var learnsMembers = false
     /// Whether `Date` is stored as an ISO 8601 string, `Decimal` as a number, `Data` as base64 and `URL` as a string.
     /// Values that were stored without this option stay readable, but only a store with it reads the new ones.
     /// Default false.
@@ -111,7 +115,8 @@ public struct KeyValueStore: Sendable {
   /// Connects to a running cluster.
   ///
   /// - Parameters:
-  ///   - addresses: The nodes, as `host:port`. The store uses the first one that works, and no others than these.
+  ///   - addresses: The nodes, as `host:port`. The store uses the first one that works, and others only with
+  ///     ``Options/learnsMembers``.
   ///   - security: The means to encrypt connections, for a cluster with a key or certificates.
   ///   - user: The user to log in as. A client certificate or the cluster's key needs none.
   ///   - password: The user's password.
@@ -148,6 +153,7 @@ public struct KeyValueStore: Sendable {
     let store = KeyValueStore(
       StoreClient(nodes, on: loop, patience: options.failoverTimeout), options: options)
     _ = try await store.perform(ping, until: store.deadline(nil))
+    if options.learnsMembers { store.client.followMembers() }
     return store
   }
 

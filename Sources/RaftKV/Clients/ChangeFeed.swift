@@ -71,9 +71,12 @@ final class ChangeFeed: @unchecked Sendable {
     pass(from: replica)
   }
 
+  /// The revision up to which the followers have got all changes; nil while there are none.
+  var lastPassed: UInt64? { next.map { $0 - 1 } }
+
   /// Returns the revision up to which no follower will get further changes.
   func passedRevision(of replica: KeyValueReplica) -> UInt64 {
-    if let next { return next - 1 }
+    if let lastPassed { return lastPassed }
     guard case .position(let revision)? = replica.shortcuts?.recall(.position) else { return 0 }
     return revision
   }

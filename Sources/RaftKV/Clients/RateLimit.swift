@@ -28,4 +28,9 @@ struct RateLimit: Sendable {
     }
     return true
   }
+
+  /// Takes back one operation of an origin.
+  mutating func refund(_ origin: UInt64) {
+    if let debt = debts[origin] { debts[origin] = debt - min(debt, 1_000 / perSecond) }
+  }
 }

@@ -19,6 +19,8 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   /// The rate limit for new sessions. When the cluster has reached its limit of sessions, each new one closes
   /// the least recently used one. Without a rate limit, one client could close the sessions of all others.
   private var openings = RateLimit(burst: 1_000, perSecond: 10)
+  /// The origins of the sessions that were recently opened through this node.
+  private var openers: [UInt64: UInt64] = [:]
   private var isRefreshing = false
   /// The thread that reads the fields of large requests; nil until the first one.
   var reading: EventLoop?
@@ -61,6 +63,17 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
       .tooManySessions,
       "this address has opened too many sessions; a node lets it open \(openings.burst) at once, and then "
         + "\(openings.perSecond) in a second", type: Bytes(#""session""#.utf8))
+  }
+
+  func noteSession(_ id: UInt64, openedFrom origin: UInt64) {
+    if openers.count >= 4_096 { openers = [:] }
+    openers[id] = origin
+  }
+
+  /// A session that is closed displaces no other, so it doesn't count. Otherwise, a loop of `raftnode put` would keep the other
+  /// programs on its machine from opening theirs.
+  func noteSession(closed id: UInt64) {
+    if let origin = openers.removeValue(forKey: id) { openings.refund(origin) }
   }
 
   func nextNumber() -> UInt64 {

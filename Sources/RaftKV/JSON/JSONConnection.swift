@@ -267,6 +267,9 @@ package struct JSONConnection: Sendable {
   /// Returns the watches that have started or ended since the last call.
   mutating func takeWatchTurns() -> [WatchTable.Turn] { watches.takeTurns() }
 
+  /// See ``WatchTable/takeProgress(through:)``.
+  mutating func takeProgress(through index: UInt64) -> Bytes { watches.takeProgress(through: index) }
+
   /// Ends all watches, because the client has disconnected.
   mutating func endWatches() { watches.removeAll() }
 

@@ -190,6 +190,27 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     }
   }
 
+  private func openSession(_ number: UInt64) {
+    let origin = connection.origin
+    if let refusal = clients.refusalOfSession(from: origin, at: connection.loop.milliseconds) {
+      replica.raise(
+        rejectionOf: "new sessions from one address",
+        advice: "Let clients keep their sessions, instead of opening one for each write.")
+      return client.refuse(number, refusal)
+    }
+    replica.openSession(for: login.owner, within: nil) { [weak self] in
+      if case .success(let id) = $0 { self?.clients.noteSession(id, openedFrom: origin) }
+      self?.answer(number, .session($0.map { $0 }))
+    }
+  }
+
+  /// Tells a client how far its watches have come. With an old position, it couldn't resume at a node that has restarted since.
+  private func tellProgress() {
+    guard !client.watches.isEmpty, takesEvents, let index = context.feed.lastPassed else { return }
+    let lines = client.takeProgress(through: index)
+    if !lines.isEmpty { connection.write(lines) }
+  }
+
   /// Sends the changes once the state machine is free, because reading them now would hold up the loop.
   private func awaitMachine() {
     guard !isAwaitingMachine else { return }
@@ -219,19 +240,10 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
       stamp.owner = login.owner
       propose(author.marking(command), once: stamp, for: .request(number))
     case .session where dismissesRequest(): answer(number, .session(.failure(.notExecuted(.noLeader))))
-    case .session(nil):
-      let now = connection.loop.milliseconds
-      if let refusal = clients.refusalOfSession(from: connection.origin, at: now) {
-        replica.raise(
-          rejectionOf: "new sessions from one address",
-          advice: "Let clients keep their sessions, instead of opening one for each write.")
-        return client.refuse(number, refusal)
-      }
-      replica.openSession(for: login.owner, within: nil) { [weak self] in
-        self?.answer(number, .session($0.map { $0 }))
-      }
+    case .session(nil): openSession(number)
     case .session(let id?):
       replica.closeSession(id, of: login.owner, within: nil) { [weak self] in
+        if case .success = $0 { self?.clients.noteSession(closed: id) }
         self?.answer(number, .session($0.map { _ in nil }))
       }
     case .read(let query): read(query, isStale: false, number, as: author)
@@ -240,7 +252,9 @@ final class JSONHandler: ClientHandler, @unchecked Sendable {
     case .unwatch(let id):
       answer(number, .unwatched(id: id))
     case .leases: answer(number, .leases(replica.usesLeaseReads))
-    case .ping: answer(number, .status(replica.currentStatus))
+    case .ping:
+      tellProgress()
+      answer(number, .status(replica.currentStatus))
     // The status includes the earlier writes.
     case .status: client.pipeline.postpone(operation, number)
     case .users(let request): carryOut(request, number)

@@ -30,7 +30,9 @@ extension FieldReader {
       case .incr: .add(try addend())
       default: .delete
       }
-    return KeyChange(namespace: namespace, key: key, action: action, condition: try condition())
+    var change = KeyChange(namespace: namespace, key: key, action: action, condition: try condition())
+    if case .put(_, _?) = action { change.isRenewable = document["renewable"]?.bool == true }
+    return change
   }
 
   /// Reads the time to live in milliseconds.

@@ -200,6 +200,19 @@ struct WatchTable: Sendable {
     due.append(list[position].number)
   }
 
+  /// Returns a progress report for each watch that wants them and has something new to tell.
+  ///
+  /// - Parameter index: The revision up to which all changes have woken their watches.
+  mutating func takeProgress(through index: UInt64) -> Bytes {
+    var writer = JSONWriter()
+    for (position, watch) in list.enumerated() where watch.hasProgress && !watch.isDue {
+      guard index > watch.toldIndex else { continue }
+      list[position].toldIndex = index
+      writer.writeProgress(index, id: watch.id)
+    }
+    return writer.bytes
+  }
+
   /// Returns the next query, or nil if no watch is due.
   mutating func nextQuery() -> ChangeQuery? {
     while let number = due.first {

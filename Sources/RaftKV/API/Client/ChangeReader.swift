@@ -39,7 +39,8 @@ struct ChangeReader {
   /// The position; nil until a watch for new changes has begun.
   private var position: WatchPosition?
   private var lines: Subscription.Reader?
-  private var node = 0
+  /// The nodes other than that of the subscription.
+  private var alternatives: [Int] = []
   private var hasBegun = false
   /// The nodes that are left to ask after one has forgotten the changes; nil if none has.
   private var otherNodes: [Int]?
@@ -82,8 +83,11 @@ struct ChangeReader {
     guard let from = answer["from"]?.integer() else { throw .unreadable }
     if position == nil { position = WatchPosition(from: from) }
     position?.resume()
-    (lines, node, hasBegun) = (reader, call.node, true)
+    (lines, alternatives, hasBegun) = (reader, call.otherNodes, true)
   }
+
+  /// Returns the next line of a watch that has begun, or nil at the first interruption.
+  mutating func nextLine() async -> StoreAnswer? { await lines?.next() }
 
   /// Returns the next event.
   mutating func next() async throws(KeyValueError) -> StoreAnswer {
@@ -96,7 +100,7 @@ struct ChangeReader {
       guard let version = line["index"]?.integer() else {
         // The node has forgotten the changes. One that has run for longer may remember them.
         lines = nil
-        otherNodes = otherNodes ?? store.client.backend.addresses.indices.filter { [node] in $0 != node }
+        otherNodes = otherNodes ?? alternatives
         continue
       }
       otherNodes = nil

@@ -8,10 +8,9 @@ final class LinkPool: @unchecked Sendable {
   private let backend: any StoreBackend
   private let dialer: ClientDialer
   private var links: [StoreLink] = []
-  /// The node that gets new requests.
-  private var current = 0
+  var nodes: NodeChoice
   /// The number of failed links to each node. If its name has several addresses, this selects one.
-  private var failures: [Int]
+  private var failures: [Int: Int] = [:]
   private let patienceMin: UInt64
   /// The time for which a node may be silent, in milliseconds. It grows while the cluster is slow.
   /// Counter-example to a fixed time: every write takes a little longer than that, and none is ever answered.
@@ -22,12 +21,12 @@ final class LinkPool: @unchecked Sendable {
   init(_ backend: any StoreBackend, on loop: EventLoop, patience: Duration) {
     (self.backend, self.loop) = (backend, loop)
     dialer = ClientDialer(loop: loop)
-    failures = backend.addresses.map { _ in 0 }
+    nodes = NodeChoice(backend.addresses)
     patienceMin = patience.millisecondsRoundedUp
     self.patience = patienceMin
   }
 
-  var nodeCount: Int { failures.count }
+  private var current: Int { nodes.current }
 
   /// Calls `handler` with a link to a node, by default the current one, or with the reason why there is none.
   func withLink(
@@ -35,6 +34,17 @@ final class LinkPool: @unchecked Sendable {
     _ handler: @escaping (_ node: Int, Result<StoreLink, KeyValueError>) -> Void
   ) {
     let node = node ?? current
+    guard nodes.isLearned(node), lane != .local else { return withOwnLink(for: lane, to: node, handler) }
+    // That link checks the node's cluster.
+    withOwnLink(for: .local, to: node) { [self] _, result in
+      if case .success = result { withOwnLink(for: lane, to: node, handler) } else { handler(node, result) }
+    }
+  }
+
+  private func withOwnLink(
+    for lane: StoreRequest.Lane, to node: Int,
+    _ handler: @escaping (_ node: Int, Result<StoreLink, KeyValueError>) -> Void
+  ) {
     let suitable = links.filter { $0.node == node && $0.lane == lane }
     if let link = suitable.min(by: { $0.load < $1.load }),
       link.load < lane.loadMax || suitable.count >= lane.linksMax
@@ -44,7 +54,7 @@ final class LinkPool: @unchecked Sendable {
     let link = StoreLink(to: node, for: lane, in: self)
     links.append(link)
     link.whenReady { handler(node, $0) }
-    backend.dial(node, for: lane, attempt: failures[node], with: dialer) { [backend] in
+    backend.dial(nodes.addresses[node], for: lane, attempt: failures[node] ?? 0, with: dialer) { [backend] in
       link.dialed($0, greetings: backend.greetings(on: lane))
     }
   }
@@ -52,7 +62,7 @@ final class LinkPool: @unchecked Sendable {
   /// Turns to the next node, unless that has happened already. Many requests fail at once when a node does.
   func leave(_ node: Int) {
     guard node == current else { return }
-    current = (node + 1) % nodeCount
+    nodes.advance()
     for link in links { closeIfUnused(link) }
   }
 
@@ -68,7 +78,7 @@ final class LinkPool: @unchecked Sendable {
   func remove(_ link: StoreLink, hasFailed: Bool) {
     links.removeAll { $0 === link }
     guard hasFailed else { return }
-    failures[link.node] += 1
+    failures[link.node, default: 0] += 1
     leave(link.node)
   }
 
@@ -86,7 +96,7 @@ final class LinkPool: @unchecked Sendable {
   func noteSilence(of node: Int) {
     guard node == current else { return }
     silences += 1
-    if silences >= nodeCount { (silences, patience) = (0, min(2 * patience, patienceMax)) }
+    if silences >= nodes.count { (silences, patience) = (0, min(2 * patience, patienceMax)) }
   }
 }
 

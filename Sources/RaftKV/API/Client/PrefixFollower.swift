@@ -26,7 +26,7 @@ package struct PrefixFollower {
   private let store: KeyValueStore
   private let prefix: String
   private let receive: Receiver
-  private var digests: [Bytes: Bytes] = [:]
+  private var seen: [Bytes: (digest: Bytes, version: UInt64?)] = [:]
   /// The versions of reported values that are newer than the start of the watch, because they were on a later page.
   private var ahead: [Bytes: UInt64] = [:]
 
@@ -61,7 +61,7 @@ package struct PrefixFollower {
     var changes = ChangeReader(of: store, key: prefix, isPrefix: true, from: start + 1)
     try await changes.begin()
     ahead = [:]
-    var gone = Set(digests.keys)
+    var gone = Set(seen.keys)
     while let item = next {
       guard let key = item.document.keyBytes, let version = item["version"]?.integer() else {
         throw KeyValueError.unreadable
@@ -69,13 +69,15 @@ package struct PrefixFollower {
       gone.remove(key)
       if version > start, isReported { ahead[key] = version }
       // The digest of a later value that isn't reported here would hide its event.
-      if version <= start || isReported, note(item, of: key), isReported {
+      if version <= start || isReported, version != seen[key]?.version, note(item, of: key, at: version),
+        isReported
+      {
         try await receive(Change(kind: .put, version: version, key: key, item: item.document))
       }
       next = try await pages.next()
     }
     for key in gone.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
-      digests[key] = nil
+      seen[key] = nil
       try await receive(Change(kind: .delete, version: start, key: key))
     }
     try await receive(nil)
@@ -93,25 +95,26 @@ package struct PrefixFollower {
   private mutating func change(in event: StoreAnswer) -> Change? {
     let version = event["index"]?.integer()
     guard let key = event.document.keyBytes else {
-      (digests, ahead) = ([:], [:])
+      (seen, ahead) = ([:], [:])
       return Change(kind: .clear, version: version)
     }
     guard !LockKeys.contain(event["key"]?.string) else { return nil }
     if let version, let reported = ahead[key], version <= reported { return nil }
     guard event["deleted"] == nil, event["expired"] == nil else {
-      digests[key] = nil
+      seen[key] = nil
       return Change(kind: event["deleted"] == nil ? .expire : .delete, version: version, key: key)
     }
-    return note(event, of: key) ? Change(kind: .put, version: version, key: key, item: event.document) : nil
+    return note(event, of: key, at: version)
+      ? Change(kind: .put, version: version, key: key, item: event.document) : nil
   }
 
   /// Remembers a value, and returns whether it may be new. The event of a collection has no value to compare.
-  private mutating func note(_ item: StoreAnswer, of key: Bytes) -> Bool {
+  private mutating func note(_ item: StoreAnswer, of key: Bytes, at version: UInt64?) -> Bool {
     // No JSON text begins with a zero byte.
     let text =
       item.document["value"].map { Bytes($0.text) } ?? item["value_base64"].map { [0] + Bytes($0.text) }
     let digest = text.map { SHA256Digest.of($0) }
-    return digests.updateValue(digest ?? [], forKey: key) != digest || digest == nil
+    return seen.updateValue((digest ?? [], version), forKey: key)?.digest != digest || digest == nil
   }
 }
 

@@ -1,5 +1,6 @@
 import RaftCore
 import RaftServer
+import RaftTransport
 
 /// A key that exists while its owner renews it.
 ///
@@ -15,13 +16,19 @@ package struct Registration: Sendable {
   private var version: UInt64?
   /// Whether the key was last seen with the write of another client.
   private var isDisplaced = false
+  /// Whether this owner has ever set the key, and whether that may still exist.
+  private var isSet = false
+  private var mayBeSet = false
 
-  /// Sets the key to a JSON text.
-  package init(_ key: String, json value: Bytes, lifetime: Duration, in store: KeyValueStore)
-    async throws(KeyValueError)
-  {
+  /// Describes a key with a JSON text.
+  package init(_ key: String, json value: Bytes, lifetime: Duration, in store: KeyValueStore) {
     (self.store, self.key, self.value, self.lifetime) = (store, key, value, lifetime)
+  }
+
+  /// Sets the key, whoever has it.
+  package mutating func set() async throws(KeyValueError) {
     try await write(put, until: store.deadline(nil))
+    isSet = true
   }
 
   private func request(_ type: String) -> StoreRequest {
@@ -38,41 +45,54 @@ package struct Registration: Sendable {
   }
 
   private mutating func write(_ request: StoreRequest, until deadline: Deadline) async throws(KeyValueError) {
+    do { try await send(request.with("renewable", true), until: deadline) } catch {
+      guard error.code == .notSupportedYet else { throw error }
+      try await send(request, until: deadline)
+    }
+  }
+
+  private mutating func send(_ request: StoreRequest, until deadline: Deadline) async throws(KeyValueError) {
     do { version = try await store.perform(request, about: key, until: deadline)["version"]?.integer() } catch
     {
-      if error.mayHaveBeenApplied, !isDisplaced { version = nil }
+      if error.mayHaveBeenApplied, !isDisplaced { (version, mayBeSet) = (nil, true) }
       if let current = error.currentVersion { isDisplaced = current != 0 }
       throw error
     }
-    isDisplaced = false
+    (isDisplaced, mayBeSet) = (false, true)
   }
 
-  /// Renews the key, and sets it again if it is gone. It deletes the key after `body`.
+  /// Renews the key, and sets it if it is gone or was never set. It deletes the key after `body`, even if the task is cancelled.
+  /// A later call doesn't take the key from another owner again.
   ///
   /// - Parameter report: Receives the error when renewals begin to fail, and nil when they succeed again.
-  package func keep<Outcome>(
-    during body: () async throws -> Outcome, report: @escaping @Sendable (KeyValueError?) -> Void
-  ) async throws -> Outcome {
-    let keeper = Task { await renewedUntilCancelled(report) }
-    let result = await Result(awaiting: body)
+  package mutating func keep(
+    during body: () async -> Void, report: @escaping @Sendable (KeyValueError?) -> Void
+  ) async {
+    let executor = store.client.loop.world?.executor
+    let keeper = Task(executorPreference: executor) { [self] in await renewedUntilCancelled(report) }
+    await body()
     keeper.cancel()
-    let last = await keeper.value
-    let call = StoreCall(last.ifOwned(request("delete")), until: store.deadline(min(lifetime, store.timeout)))
+    self = await keeper.value
+    guard exchange(&mayBeSet, with: false) else { return }
+    let call = StoreCall(ifOwned(request("delete")), until: store.deadline(min(lifetime, store.timeout)))
     call.isLasting = true
     // If this fails, the key expires.
-    _ = try? await store.perform(call)
-    return try result.get()
+    _ = await Task(executorPreference: executor) { [store] in try? await store.perform(call) }.value
   }
 
   private func renewedUntilCancelled(_ report: (KeyValueError?) -> Void) async -> Registration {
     var current = self
     var reported: KeyValueError.Code?
-    var next = store.deadline(lifetime / 3)
+    var next = store.deadline(mayBeSet ? lifetime / 3 : .zero)
     while true {
       await store.sleep(for: next.remaining)
       next = store.deadline(lifetime / 3)
       var failure: KeyValueError?
-      do { try await current.renew() } catch { failure = error }
+      do {
+        if current.isSet { try await current.renew() } else { try await current.set() }
+      } catch {
+        failure = error
+      }
       guard !Task.isCancelled else { return current }
       if exchange(&reported, with: failure?.code) != failure?.code { report(failure) }
     }

@@ -12,9 +12,9 @@ protocol StoreBackend: Sendable {
   /// The node that runs in this process, if any.
   var replica: KeyValueReplica? { get }
 
-  /// Opens a connection to one of ``addresses``. Runs on the dialer's loop, as does `completion`.
+  /// Opens a connection to a node. Runs on the dialer's loop, as does `completion`.
   func dial(
-    _ node: Int, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
+    _ address: String, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
     completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void)
 
   /// Stops whatever runs in this process.
@@ -47,11 +47,11 @@ struct RemoteNodes: StoreBackend {
   var replica: KeyValueReplica? { nil }
 
   func dial(
-    _ node: Int, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
+    _ address: String, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
     completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void
   ) {
     do {
-      dialer.dial(endpoints[node], attempt: attempt, context: try security?.context()) { result in
+      dialer.dial(try Endpoint(address), attempt: attempt, context: try security?.context()) { result in
         completion(result.mapError { KeyValueError(.unreachable, "\($0)") })
       }
     } catch {
@@ -83,7 +83,7 @@ final class EmbeddedNode: StoreBackend, @unchecked Sendable {
   var replica: KeyValueReplica? { node }
 
   func dial(
-    _: Int, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
+    _: String, for lane: StoreRequest.Lane, attempt: Int, with dialer: ClientDialer,
     completion: @escaping @Sendable (Result<StreamConnection, KeyValueError>) -> Void
   ) {
     do {

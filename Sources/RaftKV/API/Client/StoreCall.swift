@@ -24,6 +24,8 @@ final class StoreCall: @unchecked Sendable {
   var stamp: (session: WriteSession, number: UInt64)?
   /// The node of the latest attempt.
   var node = 0
+  /// The other nodes, once a watch has begun.
+  var otherNodes: [Int] = []
   /// The link of the latest copy.
   weak var link: StoreLink?
   /// Whether a copy is on its way, and its answer has not arrived.

@@ -24,6 +24,8 @@ final class StoreClient: @unchecked Sendable {
   private var lastCall = 0
   /// The latest reason to repeat a request, for the message of a timeout.
   private var obstacle: String?
+  private var outage = OutageReport()
+  private var membersTimer: LoopTimer?
   private var session: WriteSession?
   private var isOpeningSession = false
   private let window: Int
@@ -37,6 +39,8 @@ final class StoreClient: @unchecked Sendable {
   static let windowMax = 256
   /// The time that closing waits for the release of locks and of the session, in milliseconds.
   private static let closingMilliseconds: UInt64 = 250
+  /// The interval between two requests for the members.
+  private static let membersMilliseconds: UInt64 = 2_000
 
   init(_ backend: any StoreBackend, on loop: EventLoop, patience: Duration, window: Int = windowMax) {
     (self.backend, self.loop, self.window) = (backend, loop, window)
@@ -73,6 +77,25 @@ final class StoreClient: @unchecked Sendable {
 
   /// Starts a call without waiting for its result.
   func post(_ call: StoreCall) { loop.async { [self] in start(call) } }
+
+  func reportOutages(to receiver: @escaping @Sendable (String?) -> Void) {
+    loop.async { [self] in outage.receiver = receiver }
+  }
+
+  /// Keeps asking for the members until the store closes. A node that is gone can't name its successors anymore.
+  func followMembers() {
+    loop.async { [self] in
+      let call = StoreCall(.status, until: Deadline(after: .seconds(10), on: loop))
+      let node = pool.nodes.current
+      call.onlyNode = node
+      call.handler = { [self] result in
+        guard state == .open else { return }
+        if case .success(let status) = result { pool.nodes.learn(from: status, of: node) }
+        membersTimer = loop.schedule(after: Self.membersMilliseconds) { [self] in followMembers() }
+      }
+      start(call)
+    }
+  }
 
   /// Ends all calls and connections.
   func close() async {
@@ -124,9 +147,12 @@ final class StoreClient: @unchecked Sendable {
     call.isSent = false
     switch result {
     case .success:
-      obstacle = nil
+      if call.onlyNode == nil { noteSuccess() }
       // Even if the call has ended meanwhile, the link must know the watch in order to end it.
-      if let subscription = call.subscription { link.add(subscription) }
+      if let subscription = call.subscription {
+        call.otherNodes = pool.nodes.all.filter { $0 != call.node }
+        link.add(subscription)
+      }
       finish(call, result)
     case .failure(let error):
       if error.mayHaveBeenApplied { call.isInDoubt = true }
@@ -136,24 +162,32 @@ final class StoreClient: @unchecked Sendable {
     }
   }
 
+  private func noteSuccess() {
+    obstacle = nil
+    pool.nodes.noteSuccess()
+    outage.noteSuccess()
+  }
+
   private func handle(_ error: KeyValueError, of call: StoreCall) {
     guard !call.isFinished else { return }
     if error.code == .sessionExpired { return renumber(call, after: error) }
     if call.isInDoubt, !call.request.isRepeatable {
-      let message = "the command has no reply from \(backend.addresses[call.node]): \(error.message)"
+      let message = "the command has no reply from \(pool.nodes.addresses[call.node]): \(error.message)"
       return finish(call, .failure(KeyValueError(.outcomeUnknown, message)))
     }
     if error.code == .stopping, backend.replica != nil {
       return finish(call, .failure(KeyValueError(.closed, "the store's node has stopped")))
     }
     if error.isRejection { call.rejections += 1 }
-    guard call.onlyNode == nil, error.isTemporary || error.isRejection && call.rejections <= pool.nodeCount
+    guard call.onlyNode == nil, error.isTemporary || error.isRejection && call.rejections <= pool.nodes.count
     else { return finish(call, .failure(error)) }
-    obstacle = "\(backend.addresses[call.node]): \(error.message)"
+    let reason = "\(pool.nodes.addresses[call.node]): \(error.message)"
+    obstacle = reason
+    outage.noteFailure(reason, at: loop.milliseconds)
     pool.leave(call.node)
     call.failures += 1
     // The first round through the nodes is immediate.
-    let rounds = call.failures / pool.nodeCount
+    let rounds = call.failures / pool.nodes.count
     let pause: UInt64 = rounds == 0 ? 0 : 5 << min(rounds, 5)
     loop.schedule(after: loop.draw(in: (pause / 2)...pause)) { [self] in
       // The session may have stored the refusal, and would repeat it for this number after a new login.
@@ -249,6 +283,7 @@ final class StoreClient: @unchecked Sendable {
   private func beginClosing() {
     guard state == .open else { return }
     state = .closing
+    membersTimer?.cancel()
     closingTimer = loop.schedule(after: Self.closingMilliseconds) { [self] in finishClosing() }
     // Otherwise, the end of one write would make room for a waiting one, and leave its outcome unknown.
     isNumbering = true

@@ -56,14 +56,28 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   }
 
   private func greet(with greetings: ArraySlice<StoreRequest>) {
-    guard let first = greetings.first else {
-      isReady = true
-      for handler in exchange(&waiting, with: []) { handler(.success(self)) }
-      return
-    }
+    let isUnproven = lane == .local && pool.nodes.isLearned(node)
+    guard let first = greetings.first else { return isUnproven ? checkCluster() : becomeReady() }
     send(first) { [self] result in
-      if case .failure(let error) = result { fail(error) } else { greet(with: greetings.dropFirst()) }
+      guard case .failure(let error) = result else { return greet(with: greetings.dropFirst()) }
+      // A stranger's verdict on the login must not end any call.
+      fail(isUnproven ? KeyValueError(.unreachable, error.message) : error)
     }
+  }
+
+  private func checkCluster() {
+    send(.status) { [self] result in
+      switch result {
+      case .success(let status) where pool.nodes.isOwn(status): becomeReady()
+      case .success: fail(KeyValueError(.unreachable, "it isn't a member of the same cluster"))
+      case .failure(let error): fail(KeyValueError(.unreachable, error.message))
+      }
+    }
+  }
+
+  private func becomeReady() {
+    isReady = true
+    for handler in exchange(&waiting, with: []) { handler(.success(self)) }
   }
 
   func send(_ request: StoreRequest, then handler: @escaping Handler) {
@@ -83,8 +97,12 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
       guard let self else { return }
       loop.async { self.unwatch(id) }
     }
+    askForProgress()
     setTimer()
   }
+
+  /// A node answers a ping with the progress of the watches.
+  private func askForProgress() { send(StoreRequest("ping", on: lane)) { _ in } }
 
   private func unwatch(_ id: UInt64) {
     guard let subscription = watches.removeValue(forKey: id) else { return }
@@ -120,6 +138,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
     send(.probe(on: lane)) { [self] result in
       if case .failure(let error) = result, error.isTemporary || error.isRejection { fail(error) }
     }
+    askForProgress()
   }
 
   // MARK: - Answers

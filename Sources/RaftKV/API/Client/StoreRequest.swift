@@ -47,6 +47,8 @@ struct StoreRequest: Sendable {
   /// that needs no rights to any key, and has a short answer.
   static func probe(on lane: Lane) -> StoreRequest { StoreRequest("backup", on: lane) }
 
+  static var status: StoreRequest { StoreRequest("status", on: .local) }
+
   /// Returns the request with a further field, whose value is a JSON text. Nil adds nothing.
   func with(_ name: String, json: Bytes?) -> StoreRequest {
     guard let json else { return self }

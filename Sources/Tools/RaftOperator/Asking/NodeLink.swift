@@ -37,9 +37,7 @@ package enum NodeLink {
 
   /// Whether another node may be able to do what this one currently can't.
   private static func isWorthAnother(_ failure: NodeFailure) -> Bool {
-    failure.outcome == "not_executed"
-      && ["no_leader", "not_ready", "too_many_connections", "stopping", "busy", "not_leader"].contains(
-        failure.code)
+    failure.outcome == "not_executed" && (failure.isTemporary || failure.code == "not_leader")
   }
 
   private static func ask(_ request: NodeRequest, at address: String, seconds: Int) throws(NodeError)

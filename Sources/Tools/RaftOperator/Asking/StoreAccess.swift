@@ -2,11 +2,12 @@ import Dispatch
 import RaftCore
 import RaftKV
 import RaftProcess
+import RaftSystem
 import Synchronization
 
 /// The nodes, login and namespace with which a command uses a `KeyValueStore`.
 struct StoreAccess: Sendable {
-  private let addresses: [String]
+  private var addresses: [String]
   private let namespace: String
   private var options = KeyValueStore.Options()
 
@@ -15,7 +16,7 @@ struct StoreAccess: Sendable {
   /// - Parameter lifetime: The milliseconds within which a renewal must get past a silent node.
   init(_ node: NodeOptions, namespace: String, lifetime: Int? = nil) {
     (addresses, self.namespace) = (node.addresses, namespace)
-    options.timeout = .seconds(node.patience)
+    (options.timeout, options.learnsMembers) = (.seconds(node.patience), true)
     let share = lifetime.map { $0 / 10 } ?? 1_000
     options.failoverTimeout = .milliseconds(max(250, min(share, 1_000, node.patience * 1_000 / 4)))
   }
@@ -38,6 +39,7 @@ struct StoreAccess: Sendable {
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
     var patient = self
+    (patient.addresses, patient.options.learnsMembers) = (SilentNodes.movedLast(in: addresses), false)
     // Each node gets all of `--patience`, as for a JSON request, because a long value takes its time.
     patient.options.failoverTimeout = options.timeout
     patient.options.timeout = options.timeout * addresses.count
@@ -56,9 +58,25 @@ struct StoreAccess: Sendable {
   }
 }
 
+extension KeyValueStore {
+  /// Warns while the cluster is unavailable, so that a command that waits for it doesn't look healthy.
+  func warnOfOutages() {
+    reportOutages { obstacle in
+      let warning = obstacle.map { "no connection to the cluster (\($0)); still trying" }
+      // A full pipe must not hold up the store's loop.
+      Self.warnings.async { StandardError.write("raftnode: \(warning ?? "connected to the cluster again")") }
+    }
+  }
+
+  private static let warnings = DispatchQueue(label: "raftnode.warnings")
+}
+
 extension KeyValueError {
   /// The message in the words of the command line.
   var advice: String {
+    if let holder {
+      return "\((key ?? "").debugDescription): \(message)\nraftnode: held by \(holder)"
+    }
     guard code == .loginRequired || code == .tlsRequired else { return description }
     return NodeError.refused(NodeFailure(code: code.rawValue, message: message, outcome: "not_executed"))
       .description

@@ -34,8 +34,23 @@ package struct NodeOptions: ParsableArguments {
   var addresses: [String] { NodeAddresses.list(ip) }
 
   package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
+    try send(request) { addresses throws(NodeError) in
+      try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+    }
+  }
+
+  /// Sends a write of one key, which runs once even if a node fails meanwhile.
+  func write(_ request: NodeRequest) throws(NodeError) -> NodeReply {
+    try send(request) { addresses throws(NodeError) in
+      try SessionWrite.send(request, toAnyOf: addresses, seconds: patience)
+    }
+  }
+
+  private func send(_ request: NodeRequest, by sender: ([String]) throws(NodeError) -> NodeReply)
+    throws(NodeError) -> NodeReply
+  {
     do {
-      return try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
+      return try sender(SilentNodes.movedLast(in: addresses))
     } catch {
       guard case .refused(var failure) = error, failure.code == "forbidden", let namespace = request.namespace
       else { throw error }

@@ -22,7 +22,7 @@ struct WriteConditions: ParsableArguments {
     var request = request
     if let ifValue { request.add("if_value", json: PutCommand.json(of: ifValue)) }
     if let ifVersion { request.add("if_version", ifVersion) }
-    do { node.show(try node.ask(request, isRepeatable: false), "done") } catch {
+    do { node.show(try node.write(request), "done") } catch {
       if case .refused(let failure) = error, failure.code == "condition_failed" { try Self.fail() }
       throw error
     }

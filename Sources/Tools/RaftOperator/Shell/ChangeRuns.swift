@@ -9,28 +9,39 @@ final class ChangeRuns: Sendable {
     var open = Bytes()
     /// The input of the next run; nil if none is due.
     var due: Bytes?
-    var owesFirstRun: Bool
+    /// Whether the open lines need a run.
+    var owesRun: Bool
+    var runCount = 0
   }
 
   /// The size of waiting lines beyond which further changes wait in the history of the nodes.
   private static let dueBytesMax = 16 << 20
+  /// The pauses before a failed command runs again, in milliseconds.
+  private static let pauses = 500...30_000
 
   private let program: UserProgram
+  private let retries: Bool
   private let lines: Mutex<Lines>
   private let bell = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
 
-  init(of program: UserProgram, runsAtStart: Bool) {
-    self.program = program
-    lines = Mutex(Lines(owesFirstRun: runsAtStart))
+  init(of program: UserProgram, runsAtStart: Bool, retries: Bool) {
+    (self.program, self.retries) = (program, retries)
+    lines = Mutex(Lines(owesRun: runsAtStart))
     // A command needn't read its input.
     signal(SIGPIPE, SIG_IGN)
   }
 
-  func add(_ line: Bytes) { lines.withLock { $0.open += line } }
+  /// Adds a line. One that isn't a change waits for the next run.
+  func add(_ line: Bytes, isChange: Bool) {
+    lines.withLock {
+      $0.open += line
+      if isChange { $0.owesRun = true }
+    }
+  }
 
   func endGroup() async throws {
     lines.withLock { lines in
-      guard exchange(&lines.owesFirstRun, with: false) || !lines.open.isEmpty else { return }
+      guard exchange(&lines.owesRun, with: false) else { return }
       var due = lines.due.take() ?? []
       due += exchange(&lines.open, with: [])
       lines.due = due
@@ -43,19 +54,45 @@ final class ChangeRuns: Sendable {
 
   /// Runs the command until a signal arrives, or the task is cancelled.
   func serve(in foreground: Foreground) async throws {
+    var (input, pause) = (Bytes(), Self.pauses.lowerBound)
     for await _ in bell.stream {
-      guard let input = lines.withLock({ $0.due.take() }) else { continue }
+      guard let (due, run) = takeDue() else { continue }
+      input += due
       let status = try await foreground.runChild {
         try start(with: input)
-      } forwarding: { child, number in
-        kill(child, number)
+      } forwarding: { child, number, hasIt in
+        if !hasIt { kill(child, number) }
       }
       guard !foreground.isSignalled else { break }
-      if status != 0 {
-        StandardError.write("raftnode: the command ended with status \(status); the watch continues")
+      let failure = "raftnode: the command ended with status \(status)"
+      guard status != 0, retries, input.count <= Self.dueBytesMax else {
+        if status != 0 { StandardError.write("\(failure); the watch continues without its changes") }
+        (input, pause) = ([], Self.pauses.lowerBound)
+        continue
       }
+      StandardError.write("\(failure); it runs again in \(pause) ms")
+      retry(run, after: pause)
+      pause = min(2 * pause, Self.pauses.upperBound)
     }
     throw CancellationError()
+  }
+
+  /// Returns the new lines for a run, and its number; nil if none is due.
+  private func takeDue() -> (Bytes, Int)? {
+    lines.withLock { lines in
+      guard let due = lines.due.take() else { return nil }
+      lines.runCount += 1
+      return (due, lines.runCount)
+    }
+  }
+
+  /// Makes a run due after a pause, unless a change has led to one meanwhile.
+  private func retry(_ run: Int, after pause: Int) {
+    Task {
+      try? await Task.sleep(for: .milliseconds(pause))
+      lines.withLock { if $0.runCount == run { $0.due = $0.due ?? [] } }
+      bell.continuation.yield()
+    }
   }
 
   private func start(with input: Bytes) throws -> pid_t {

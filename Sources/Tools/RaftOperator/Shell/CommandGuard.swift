@@ -19,6 +19,7 @@ struct CommandGuard {
   /// The end of the grace; nil until the processes are to end. No renewal moves it.
   private var graceEnd: Int?
   private var unsentSignals: [Int32] = []
+  private var leftovers = LeftoverProcesses()
 
   private init(_ link: GuardLink) { self.link = link }
 
@@ -26,7 +27,10 @@ struct CommandGuard {
     SystemThread.name(name)
     var own = CommandGuard(link)
     do {
-      if let status = try own.supervise(program) {
+      let status = try own.supervise(program)
+      // Only now, because a full pipe must not delay any signal.
+      own.leftovers.report()
+      if let status = own.leftovers.status(after: status) {
         link.send(.ended, Int(status))
       } else {
         link.send(.cutShort)
@@ -58,16 +62,20 @@ struct CommandGuard {
       let hasChildren = ProcessTree.reap { child, result in
         guard child == command else { return }
         (command, status) = (nil, isLate ? nil : result)
+        leftovers.commandEnded(with: status)
+        link.send(.exited)
       }
       let hasOrphans = !tree.adoptsOrphans && !tree.members().isEmpty
       guard hasChildren || hasOrphans else { return status }
       if let command {
         for number in exchange(&unsentSignals, with: []) { kill(command, number) }
-      } else {
+      } else if graceEnd != nil || GuardLink.now >= leftovers.deadline {
+        if leftovers.mayStay, graceEnd == nil { return status }
         end(within: Self.grace)
       }
-      let deadline = graceEnd.map { min($0, killAt) } ?? terminateAt
+      let deadline = graceEnd.map { min($0, killAt) } ?? min(terminateAt, leftovers.deadline)
       if graceEnd != nil {
+        if !hasTerminated { leftovers.noteVictims(tree.members()) }
         if GuardLink.now >= deadline {
           let (hasReached, foreign) = tree.killAll()
           // Otherwise, a daemon that was started through `sudo` would hold the lock for ever.
@@ -91,8 +99,13 @@ struct CommandGuard {
       case .terminateAt: terminateAt = number
       case .killAt: killAt = number
       case .endWithin: end(within: number)
-      case .signal: unsentSignals.append(Int32(clamping: number))
-      case .ended, .cutShort: break
+      case .signal:
+        unsentSignals.append(Int32(clamping: number))
+        leftovers.note(signal: Int32(clamping: number))
+      case .terminalSignal: if leftovers.hasCommandEnded { leftovers.note(signal: Int32(clamping: number)) }
+      case .linger: leftovers.linger = number
+      case .leaveRunning: leftovers.areWelcome = true
+      case .ended, .cutShort, .exited: break
       }
     }
     if !isLinked { end(within: Self.grace) }

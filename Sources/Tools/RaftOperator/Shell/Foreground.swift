@@ -1,18 +1,24 @@
 import ArgumentParser
+import Dispatch
 import RaftKV
 import RaftSystem
 import Synchronization
 
 /// The main thread of a command that runs for long. While a child runs, signals go to it. Otherwise, they end the work.
 final class Foreground: Sendable {
+  /// Receives a signal for a child, and whether that has already got it from the terminal.
+  typealias Forwarder = @Sendable (pid_t, Int32, _ hasIt: Bool) -> Void
+
   private struct Child {
     let id: pid_t
-    let forward: @Sendable (pid_t, Int32) -> Void
+    let forward: Forwarder
     let waiter: CheckedContinuation<Int32, any Error>
   }
 
   private struct State {
     var child: Child?
+    var helpers: [pid_t: AsyncStream<Int32>.Continuation] = [:]
+    var beforeStop: (@Sendable () async -> Void)?
     var lastSignal: Int32?
     var result: Result<Int32, any Error>?
   }
@@ -74,6 +80,9 @@ final class Foreground: Sendable {
       let result = state.withLock { state in
         ProcessTree.reap { id, status in
           if id == state.child?.id { state.child.take()?.waiter.resume(returning: status) }
+          guard let helper = state.helpers.removeValue(forKey: id) else { return }
+          kill(-id, SIGKILL)
+          helper.yield(status)
         }
         return state.result
       }
@@ -84,17 +93,51 @@ final class Foreground: Sendable {
 
   /// Gives a signal to the child, and returns false if there is none.
   private func pass(_ number: Int32, isFromSystem: Bool) -> Bool {
-    state.withLock { state in
+    if number == SIGTERM || number == SIGINT { prepareStop() }
+    return state.withLock { state in
       state.lastSignal = number
       guard let child = state.child else { return false }
       // A terminal has sent it to the command too, and many programs take a second Ctrl-C as the order to abort.
-      if !isFromSystem || number == SIGHUP { child.forward(child.id, number) }
+      child.forward(child.id, number, isFromSystem && number != SIGHUP)
       return true
     }
   }
 
+  /// Gives `action` up to two seconds before the first SIGTERM or SIGINT is passed on.
+  func beforeStop(_ action: @escaping @Sendable () async -> Void) {
+    state.withLock { $0.beforeStop = action }
+  }
+
+  private func prepareStop() {
+    guard let action = state.withLock({ $0.beforeStop.take() }) else { return }
+    let done = DispatchSemaphore(value: 0)
+    Task.detached(priority: .medium) {
+      await action()
+      done.signal()
+    }
+    _ = done.wait(timeout: .now() + 2)
+  }
+
+  /// Runs a process beside the child, and returns its status; nil if it can't start. Its group ends with it, or with the task.
+  func runHelper(_ start: () throws -> pid_t) async -> Int32? {
+    let (statuses, waiter) = AsyncStream.makeStream(of: Int32.self)
+    let started: pid_t? = state.withLock { state in
+      guard let id = try? start() else { return nil }
+      state.helpers[id] = waiter
+      return id
+    }
+    guard let id = started else { return nil }
+    for await status in statuses { return status }
+    state.withLock { state in
+      // Once it's reaped, its id may belong to another process.
+      guard state.helpers[id] != nil else { return }
+      for target in [id, -id] { kill(target, SIGKILL) }
+    }
+    return nil
+  }
+
   /// Starts a child, and returns its status when it has ended.
-  func runChild(_ start: () throws -> pid_t, forwarding forward: @escaping @Sendable (pid_t, Int32) -> Void)
+  func runChild(_ start: () throws -> pid_t, forwarding forward: @escaping Forwarder)
     async throws -> Int32
   {
     try await withCheckedThrowingContinuation { waiter in

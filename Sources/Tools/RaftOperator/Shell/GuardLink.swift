@@ -16,6 +16,14 @@ struct GuardLink: Sendable {
     case ended
     /// From the guard: it has ended the command.
     case cutShort
+    /// The milliseconds for which other processes may outlive the command.
+    case linger
+    /// Those that are left then keep running.
+    case leaveRunning
+    /// From the guard: the command is gone, but other processes may be left.
+    case exited
+    /// A signal that the command has already got.
+    case terminalSignal
   }
 
   /// The milliseconds of a clock that all processes share, and that runs while the machine sleeps.

@@ -7,11 +7,23 @@ struct GuardedCommand: Sendable {
   /// The guard's end. It stays open here too, so that no message raises SIGPIPE.
   private let farEnd: Int32
 
-  init(_ command: [String]) throws {
+  init(_ command: [String], _ options: HoldOptions) throws {
     program = try UserProgram(command)
     var ends: [Int32] = [0, 0]
     guard socketpair(AF_UNIX, SystemSocket.stream, 0, &ends) == 0 else { throw UserProgram.systemFailure }
     (link, farEnd) = (GuardLink(ends[0]), ends[1])
+    link.send(.linger, options.linger ?? (options.leaveRunning ? 0 : 10_000))
+    if options.leaveRunning { link.send(.leaveRunning) }
+  }
+
+  /// Calls `action` when the command itself has ended, before its other processes have.
+  func whenExited(_ action: @escaping @Sendable () -> Void) {
+    _ = SystemThread.start {
+      // The guard sends nothing earlier.
+      var source = pollfd(fd: link.descriptor, events: Int16(POLLIN), revents: 0)
+      while poll(&source, 1, -1) < 0, errno == EINTR {}
+      action()
+    }
   }
 
   /// Lets the command run for most of a lease, in milliseconds. The lease may end a tenth early, because the time of the
@@ -29,14 +41,14 @@ struct GuardedCommand: Sendable {
     _ = try await withTaskCancellationHandler {
       try await foreground.runChild {
         try program.start(as: .guarding, farEnd, variables: variables)
-      } forwarding: { _, number in
-        link.send(.signal, Int(number))
+      } forwarding: { _, number, hasIt in
+        link.send(hasIt ? .terminalSignal : .signal, Int(number))
       }
     } onCancel: {
       link.send(.endWithin, 1_000)
     }
     var report: (message: GuardLink.Message, number: Int)?
-    link.receive { report = ($0, $1) }
+    link.receive { if $0 != .exited { report = ($0, $1) } }
     if let report { return report.message == .ended ? Int32(report.number) : nil }
     while tree.killAll().hasReached { usleep(10_000) }
     throw NodeError.notInTime("the command was ended, because its process \(CommandGuard.name) was killed")

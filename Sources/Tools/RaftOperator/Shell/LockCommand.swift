@@ -2,6 +2,8 @@ import ArgumentParser
 import Dispatch
 import RaftKV
 import RaftProcess
+import RaftServer
+import RaftSystem
 import Synchronization
 
 /// The options of the commands that hold a key while another command runs.
@@ -12,18 +14,27 @@ struct HoldOptions: ParsableArguments {
       "How long it outlives a crash of this machine; 1s to 1 year. (default: 10s)", valueName: "time"),
     transform: { try Quantity.milliseconds($0) })
   var ttl = 10_000
+  @Option(
+    help: ArgumentHelp(
+      "How long to wait for processes that outlive the command. (default: 10s; 0 with --leave-running)",
+      valueName: "time"),
+    transform: { try Quantity.milliseconds($0) })
+  var linger: Int?
+  @Flag(help: "Don't terminate the processes that are left after --linger, such as a daemon.")
+  var leaveRunning = false
 
   func validate() throws {
     guard (1_000...365 * Quantity.day).contains(ttl) else { throw UsageError("--ttl must be 1s to 1 year") }
+    guard linger ?? 0 <= 365 * Quantity.day else { throw UsageError("--linger must be at most 1 year") }
   }
 }
 
 struct LockCommand: OperatorCommand {
   static let configuration = CommandConfiguration(
     commandName: "lock", abstract: "Run a command while holding a lock.",
-    usage: "raftnode lock [<options>] <name> -- <command> ...",
+    usage: "raftnode lock [<options>] <name> -- <command> ...\nraftnode lock [<options>] --show <name>",
     discussion: """
-      Waits for the lock, and runs the command with the fencing token in \(tokenVariable). If the lock can't be renewed, \
+      Waits for its turn, and runs the command with the fencing token in \(tokenVariable). If the lock can't be renewed, \
       the command and all its processes get SIGTERM and then SIGKILL, before the lock can expire.
       Exits with the command's status, with 1 if --wait has passed, and with 75 if the lock was lost.
       """)
@@ -37,16 +48,23 @@ struct LockCommand: OperatorCommand {
       "How long to wait while another holds the lock; 0 to try once. (default: no limit)", valueName: "time"),
     transform: { try Quantity.milliseconds($0) })
   var wait: Int?
+  @Flag(help: "Print who holds the lock, and the number of waiters. Exits with 1 if it is free.")
+  var show = false
   @Argument(help: "The name of the lock.") var name: String
-  @Argument(parsing: .postTerminator, help: "The command and its arguments, after --.") var command: [String]
+  @Argument(parsing: .postTerminator, help: "The command and its arguments, after --.") var command:
+    [String] = []
 
   func validate() throws {
     guard !name.isEmpty else { throw UsageError("the name of the lock is empty") }
-    guard !command.isEmpty else { throw UsageError("there is nothing to run; write NAME -- COMMAND") }
+    guard show || !command.isEmpty else {
+      throw UsageError("there is no command to run; write NAME -- COMMAND")
+    }
+    guard !show || command.isEmpty else { throw UsageError("--show runs no command; leave out one of them") }
   }
 
   func perform() throws {
-    let guarded = try GuardedCommand(command)
+    guard !show else { return try showHolder() }
+    let guarded = try GuardedCommand(command, hold)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
     try Foreground.run { [name, wait, ttl = hold.ttl] foreground in
       let loss = NodeError.notInTime(
@@ -63,6 +81,13 @@ struct LockCommand: OperatorCommand {
       }
       let outcome = await Result(awaiting: {
         try await access.use { store in
+          store.warnOfOutages()
+          // Cron would send a mail for this line.
+          if wait != 0, isatty(STDERR_FILENO) == 1,
+            let holder = try? await LockState(of: name, in: store).holder
+          {
+            StandardError.write("raftnode: waiting for \(name.debugDescription), held by \(holder)")
+          }
           try await store.withLock(
             name, lease: .milliseconds(ttl), outlasting: wait.map { .milliseconds($0) },
             leaseBegan: { guarded.allow(lease: ttl, from: Int($0 / .milliseconds(1))) }, body: job)
@@ -72,6 +97,21 @@ struct LockCommand: OperatorCommand {
       if let finished = status.withLock({ $0 }) { return finished }
       try outcome.get()
       throw loss
+    }
+  }
+
+  private func showHolder() throws {
+    let access = StoreAccess(node, namespace: hold.namespace)
+    try Foreground.run { [name, isJSON = node.json] _ in
+      let state = try await access.use { try await LockState(of: name, in: $0) }
+      let holder = state.holder.map { "\($0)" } ?? "a client that doesn't describe itself"
+      let words = "\(state.isHeld ? "held by \(holder)" : "free"); \(state.waiterCount) waiting"
+      let object = JSONLine.text([
+        "type": "lock", "held": state.isHeld, "host": state.holder?.host, "pid": state.holder?.process,
+        "since": state.holder?.since, "waiters": state.waiterCount,
+      ])
+      print(isJSON ? object : words)
+      return (state.isHeld ? ExitStatus.success : .negative).rawValue
     }
   }
 }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Dispatch
 import RaftCore
 import RaftKV
 import RaftProcess
@@ -9,12 +10,22 @@ struct RegisterCommand: OperatorCommand {
     commandName: "register", abstract: "Keep a key alive while a command runs.",
     usage: "raftnode register [<options>] <key> <value> -- <command> ...",
     discussion: """
-      Sets the key, renews it while the command runs, and then deletes it. The command keeps running through an outage of \
-      the cluster, and the key comes back afterwards. Exits with the command's status.
+      Sets the key, and renews it while the command runs. It deletes the key when the command ends, and before it passes on \
+      SIGTERM or SIGINT. The command keeps running through an outage of the cluster. Exits with the command's status.
       """)
 
   @OptionGroup var node: NodeOptions
   @OptionGroup var hold: HoldOptions
+  @Option(
+    help: ArgumentHelp(
+      "A health check, as a line of the shell. The key exists only while it exits with 0 within --ttl.",
+      valueName: "line"))
+  var check: String?
+  @Option(
+    help: ArgumentHelp(
+      "The pause between two health checks; 10ms to 1 day. (default: 1s)", valueName: "time"),
+    transform: { try Quantity.milliseconds($0) })
+  var checkInterval: Int?
   @Argument(help: "The key.") var key: String
   @Argument(help: "The value, as for put.") var value: String
   @Argument(parsing: .postTerminator, help: "The command and its arguments, after --.") var command: [String]
@@ -24,21 +35,69 @@ struct RegisterCommand: OperatorCommand {
     guard PutCommand.json(of: value) != Bytes("null".utf8) else {
       throw UsageError("the value is null, which reads like an absent key; give another one")
     }
+    guard check?.allSatisfy(\.isWhitespace) != true else { throw UsageError("--check is empty") }
+    guard check != nil || checkInterval == nil else { throw UsageError("--check-interval needs --check") }
+    guard (10...Quantity.day).contains(checkInterval ?? 10) else {
+      throw UsageError("--check-interval must be 10ms to 1 day")
+    }
   }
 
   func perform() throws {
     // A note that nobody reads must not end the service.
     signal(SIGPIPE, SIG_IGN)
-    let guarded = try GuardedCommand(command)
+    let guarded = try GuardedCommand(command, hold)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
+    let health = check.map { HealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl) }
     try Foreground.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
-        try await Registration(key, json: json, lifetime: .milliseconds(ttl), in: store).keep {
-          try await guarded.run(in: foreground) ?? ExitStatus.refused.rawValue
-        } report: { failure in
-          StandardError.write("raftnode: \(key.debugDescription) \(Self.words(for: failure))")
+        var registration = Registration(key, json: json, lifetime: .milliseconds(ttl), in: store)
+        if health == nil { try await registration.set() }
+        let keeper = Task { [registration] in
+          await Self.keep(registration, of: key, while: health, in: foreground)
         }
+        let withdraw: @Sendable () async -> Void = {
+          keeper.cancel()
+          await keeper.value
+        }
+        // Otherwise, new clients would find a service that is already draining.
+        foreground.beforeStop {
+          await withdraw()
+          DispatchQueue.global().asyncAfter(deadline: .now() + 10) {
+            StandardError.write(
+              "raftnode: \(key.debugDescription) stays deleted, although the command still runs")
+          }
+        }
+        guarded.whenExited { keeper.cancel() }
+        let result = await Result(awaiting: { try await guarded.run(in: foreground) })
+        await withdraw()
+        return try result.get() ?? ExitStatus.refused.rawValue
       }
+    }
+  }
+
+  /// Keeps the key while the service is healthy, until the task is cancelled.
+  private static func keep(
+    _ registration: Registration, of key: String, while health: HealthCheck?, in foreground: Foreground
+  ) async {
+    var registration = registration
+    let note: @Sendable (String) -> Void = { StandardError.write("raftnode: \(key.debugDescription) \($0)") }
+    let report: @Sendable (KeyValueError?) -> Void = { note(words(for: $0)) }
+    guard let health else {
+      return await registration.keep(
+        during: { while !Task.isCancelled { try? await Task.sleep(for: .seconds(86_400)) } }, report: report)
+    }
+    var isReported = false
+    func noteFailure(_ failure: String?) {
+      guard let failure, !isReported else { return }
+      note("isn't registered while its health check fails: the check \(failure)")
+      isReported = true
+    }
+    while await health.awaitSuccess(in: foreground, report: noteFailure) {
+      if isReported { note("is being registered, because its health check passes") }
+      isReported = false
+      var failure: String?
+      await registration.keep(during: { failure = await health.awaitFailure(in: foreground) }, report: report)
+      noteFailure(failure)
     }
   }
 

@@ -12,6 +12,8 @@ package struct UserProgram: Sendable {
     case guarding = "--as-guard"
     /// Becomes the command. The number is the id of its guard, or 0.
     case command = "--as-command"
+    /// Becomes the command in a session of its own, so that one signal ends all of its processes. The number is 0.
+    case helper = "--as-helper"
   }
 
   private static let inheritedMask = Atomic<mode_t>(0o077)
@@ -20,6 +22,8 @@ package struct UserProgram: Sendable {
 
   /// Takes the last arguments of this process, whose bytes the parser would have changed unless they are UTF-8.
   private init(last count: Int) { words = SystemProcess.arguments.suffix(count) }
+
+  init(shellLine: String) { words = ["/bin/sh", "-c", shellLine].map { Bytes($0.utf8) } }
 
   /// Checks that the command exists, so that a typing error shows before any wait or write.
   init(_ command: [String]) throws {
@@ -61,9 +65,10 @@ package struct UserProgram: Sendable {
     let arguments = CommandLine.arguments
     guard arguments.count > 3, let role = Role(rawValue: arguments[1]), let number = Int32(arguments[2])
     else { return }
-    guard role == .command else {
+    guard role != .guarding else {
       CommandGuard.run(UserProgram(last: arguments.count - 3), link: GuardLink(number))
     }
+    if role == .helper { setsid() }
     if number != 0 {
       SystemProcess.endWithParent()
       // Counter-example to starting at once: the guard is still in this process group when that is killed, and a daemon that

@@ -12,7 +12,8 @@ struct WatchCommand: OperatorCommand {
       Prints a line for each change: put, delete or expire, a tab, and the key and value as scan prints them. A write that \
       keeps the value, such as a renewal, is no change. The line 'clear' says that the namespace was emptied. The line \
       'missed' says that changes may be lost, and the differences to the current values follow.
-      A command gets these lines as its standard input. Changes that arrive while it runs go to its next run.
+      A command gets these lines as its standard input. Changes that arrive while it runs go to its next run. If it fails, \
+      it runs again with the same lines, after a pause that grows to 30 seconds.
       """)
 
   @OptionGroup var node: NodeOptions
@@ -24,6 +25,8 @@ struct WatchCommand: OperatorCommand {
       "Begin with the changes of this version, and exit with 75 if any are lost.", valueName: "version"),
     transform: TypedText.version)
   var from: UInt64?
+  @Flag(help: "Don't run a failed command again before the next change, and drop its lines.")
+  var noRetry = false
   @Argument(help: "The prefix; '' for all keys.") var prefix: String
   @Argument(parsing: .postTerminator, help: "The command and its arguments, after --.") var command:
     [String] = []
@@ -36,9 +39,12 @@ struct WatchCommand: OperatorCommand {
 
   func perform() throws {
     let access = StoreAccess(node, namespace: namespace)
-    let runs = try command.isEmpty ? nil : ChangeRuns(of: UserProgram(command), runsAtStart: current)
+    let runs =
+      try command.isEmpty
+      ? nil : ChangeRuns(of: UserProgram(command), runsAtStart: current, retries: !noRetry)
     let follow: @Sendable () async throws -> Void = { [prefix, current, from, isJSON = node.json] in
       try await access.use { store in
+        store.warnOfOutages()
         var follower = PrefixFollower(of: prefix, in: store) { change in
           guard let change else { return try await runs?.endGroup() ?? () }
           if change.kind == .missed {
@@ -46,7 +52,11 @@ struct WatchCommand: OperatorCommand {
               "raftnode: the watch may have missed changes, and continues with the current values")
           }
           let line = (isJSON ? change.object : change.line) + "\n".utf8
-          if let runs { runs.add(line) } else { try StandardOutput.write(line) }
+          if let runs {
+            runs.add(line, isChange: change.kind != .missed)
+          } else {
+            try StandardOutput.write(line)
+          }
         }
         if let from {
           try await follower.run(from: from)
