@@ -95,6 +95,25 @@ class Rules(unittest.TestCase):
         self.assertCountEqual(writes, set(writes))
         self.assertIn("harness", self.run_command("history s3://vault"))
 
+    def test_backup_in_an_archive_class_only_shortens_the_span(self) -> None:
+        self.store.objects.clear()
+        with Cluster(RAFTNODE, 1, store="memory", environment=self.settings(self.store)) as cluster:
+            place = Place(cluster)
+            place.address = "s3://vault"
+            place.schedule("--log-lag", "1s")
+            place.await_stored()
+            before = place.state()
+            self.store.cold.add(before["last"]["name"])
+            place.run("backup", "now")
+            failure = eventually("it is noticed", lambda: place.state()["checked"]["failure"])
+            self.assertIn(f"{before['last']['name']} is in an archive storage class", failure)
+            place.await_stored()
+            self.assertGreater(place.state()["log"]["from"], before["log"]["from"])
+            place.run("backup", "now")
+            eventually("the problem ends", lambda: not place.state()["checked"]["failure"])
+            place.await_stored()
+        self.assertIn("harness", self.run_command("history s3://vault"))
+
     def test_credentials_of_a_profile(self) -> None:
         self.assertEqual(self.signer(KEYS), "FILE")
         printed = '{"Version":1,"AccessKeyId":"PROGRAM","SecretAccessKey":"s","SessionToken":null}'

@@ -27,6 +27,8 @@ class Server(ThreadingHTTPServer):
             self.socket = context.wrap_socket(self.socket, server_side=True)
         self.url = f"{'https' if certificate else 'http'}://127.0.0.1:{self.server_port}"
         self.objects: dict[str, bytes] = {}
+        # The objects in an archive storage class.
+        self.cold: set[str] = set()
         self.requests: list[tuple[str, dict[str, str]]] = []
         self.target = 0
         # The number of bytes after which each download breaks, and what happens then.
@@ -85,6 +87,8 @@ class Handler(BaseHTTPRequestHandler):
         elif not key:
             keys = "".join(f"<Contents><Key>{name}</Key></Contents>" for name in list(store.objects))
             self.answer(200, f"<ListBucketResult>{keys}</ListBucketResult>".encode())
+        elif key in store.cold and self.command == "GET":
+            self.refuse(403, "InvalidObjectState")
         elif key in store.objects:
             self.download(key)
         else:

@@ -53,4 +53,12 @@ package struct BackupPosition: Hashable, Sendable {
       throw BackupError("\(name) is damaged: \(error)", code: Self.damageCode)
     }
   }
+
+  /// Returns nil if the backup is in an archive storage class.
+  static func unlessCold(of name: String, in store: any BackupStore) throws(BackupError) -> Self? {
+    do throws(BackupError) { return try Self(of: name, in: store) } catch {
+      guard error.isInColdStorage else { throw error }
+      return nil
+    }
+  }
 }

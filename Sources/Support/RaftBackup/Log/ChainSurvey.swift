@@ -46,7 +46,9 @@ package final class ChainSurvey {
   private let cluster: String
   private var listing: LogListing
   private var positions: [String: BackupPosition] = [:]
+  /// The objects that no restore can use, and those of them that are only in an archive storage class.
   private var damaged = Set<String>()
+  private var cold = Set<String>()
   private var lastBackup: String?
   /// The older object that was read last, and the bytes that the next ones may have.
   private var turn = (name: "", credit: 0)
@@ -77,6 +79,7 @@ package final class ChainSurvey {
       let names = try store.names(below: cluster)
       (listing, positions) = (LogListing(names, in: listing.folder), [:])
       damaged.formIntersection(names)
+      cold.formIntersection(names)
       if names.contains(claim.former.damaged) { _ = try read(claim.former.damaged, in: store) }
       try readOlderObjects(in: store)
     } else {
@@ -113,6 +116,7 @@ package final class ChainSurvey {
   /// Notes whether an object is damaged. Returns the number of bytes that this has cost.
   private func read(_ name: String, in store: any BackupStore) throws(BackupError) -> Int {
     func note(isSound: Bool) { if isSound { damaged.remove(name) } else { damaged.insert(name) } }
+    cold.remove(name)
     if name.hasSuffix(BackupName.suffix), let length = try store.length(of: name), length > Self.newBytesMax {
       note(isSound: try position(of: name, in: store)?.fileBytes == length)
       return Self.oldBytes
@@ -124,19 +128,24 @@ package final class ChainSurvey {
         count += bytes.count
       }
     } catch {
-      // A rotation may have deleted it since the list.
-      guard !error.isPassing, try store.length(of: name) == nil else { throw error }
+      if error.isInColdStorage {
+        cold.insert(name)
+      } else {
+        // A rotation may have deleted it since the list.
+        guard !error.isPassing, try store.length(of: name) == nil else { throw error }
+      }
     }
     note(isSound: checksum == Self.soundChecksum)
     return count
   }
 
-  /// Returns nil if the backup's head is damaged.
+  /// Returns nil if the backup's head is damaged, or in an archive storage class.
   private func position(of name: String, in store: any BackupStore) throws(BackupError) -> BackupPosition? {
     do throws(BackupError) {
       if positions[name] == nil { positions[name] = try BackupPosition(of: name, in: store) }
     } catch {
-      guard error.code == BackupPosition.damageCode else { throw error }
+      guard error.code == BackupPosition.damageCode || error.isInColdStorage else { throw error }
+      if error.isInColdStorage { cold.insert(name) }
       damaged.insert(name)
     }
     return positions[name]
@@ -154,7 +163,8 @@ package final class ChainSurvey {
     if finding.from == 0 || finding.from > claim.from ?? .max {
       let piece = listing.pieces.last { $0.first <= start && start <= $0.last }
       if let name = piece?.description ?? backups.last(where: damaged.contains) {
-        (finding.failure, finding.damaged) = ("\(name) is damaged", name)
+        let state = cold.contains(name) ? "in an archive storage class (InvalidObjectState)" : "damaged"
+        (finding.failure, finding.damaged) = ("\(name) is \(state)", name)
       } else if backups.isEmpty {
         finding.failure = "all backups are missing"
       } else if start == claim.stored {

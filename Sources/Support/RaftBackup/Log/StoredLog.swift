@@ -50,14 +50,18 @@ package struct StoredLog {
     return nil
   }
 
+  /// Returns the oldest backup that isn't in an archive storage class.
   package func oldestBackup() throws(BackupError) -> BackupPosition {
-    try BackupPosition(of: backups[0].name, in: store)
+    for (name, _) in backups.dropLast() {
+      if let position = try BackupPosition.unlessCold(of: name, in: store) { return position }
+    }
+    return try BackupPosition(of: backups[backups.count - 1].name, in: store)
   }
 
   /// Returns the oldest backup beyond an entry that a piece continues.
   package func continuedBackup(after index: UInt64) throws(BackupError) -> BackupPosition? {
     for (name, _) in backups {
-      let position = try BackupPosition(of: name, in: store)
+      guard let position = try BackupPosition.unlessCold(of: name, in: store) else { continue }
       if position.index > index, !pieces(after: position.index).isEmpty { return position }
     }
     return nil

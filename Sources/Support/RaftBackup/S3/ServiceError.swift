@@ -24,12 +24,17 @@ extension BackupError {
     return BackupError(text, isPassing: isPassing, code: code, status: head.status)
   }
 
+  /// Whether the object is in an archive storage class, where it is listed, but can't be read.
+  var isInColdStorage: Bool { code == Self.coldStorageCode }
+  private static var coldStorageCode: String { "InvalidObjectState" }
+
   private static func advice(on code: String, _ status: Int) -> String? {
     switch code {
     case "RequestTimeTooSkewed": "The clock of this machine is wrong"
     case "SecondLevelDomainForbidden", "PathStyleDomainForbidden":
       "Set addressing_style = virtual below s3 = in the profile"
     case "" where status == 407: "The proxy needs a login: http://USER:PASSWORD@HOST:PORT"
+    case coldStorageCode: "The object is in an archive storage class, such as Glacier; restore it there first"
     case "NoSuchBucket": "Make the bucket first"
     case "InvalidAccessKeyId", "SignatureDoesNotMatch": "The credentials are wrong"
     case "AccessDenied": "The credentials need the rights to put, get, list and delete objects"
