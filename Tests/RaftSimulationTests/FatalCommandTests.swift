@@ -81,7 +81,7 @@ struct FatalCommandTests {
     for replica in recovered { await replica.stop() }
   }
 
-  @Test("a mark goes when its command has run, and a kill at an earlier one does not displace it")
+  @Test("a mark goes when its command has run, counts the second time, and outlasts a kill at an earlier one")
   func marks() throws {
     let root = try TemporaryFolder()
     defer { root.remove() }
@@ -94,8 +94,12 @@ struct FatalCommandTests {
     witness.pause()
     #expect(try ApplyingFile(in: root.path)[.current] == nil)
 
-    witness.willRun(in: EntryID(term: Term(1), index: LogIndex(2)), as: Revision(8))
+    let entry = EntryID(term: Term(1), index: LogIndex(3))
+    witness.willRun(in: entry, as: Revision(8))
     var lines: [String] = []
+    let second = ApplyWitness(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
+    #expect(lines.isEmpty)
+    second?.willRun(in: entry, as: Revision(8))
     for _ in 0..<2 {
       let next = ApplyWitness(in: root.path, applied: .zero, end: LogIndex(2)) { lines.append($0) }
       next?.willRun(in: EntryID(term: Term(1), index: LogIndex(1)), as: Revision(6))

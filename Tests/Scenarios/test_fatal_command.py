@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import signal
 import subprocess
 from contextlib import suppress
 
@@ -14,9 +15,14 @@ from harness.load import Load
 TRAP = """
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 int EVP_Digest(void *text, size_t count, void *digest, void *size, void *kind, void *engine) {
-  if (count == 5 && !memcmp(text, "fatal", 5)) __builtin_trap();
+  if (count == 5 && !memcmp(text, "fatal", 5)) {
+    if (getenv("IS_KILLED")) raise(SIGKILL);
+    __builtin_trap();
+  }
   return ((typeof(EVP_Digest) *)dlsym(RTLD_NEXT, "EVP_Digest"))(text, count, digest, size, kind, engine);
 }
 """
@@ -80,6 +86,53 @@ def test_the_advice_brings_back_every_acknowledged_write(raftnode, trapping):
         assert load.check() >= 60
         with survivor.redis() as client:
             assert client.insist("EXISTS", "app:half").text == b"0"
+
+
+def acknowledge(node):
+    """Has a node without the trap apply the command and 100 later writes. Then it is killed, and must replay them."""
+    with node.redis() as client:
+        client.insist("EVAL", SCRIPT, 0)
+        for number in range(100):
+            client.insist("SET", number, 1)
+    applied, path = node.status()["applied"], node.volume / "APPLYING"
+    # The index of the last applied entry follows a length and a term, in the fourth slot.
+    eventually("the node notes its position", lambda: int.from_bytes(path.read_bytes()[1548:1556], "little") >= applied)
+    node.kill()
+
+
+def test_a_kill_during_the_replay_blames_no_command(raftnode, trapping):
+    with Cluster(raftnode, 1) as cluster:
+        node = cluster.nodes[0]
+        with node.redis() as client:
+            client.insist("EVAL", SCRIPT, 0)
+        node.kill()
+        node.environment = {**trapping, "IS_KILLED": "1"}
+        node.start()
+        assert node.await_end() == -signal.SIGKILL
+        assert "recover" not in run(raftnode, "check", node.volume).stdout
+        node.environment = {}
+        cluster.start()
+        assert "tries that command again" not in node.log
+
+
+def test_cutting_applied_writes_needs_an_override(raftnode, trapping):
+    with Cluster(raftnode, 1) as cluster:
+        node = cluster.nodes[0]
+        acknowledge(node)
+        node.environment = trapping
+        for _ in range(3):
+            node.start()
+            assert node.await_end() < 0
+        assert "recover --before" not in node.log
+        [revision] = re.findall(r"while it replayed revision (\d+)", node.log)
+        cut = ["recover", "--before", revision, "--volume", node.volume, "--yes"]
+        refused = run(raftnode, *cut)
+        assert refused.returncode == 1 and "--discard-applied" in refused.stderr
+        forced = run(raftnode, *cut, "--discard-applied")
+        assert forced.returncode == 0 and "ACKNOWLEDGED WRITES ARE LOST" in forced.stdout
+        cluster.start()
+        with node.redis() as client:
+            assert client.insist("DBSIZE").text == b"0"
 
 
 def test_a_mended_version_applies_the_command(raftnode, trapping):

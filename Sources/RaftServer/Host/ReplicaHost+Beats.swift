@@ -29,7 +29,8 @@ extension ReplicaHost {
       displaceForsakenReads()
     }
     checkCounts()
-    guard running != nil else { return }
+    guard let running else { return }
+    appliedNote?.update(to: running.driver.core.lastApplied, at: latestTime / 1_000_000)
     note(room: space.room.own, of: identity.node)
     countLeaderlessBeat()
     tellFellows(.beat) { space.room.own?.encode(into: &$0) }

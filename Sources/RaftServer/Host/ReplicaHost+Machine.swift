@@ -30,6 +30,7 @@ extension ReplicaHost {
     let counted = taken > 0 && options.flushes.savesWrites ? applyClock.count(taken) : taken
     let isKept = running.driver.takeBack(&running.job, after: Int(counted))
     summarize(running)
+    appliedNote?.update(to: running.driver.core.lastApplied, at: begin + taken)
     if taken > 0 { noticeDiskSpeed(running) }
     if isKept { progress.didObserve(through: running.driver.appliedIndex) }
     if isKept, isObserved { passOnChanges(running) }

@@ -30,6 +30,7 @@ final class ReplicaHost: @unchecked Sendable {
   let disk: DiskQueue
   /// The directory of the store; nil if it has none.
   let folder: String?
+  var appliedNote: AppliedNote?
   let measurements = Measurements()
   /// The keeper of this node's certificate; nil without encryption.
   var certificates: CertificateKeeper?
@@ -116,6 +117,7 @@ final class ReplicaHost: @unchecked Sendable {
     blank = machine.blank
     first = opened.applier
     (folder, strangers) = (opened.folder, Strangers(options.transport))
+    appliedNote = loop.world == nil ? opened.folder.flatMap { AppliedNote(in: $0) } : nil
     disk = DiskQueue(opened.store, isDetached: opened.kind == .durable, loop: loop, checks: options.checks)
     // Two lives of a real node must differ, even with a fixed seed.
     let boot = loop.world == nil ? UInt64.random(in: 0 ... .max) : self.random.next()

@@ -14,10 +14,11 @@ final class ApplyWitness: @unchecked Sendable {
   let end: LogIndex
   private let tell: (String) -> Void
   private var fatal: ApplyingMark?
+  private var suspect: ApplyingMark?
   private var current = ApplyingMark(entry: .zero, position: 0, revision: 0)
   private var isRunning = false
 
-  /// Reports the operation that has ended an earlier run, if there is one. Returns nil if the file can't be opened.
+  /// Reports the operation that has ended earlier runs, if there is one. Returns nil if the file can't be opened.
   ///
   /// - Parameters:
   ///   - folder: The node's folder.
@@ -28,10 +29,23 @@ final class ApplyWitness: @unchecked Sendable {
   init?(in folder: String, applied: LogIndex, end: LogIndex, tell: @escaping (String) -> Void) {
     guard let file = try? ApplyingFile(in: folder) else { return nil }
     fatal = file.furthest(after: applied)
-    (self.file, self.end, self.tell) = (file, max(end, fatal?.entry.index ?? .zero), tell)
+    suspect = file[.current] ?? file[.suspect]
+    let marked = [fatal, suspect].compactMap { $0?.entry.index }.max() ?? .zero
+    (self.file, self.end, self.tell) = (file, max(end, marked), tell)
     file[.fatal] = fatal
+    // In the other order, a kill between the two writes would count one interruption twice.
     file[.current] = nil
-    if let fatal { tell(Self.advice(on: fatal, in: folder)) }
+    file[.suspect] = suspect
+    guard let fatal else { return }
+    tell(file.wasApplied(fatal) ? Self.notice(of: fatal) : Self.advice(on: fatal, in: folder))
+  }
+
+  private static func notice(of mark: ApplyingMark) -> String {
+    """
+    this node has repeatedly stopped while it replayed \(mark.title), and now tries that command again. \
+    The node has applied it before, so the command is not at fault. If the node was killed, let it finish the replay. \
+    Otherwise, check its memory and disk, or start the version that ran before
+    """
   }
 
   private static func advice(on mark: ApplyingMark, in folder: String) -> String {
@@ -41,6 +55,7 @@ final class ApplyWitness: @unchecked Sendable {
     }
     return """
       this node has ended while it applied \(mark.title), and now tries that command again. \
+      If it was only killed each time, let it finish. \
       If other nodes still accept writes, mend or replace only this one. \
       If the command ends every node that applies it, start a version that can apply it. \
       Or go on without it: stop the client that sent it and all nodes, and then run this on ONE node only: \
@@ -62,12 +77,16 @@ final class ApplyWitness: @unchecked Sendable {
 
   func didRun() {
     isRunning = false
+    if let mark = suspect, !current.isBefore(mark) { (suspect, file[.suspect]) = (nil, nil) }
     guard let mark = fatal, !current.isBefore(mark) else { return }
     fatal = nil
-    file.clear()
+    file.clear([.current, .fatal])
     tell("this node has now applied \(mark.title), so there is nothing to recover")
   }
 
-  /// Removes the mark, unless its operation has failed.
-  func pause() { if !isRunning { file[.current] = nil } }
+  /// Removes the mark. An operation that is still running has failed, which no kill can cause, so once is enough.
+  func pause() {
+    if isRunning, fatal?.isBefore(current) ?? true { file[.fatal] = current }
+    file[.current] = nil
+  }
 }

@@ -18,6 +18,8 @@ package struct ApplyingMark: ByteCodable, Hashable {
 
   func isBefore(_ other: Self) -> Bool { (entry.index, position) < (other.entry.index, other.position) }
 
+  func isSame(as other: Self) -> Bool { entry == other.entry && position == other.position }
+
   /// The revision, with the command's name if that is known.
   package var title: String {
     "revision \(revision)"
@@ -42,13 +44,18 @@ extension ApplyingMark {
 
 /// The file `APPLYING` in a node's folder. A mark only has to outlive the process, so it isn't synced. A failed write is
 /// ignored, because it can only cost a hint.
-final class ApplyingFile {
+final class ApplyingFile: Sendable {
   enum Slot: Int, CaseIterable {
     /// The operation that is running, or that ended the last run.
     case current
-    /// The operation that ended an earlier run, until the node gets past it. Counter-example to one slot: the node starts,
+    /// The operation that ended earlier runs, until the node gets past it. Counter-example to one slot: the node starts,
     /// applies earlier entries again, and waits for a majority. The operator stops it, and `recover` finds no mark.
     case fatal
+    /// The operation that was running when an earlier run ended. That alone proves nothing, because a kill from outside
+    /// hits any operation.
+    case suspect
+    /// The furthest entry that any run is known to have applied; see ``AppliedNote``.
+    case applied
   }
 
   private static let name = "APPLYING"
@@ -68,15 +75,21 @@ final class ApplyingFile {
 
   deinit { close(descriptor) }
 
-  /// Returns the furthest operation beyond a state at which the node has ended. Counter-example to the most recent one:
-  /// the operator kills the looping node while it applies an old write again, and is advised to cut that off.
+  /// Returns the furthest operation beyond a state that has failed, or at which the node has ended twice. Counter-example
+  /// to the most recent one: the operator kills the looping node while it applies an old write again, and is advised to
+  /// cut that off.
   func furthest(after applied: LogIndex) -> ApplyingMark? {
-    Slot.allCases.compactMap { self[$0] }.filter { $0.entry.index > applied }.max { $0.isBefore($1) }
+    let repeated = self[.current].flatMap { self[.suspect]?.isSame(as: $0) == true ? $0 : nil }
+    return [self[.fatal], repeated].compactMap { $0 }.filter { $0.entry.index > applied }
+      .max { $0.isBefore($1) }
   }
 
-  /// Removes the marks for good, so that no power failure brings back the leave to cut.
-  func clear() {
-    for slot in Slot.allCases { self[slot] = nil }
+  /// Whether an earlier run got past an operation, so that clients may have had replies to it and to later ones.
+  func wasApplied(_ mark: ApplyingMark) -> Bool { self[.applied].map { mark.entry <= $0.entry } ?? false }
+
+  /// Removes marks for good, so that no power failure brings back the leave to cut.
+  func clear(_ slots: [Slot] = Slot.allCases) {
+    for slot in slots { self[slot] = nil }
     _ = SystemDisk.sync(descriptor)
   }
 

@@ -4,6 +4,8 @@ import RaftStore
 /// The log of a stopped node, divided before a command that has ended the node.
 package struct LogCut {
   package let mark: ApplyingMark
+  /// Whether the node has applied the command in an earlier run, so that the cut loses acknowledged writes.
+  package let wasApplied: Bool
   /// The command's entry, with only the operations before the command; nil if there are none. Counter-example to
   /// dropping the whole entry: its first writes took a whole turn, so their clients had replies before the node died.
   package let kept: Entry<Bytes>?
@@ -28,6 +30,7 @@ package struct LogCut {
       )
     }
     self.mark = mark
+    wasApplied = ApplyingFile(reading: report.path)?.wasApplied(mark) ?? false
     if mark.position > 0 {
       var reader = ByteReader(payload)
       _ = try reader.readRaw(BatchLayout.headerBytes)
@@ -56,7 +59,7 @@ package struct LogCut {
 }
 
 extension VolumeReport {
-  /// The operation at which the node has ended, and which it hasn't applied since.
+  /// The operation that has failed or at which the node has ended twice, and which it hasn't applied since.
   package var fatalMark: ApplyingMark? {
     ApplyingFile(reading: path)?.furthest(after: max(applied?.index ?? .zero, snapshot?.last.index ?? .zero))
   }

@@ -26,6 +26,11 @@ struct RecoverCommand: OperatorCommand {
       valueName: "revision"), transform: Quantity.count)
   var before: Int?
 
+  @Flag(
+    help:
+      "With --before: cut the log even if the node has applied that command, and lose acknowledged writes.")
+  var discardApplied = false
+
   @Option(
     name: .shortAndLong, help: ArgumentHelp("The directory of the surviving node.", valueName: "dir"),
     transform: TypedText.path)
@@ -45,6 +50,7 @@ struct RecoverCommand: OperatorCommand {
     guard yes || !json else {
       throw ValidationError("--json cannot ask for confirmation; to continue, add --yes")
     }
+    guard before != nil || !discardApplied else { throw ValidationError("--discard-applied needs --before") }
   }
 
   func perform() throws {
@@ -95,7 +101,14 @@ struct RecoverCommand: OperatorCommand {
     guard report.fatalMark != nil || access(savedPath(revision), F_OK) != 0 else {
       throw VolumeRefusal.unfit("\(volume) is already recovered; start its node, and recover no other")
     }
-    return try LogCut(before: revision, in: report)
+    let cut = try LogCut(before: revision, in: report)
+    guard discardApplied || !cut.wasApplied else {
+      throw VolumeRefusal.unfit(
+        "the node in \(volume) has applied \(cut.mark.title) before, so cutting it off loses acknowledged writes; "
+          + "let the node finish its replay, or start the version that ran before. To lose them, add --discard-applied"
+      )
+    }
+    return cut
   }
 
   private func savedPath(_ revision: UInt64) -> String { "\(volume)/cut-\(revision).jsonl" }
@@ -112,13 +125,19 @@ struct RecoverCommand: OperatorCommand {
   }
 
   private func consequences(_ cut: LogCut) -> String {
-    """
-    - It keeps every command before \(cut.mark.title). That command and the rest of the log, from entry \
-    \(cut.mark.entry.index) on, move to \(savedPath(cut.mark.revision)).
-    - If no node could apply that command, no client had a reply to it or to a later one, and nothing acknowledged is lost. \
-    If any node did apply it, acknowledged writes are lost: continue with that node instead.
-    - Do not recover the other members: each would form a cluster of its own. Stop them, and move their directories aside.
-    """
+    let loss =
+      cut.wasApplied
+      ? "The node has applied that command before, so ACKNOWLEDGED WRITES ARE LOST."
+      : """
+      If no node could apply that command, no client had a reply to it or to a later one, and nothing acknowledged is lost. \
+      If any node did apply it, acknowledged writes are lost: continue with that node instead.
+      """
+    return """
+      - It keeps every command before \(cut.mark.title). That command and the rest of the log, from entry \
+      \(cut.mark.entry.index) on, move to \(savedPath(cut.mark.revision)).
+      - \(loss)
+      - Do not recover the other members: each would form a cluster of its own. Stop them, and move their directories aside.
+      """
   }
 
   private static func consequences(_ report: VolumeReport, last: EntryID) -> String {
