@@ -110,6 +110,17 @@ def test_a_stop_names_what_it_could_not_store(place: Place) -> None:
     assert "could not store the entries" in leader.log
 
 
+def test_every_node_logs_who_turned_backups_off(place: Place) -> None:
+    place.schedule()
+    with place.cluster.nodes[0].redis() as client:
+        client.insist(*"ACL SETUSER ann on >secret ~* &* +@all".split())
+    with place.cluster.nodes[0].json() as client:
+        client.insist({"type": "login", "user": "ann", "password": "secret"})
+        client.insist({"type": "backup", "action": "off"})
+        line = f'turned the backup schedule off: user "ann", address 127.0.0.1:{client.socket.getsockname()[1]}'
+    eventually("all nodes log it", lambda: all(line in node.log for node in place.cluster.nodes))
+
+
 def test_off_is_visible(place: Place) -> None:
     place.schedule()
     place.run("backup", "schedule", "off")

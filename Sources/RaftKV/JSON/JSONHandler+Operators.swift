@@ -1,6 +1,7 @@
 import RaftCore
 import RaftServer
 import RaftText
+import RaftTransport
 
 // The parts of operators' requests that depend on users or keys.
 
@@ -12,14 +13,21 @@ extension JSONHandler {
         on: replica, answer: { [weak self] in self?.answer(number, .backup($0)) },
         refuse: { [weak self] in self?.refuse(number, $0) })
     }
-    replica.propose(login.marking(.backup(change)), within: nil) { [weak self] result in
+    let (user, address) = (login.user, connection.remoteAddress)
+    replica.propose(login.marking(.backup(change)), within: nil) { [weak self, weak replica] result in
+      // The client may have left by now, and its change is logged all the same.
+      switch result {
+      case .success(.changed), .success(.refused): break
+      case .success: replica?.announce(change, as: user, from: address, failure: nil)
+      case .failure(let error): replica?.announce(change, as: user, from: address, failure: error)
+      }
       guard let self else { return }
       switch result {
       case .success(.changed): refuse(number, .noSchedule)
       case .success(.refused):
         refuse(number, RequestRefusal(.badBackup, RequestRefusal.needsAdministrator))
       case .success:
-        replica.whenRestIsStored(after: change) { [weak self] in
+        self.replica.whenRestIsStored(after: change) { [weak self] in
           self?.answer(number, .backup(.success(.done)))
         }
       case .failure(let error): answer(number, .backup(.failure(error)))

@@ -9,7 +9,7 @@ package struct NotableChange: Hashable, Sendable {
       case .flush: "keys were flushed"
       case .settings: "settings were changed"
       case .users: "users were changed"
-      case .members: "an operator changed the members or their roles"
+      case .members: "an operator changed the members, the clock or the backups"
       }
     }
   }
@@ -17,7 +17,7 @@ package struct NotableChange: Hashable, Sendable {
   package let kind: Kind
   /// The change in words, with its user.
   package var text: String
-  /// The revision of its command; 0 for a change of members.
+  /// The revision of its command; 0 for an operator's change of the cluster.
   package let revision: UInt64
   /// The time in milliseconds since 1970.
   package let time: UInt64

@@ -72,7 +72,32 @@ extension RequestFields {
 
 }
 
+extension BackupChange {
+  /// The change in words, if it can cost the cluster a backup.
+  fileprivate var deed: String? {
+    if case .schedule(let schedule) = self {
+      return schedule.map { "set the backup schedule for \($0.place)" } ?? "turned the backup schedule off"
+    }
+    return self == BackupChange(.dismiss) ? "dismissed the retained backups" : nil
+  }
+}
+
 extension OperatedReplica {
+  private static func line(of deed: String, as user: Bytes?, from address: String) -> String {
+    "\(deed): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
+  }
+
+  /// Has all nodes log who has changed the backups.
+  ///
+  /// - Parameter failure: The error with which the change has ended; nil if it was made.
+  package func announce(_ change: BackupChange, as user: Bytes?, from address: String, failure: ReplicaError?)
+  {
+    guard let deed = change.deed else { return }
+    let text = Self.line(of: deed, as: user, from: address)
+    if case .none = failure { announceChangeOfMembers(text) }
+    if case .unknown? = failure { announceChangeOfMembers("possibly \(text)") }
+  }
+
   /// Makes a change, and has all nodes log it.
   ///
   /// - Parameter user: The client's user; nil if the replica has no users.
@@ -80,7 +105,7 @@ extension OperatedReplica {
     _ change: Administration, as user: Bytes?, from address: String,
     then handler: @escaping (Result<Void, MembershipError>) -> Void
   ) {
-    let text = "\(change.deed): \(user.map { "user \($0.quotedName), " } ?? "")address \(address)"
+    let text = Self.line(of: change.deed, as: user, from: address)
     administer(change) { [weak self] result in
       if case .success = result { self?.announceChangeOfMembers(text) }
       if case .failure(.failed(.unknown)) = result { self?.announceChangeOfMembers("possibly \(text)") }

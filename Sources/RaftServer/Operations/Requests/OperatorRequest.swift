@@ -44,8 +44,15 @@ struct OperatorRequest: RequestFields {
     case "snapshot":
       try SnapshotRequest(self).carryOut(on: replica) { result in reply { $0.write(result) } }
     case "backup":
-      try backupRequest().carryOut(
-        on: replica, answer: { result in reply { $0.write(result) } }, refuse: { send(typed($0).line) })
+      let request = try backupRequest()
+      let answer: BackupRequest.Answer = { result in
+        if case .change(let change) = request {
+          let failure: ReplicaError? = if case .failure(let error) = result { error } else { nil }
+          replica.announce(change, as: nil, from: address, failure: failure)
+        }
+        reply { $0.write(result) }
+      }
+      request.carryOut(on: replica, answer: answer, refuse: { send(typed($0).line) })
     default:
       throw refusal(
         .unknownType,
