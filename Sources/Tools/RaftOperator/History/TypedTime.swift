@@ -14,13 +14,6 @@ struct TypedTime {
     "aest": 10,
     "aedt": 11, "nzst": 12, "nzdt": 13, "edt": -4, "est": -5, "mdt": -6, "mst": -7, "pdt": -7, "pst": -8,
   ]
-  private static let months = [
-    "january", "february", "march", "april", "may", "june", "july", "august", "september", "october",
-    "november", "december",
-  ]
-  private static let weekdays = [
-    "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday",
-  ]
 
   /// The milliseconds since 1970.
   private(set) var milliseconds: UInt64 = 0
@@ -28,6 +21,8 @@ struct TypedTime {
   private(set) var assumedZone: String?
   /// The text in lower case, if it is the name of a backup, or the start of one.
   private(set) var backupName: String?
+  /// Whether the text counts back from now, so that no clock has shown it.
+  private(set) var isAge = false
 
   init(_ text: String, of option: String, now: UInt64 = Timestamp.now.sinceEpoch) throws(UsageError) {
     do throws(UsageError) {
@@ -41,43 +36,39 @@ struct TypedTime {
   }
 
   private mutating func read(_ text: Substring, now: Int) throws(UsageError) -> Int? {
-    if text == "now" { return now }
     if let name = text.split(separator: "/").last,
       let time = CalendarTime(compact: name.prefix { $0 != "-" }.uppercased())
     {
       backupName = String(name)
       return Int(time.seconds) * 1_000
     }
-    let age = text.dropLast(text.hasSuffix("ago") ? 3 : 0).trimmingBlanks
-    if age.last?.isLetter == true, let age = try? Quantity.milliseconds(age, plain: nil) { return now - age }
-    // Seconds or milliseconds since 1970, as `date +%s` and replies have them.
-    let digits = text.drop { $0 == "@" }
-    if let number = Int(digits) {
-      return digits.count == 10 ? number * 1_000 : digits.count == 13 ? number : nil
+    let age = text == "now" ? "0s" : text.dropLast(text.hasSuffix("ago") ? 3 : 0).trimmingBlanks
+    if age.last?.isLetter == true, let age = try? Quantity.milliseconds(age, plain: nil) {
+      isAge = true
+      return now - age
     }
-    guard text.prefix(3).drop(while: \.isNumber).first != "/" else {
+    if let time = Self.unixTime(text.drop { $0 == "@" }) { return time }
+    let date = DateSpelling(text, now: now)
+    guard date.text.prefix(3).drop(while: \.isNumber).first != "/" else {
       throw UsageError("the order of day and month is ambiguous, so write the date as 2026-01-31")
     }
-    return try readDate(Self.numeric(text)?[...] ?? text, now: now)
+    guard let name = date.zoneName else { return try readDate(date.text[...], now: now) }
+    let zone = try NamedZone(name)
+    defer { assumedZone = nil }
+    return try zone.asLocalZone { () throws(UsageError) in try readDate(date.text[...], now: now) }
   }
 
-  /// Rewrites a date with the name of a month, such as `sat jan 31 02:03:00 pm utc 2026`. The order of its words
-  /// depends on the locale and the options of `date`.
-  private static func numeric(_ text: Substring) -> String? {
-    var words = text.split { $0.isWhitespace || $0 == "," }
-    func take(_ value: (Substring) -> Int?) -> Int? {
-      words.firstIndex { value($0) != nil }.flatMap { value(words.remove(at: $0)) }
+  /// Reads seconds since 1970, with or without a fraction, or milliseconds.
+  private static func unixTime(_ text: Substring) -> Int? {
+    let parts = text.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
+    guard parts.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isNumber) }), let number = Int(parts[0]) else {
+      return nil
     }
-    func take(among names: [String]) -> Int? {
-      take { word in word.count < 3 ? nil : names.firstIndex { $0.hasPrefix(word) } }
+    if parts.count == 1, parts[0].count == 13 { return number }
+    guard parts[0].count == 10, let fraction = Int("\(parts.dropFirst().joined())000".prefix(3)) else {
+      return nil
     }
-    func take(digits: ClosedRange<Int>) -> Int? {
-      take { digits.contains($0.count) && $0.allSatisfy(\.isNumber) ? Int($0) : nil }
-    }
-    _ = take(among: weekdays)
-    guard let month = take(among: months), let day = take(digits: 1...2), let year = take(digits: 4...4)
-    else { return nil }
-    return "\(year)-\(month + 1)-\(day) \(words.joined(separator: " "))"
+    return number * 1_000 + fraction
   }
 
   private mutating func readDate(_ text: Substring, now: Int) throws(UsageError) -> Int? {
@@ -113,7 +104,7 @@ struct TypedTime {
       if hasDate, let hours = Self.zones[zone] { return shown - hours * 3_600_000 }
       throw UsageError(
         zone.isEmpty
-          ? "the clocks of this machine's zone have skipped that time; add UTC, or an offset such as +01:00"
+          ? "the zone's clocks have skipped that time; add UTC, or an offset such as +01:00"
           : "the zone \(zone.uppercased()) is ambiguous or unknown here; write UTC, or an offset such as +01:00"
       )
     }
