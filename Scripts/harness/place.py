@@ -19,13 +19,14 @@ class Place:
         self.folder = cluster.folder / "place"
         self.folder.mkdir()
         self.address = self.folder.as_uri()
+        self.environment = {"TMPDIR": str(cluster.folder), "AWS_EC2_METADATA_DISABLED": "true"}
 
     def run(self, *words: object, status: int = 0) -> subprocess.CompletedProcess[str]:
         """Runs a command, which must end with `status`."""
         addresses = ",".join(node.address for node in self.cluster.nodes if node.is_running)
         done = subprocess.run(
             [self.cluster.nodes[0].executable, *map(str, words)],
-            env={"RAFTNODE_ADDRS": addresses, "TMPDIR": str(self.cluster.folder), "AWS_EC2_METADATA_DISABLED": "true"},
+            env={"RAFTNODE_ADDRS": addresses, **self.environment},
             capture_output=True,
             text=True,
             check=False,

@@ -4,6 +4,7 @@ import json
 import os
 import pty
 import random
+import re
 import select
 import shutil
 import signal
@@ -17,10 +18,12 @@ from threading import Thread
 from typing import Any
 
 import pytest
+from harness.calendars import Calendar
 from harness.clients import RedisClient
-from harness.cluster import Cluster, Node
+from harness.cluster import Cluster, Node, eventually
 from harness.load import Load
 from harness.place import Place
+from undoing.trial import GROUP_SIZE, Trial
 
 SPOIL = "for _, k in ipairs(redis.call('keys', 'user:*')) do redis.call('set', k, 0) end redis.call('set', 'made', 1)"
 LONG = [random.Random(number).randbytes(10_000) for number in range(110)]
@@ -185,6 +188,67 @@ def test_no_write_of_another_client_is_lost(place: Place, client: RedisClient) -
     assert [item.text for item in client.insist("HGETALL", "between").items] == [b"a", b"0", b"b", b"2"]
 
 
+def test_a_later_write_counts_even_if_it_changed_nothing(place: Place, client: RedisClient) -> None:
+    release = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1]) end"
+    send(client, "SADD admins ann bob; MSET session 1 json 1 lock token hidden 1 read 1 free 1; HSET wrong a 1")
+    with deploy(place.cluster.nodes[0]) as script:
+        send(script, "FLUSHALL; SET wrong 1")
+    send(client, "SREM admins bob; DEL session never; MULTI; GET read; INCR new; EXEC; RENAME new newer")
+    assert client.call("HDEL", "wrong", "a").is_error
+    place.run("delete", "json")
+    client.insist("EVAL", release, 1, "lock", "token")
+    client.insist("EVAL", "redis.call('del', 'hidden')", 0)
+    done = result(place, *undoing(place, "--by", "deploy"))
+    assert names(done["left_alone"]) == ["admins", "hidden", "json", "lock", "session", "wrong"]
+    assert all(key["revision"] for key in done["left_alone"])
+    assert sorted(contents(client)) == [b"free", b"newer", b"read", b"wrong"]
+
+
+def test_writes_that_depend_on_the_accident_are_reported(place: Place, client: RedisClient) -> None:
+    send(client, "SADD team ann; MSET counter 5 twice 1; SELECT other; SET flushed 1; SELECT 0")
+    with deploy(place.cluster.nodes[0]) as script:
+        send(script, "DEL team; INCR counter; SELECT other; FLUSHDB")
+        send(client, "SUNIONSTORE all team; COPY all copy; DECR counter; SELECT other; EXPIRE flushed 9999; SELECT 0")
+        send(script, "FLUSHDB")
+    client.insist("EVAL", "return redis.call('keys', '*')", 0)
+    undo = undoing(place, "--by", "deploy")
+    assert "a script has searched for keys" in place.run(*undo, "--dry-run").stderr
+    done = result(place, *undo)
+    sources = {key["key"]: key["depends_on"] for key in done["left_alone"]}
+    assert sources == {"all": "team", "copy": "team", "counter": None}
+    assert names(done["partly_undone"]) == ["flushed"]
+    assert client.insist("SCARD", "team").text == b"1"
+
+
+def test_consumer_groups_are_part_of_the_key(place: Place, client: RedisClient) -> None:
+    def deliveries(stream: str) -> list[bytes]:
+        found = client.insist(*f"XREADGROUP GROUP g worker STREAMS {stream} >".split()).items
+        return [entry.items[0].text for pair in found for entry in pair.items[1].items]
+
+    for stream in ("taken", "added"):
+        send(client, f"XADD {stream} 1 job 1; XGROUP CREATE {stream} g 0; XGROUP CREATECONSUMER {stream} g worker")
+    with deploy(place.cluster.nodes[0]) as script:
+        send(script, "XREADGROUP GROUP g worker STREAMS taken >; XACK taken g 1; XACK taken g 1; XDEL taken 1")
+        send(script, "XREADGROUP GROUP g worker STREAMS taken >; XADD added 2 job 2")
+        assert deliveries("added") == [b"1-0", b"2-0"]
+        send(client, "XACK added g 1 2")
+        send(script, "XADD added 3 job 3")
+    undo = undoing(place, "--by", "deploy")
+    listed = place.run("history", "taken", "--by", "deploy", "--json").stdout.splitlines()
+    assert [json.loads(line)["command"] for line in listed] == ["xreadgroup", "xack", "xdel"]
+    done = result(place, *undo)
+    assert (done["left_alone"], names(done["partly_undone"])) == ([], ["added"])
+    assert (deliveries("taken"), deliveries("added")) == ([b"1-0"], [])
+
+
+@pytest.mark.parametrize("group", range(3))
+def test_generated_accidents_are_undone_or_reported(raftnode: Path, group: int) -> None:
+    trial = Trial(raftnode, range(group * GROUP_SIZE, group * GROUP_SIZE + 24))
+    violations = trial.run()
+    assert not violations, "\n\n".join(violations)
+    assert trial.counts["undone"] and trial.counts["left alone"]
+
+
 def test_moved_data_stays_unless_it_returns(place: Place, client: RedisClient) -> None:
     node = place.cluster.nodes[0]
     send(client, "MSET a 1 left 2 right 3 racing 4 free 5 live 6 db 7; RPUSH list 1 2; SADD set 1 2")
@@ -320,6 +384,76 @@ def test_times_and_what_a_restore_leaves_out(place: Place, client: RedisClient) 
         words = ["history", f"{place.address}/none", "--since", text]
         process = start(place, *words, zone="CET-1CEST,M3.5.0,M10.5.0/3", stderr=subprocess.PIPE)
         assert said in process.communicate()[1].decode()
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("Sat 2026-01-31 14:03:00 UTC", "is 2026-01-31T14:03:00.000Z"),
+        ("Jan 31 14:03:00", "-01-31T14:03:00.000Z"),
+        ("2026/01/31 14:03:00", "is 2026-01-31T14:03:00.000Z"),
+        ("31/Jan/2026:13:03:00 +0000", "is 2026-01-31T13:03:00.000Z"),
+        ("[31/Jan/2026:14:03:00 +0100]", "is 2026-01-31T13:03:00.000Z"),
+        ("1769864580.000", "is 2026-01-31T13:03:00.000Z"),
+        ("2026-01-31 14:03 Europe/Berlin", "is 2026-01-31T13:03:00.000Z"),
+        ("2026-07-31 14:03 america/new_york", "is 2026-07-31T18:03:00.000Z"),
+        ("2025-10-26 02:30 Europe/Berlin", "ambiguous, because the clocks went back"),
+        ("2026-01-31 14:03 Europe/Atlantis", "time zone is not in"),
+        ("yesterday at 14:03", "T14:03:00.000Z"),
+    ],
+)
+def test_times_from_logs(raftnode: Path, tmp_path: Path, text: str, said: str) -> None:
+    words = [raftnode, "history", tmp_path.as_uri(), "--since", text]
+    assert said in subprocess.run(words, env={"TZ": "UTC"}, capture_output=True, text=True, check=False).stderr
+
+
+def test_clock_skew_is_corrected_or_named(raftnode: Path, tmp_path: Path) -> None:
+    calendar = Calendar(tmp_path, -3_640)
+    with Cluster(raftnode, 1, store="memory", environment=calendar.environment) as cluster:
+        place, client = Place(cluster), cluster.nodes[0].redis()
+        client.insist("SET", "brief", 1, "EX", 1_800)
+        place.schedule("--log-lag", "1s")
+        moment = ["--at", time.time_ns() // 1_000_000]
+        client.insist("DEL", "brief")
+        place.await_stored()
+        restore = ["import", place.address, "--match", "brief"]
+        assert "clock skew: the cluster's time is 60 min behind" in place.run(*restore, *moment).stderr
+        assert "before the oldest backup" in place.run(*restore, "--at", "30m ago", status=64).stderr
+        assert "brief" in place.run("history", "--since", "30m ago").stdout
+        assert result(place, *restore)["keys"] == 1
+        client.close()
+
+        def is_corrected() -> bool:
+            place.run("clock", "correct")
+            return bool(place.state()["now"] > moment[1])
+
+        calendar.set(0)
+        eventually("the cluster's time is right", is_corrected)
+        place.await_stored()
+        assert "was 60 min behind before it was corrected" in place.run(*restore, *moment).stderr
+        assert "clock skew" not in place.run(*restore, "--at", "now").stderr
+
+
+def test_history_fails_at_a_gap_at_the_end(place: Place) -> None:
+    place.await_stored()
+    early = place.pieces()
+    place.await_stored()
+    place.run("history")
+    # The newest pieces are lost, and the mark of the log's end is an older one again.
+    for mark in place.folder.glob("*/*.end.log"):
+        mark.unlink(missing_ok=True)
+    early[-1].with_name(f"{early[-1].stem.split('-')[1]}.end.log").touch()
+    for path in set(place.pieces()) - set(early):
+        path.unlink()
+    assert re.search("are missing|log ends before", place.run("history", status=1).stderr)
+
+
+def test_history_fails_if_a_backup_is_newer_than_the_log(place: Place, client: RedisClient) -> None:
+    place.await_stored()
+    place.schedule("--log-lag", "off")
+    client.insist("SET", "unlisted", 1)
+    place.run("backup", "now")
+    assert "log ends before" in place.run("history", place.address, status=1).stderr
 
 
 def test_verify_and_undo_name_what_is_damaged(place: Place, client: RedisClient) -> None:

@@ -82,7 +82,25 @@ package enum CommandInterpreter {
     try check(&keyspace)
     keyspace.command = info.name
     keyspace.touched.isInspecting = info.isInspecting
+    guard case .none = keyspace.history.trail else { return try trace(call, body, on: &keyspace) }
     return try body(call, &keyspace)
+  }
+
+  /// Runs a command's function, and adds the call to the ``CallTrail``.
+  @inline(never)
+  private static func trace(_ call: CommandCall, _ body: CommandInfo.Body, on keyspace: inout Keyspace)
+    throws(CommandError) -> Reply
+  {
+    let eventCount = keyspace.history.count(from: keyspace.revision)
+    let position = keyspace.history.trail?.begin(call.arguments, in: call.namespace, after: eventCount) ?? 0
+    do throws(CommandError) {
+      let reply = try body(call, &keyspace)
+      keyspace.history.trail?.end(at: position, with: reply)
+      return reply
+    } catch {
+      keyspace.history.trail?.end(at: position, with: nil)
+      throw error
+    }
   }
 
   @inline(never)

@@ -92,6 +92,9 @@ public struct ChangeHistory: Sendable {
   /// The index up to which changes may be forgotten. All later changes are remembered.
   public private(set) var forgottenThrough: UInt64 = 0
 
+  /// The calls of the latest command; nil unless they are wanted.
+  package var trail: CallTrail?
+
   /// The kind of a change, which is its ``KeyEvent/Content`` without the bytes.
   enum Kind: UInt8, Sendable {
     case put, deleted, expired, cleared, published, groupChanged
@@ -147,7 +150,9 @@ public struct ChangeHistory: Sendable {
 
   /// Forgets all changes. The next ones follow `index`.
   mutating func restart(after index: UInt64) {
+    let kept = trail
     self = ChangeHistory(bytesMax: bytesMax, eventsMax: eventsMax)
+    trail = kept
     forgottenThrough = index
     resumedAfter = index
   }
@@ -340,6 +345,9 @@ extension ChangeHistory {
   func events(from index: UInt64) -> [KeyEvent]? {
     isComplete(from: index) ? remembered(from: index) : nil
   }
+
+  /// Returns the number of changes from a revision on that aren't forgotten.
+  func count(from index: UInt64) -> Int { count - firstPosition(from: index) }
 
   /// Returns the changes from a revision on that aren't forgotten.
   func remembered(from index: UInt64) -> [KeyEvent] { (firstPosition(from: index)..<count).map(event(at:)) }

@@ -115,6 +115,7 @@ extension KeyValueMachine {
   /// and never gives the 100 to the other account.
   private mutating func transact(_ step: inout Step, upTo end: Int) -> Denial? {
     let formerSettings = settings
+    let firstCall = keyspace.history.trail?.calls.count ?? 0
     var denial: Denial?
     keyspace.beginTransaction()
     while step.position < end, !keyspace.meter.hasRefused, denial == nil {
@@ -125,6 +126,7 @@ extension KeyValueMachine {
     let isKept = !keyspace.meter.hasRefused && denial == nil
     keyspace.endTransaction(isKept: isKept)
     if !isKept { settings = formerSettings }
+    if !isKept { keyspace.history.trail?.rollBack(from: firstCall) }
     return denial
   }
 

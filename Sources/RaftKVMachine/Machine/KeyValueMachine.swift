@@ -77,6 +77,7 @@ public struct KeyValueMachine: StateMachine {
     keyspace.rules = Rules(context)
     isOutcomePrivate = context.isOutcomePrivate
     keyspace.history.begin(context.revision)
+    keyspace.history.trail?.clear()
     (keyspace.tally, keyspace.command) = (Keyspace.Tally(), "")
     if keyspace.rules.takesLimitsFromSettings {
       keyspace.meter.restart(with: settings, totalBytesMax: memory.commandBytesMax)

@@ -13,7 +13,7 @@ struct BackupImport: ParsableArguments {
   @Option(
     help: ArgumentHelp(
       "Undo only the changes of these revisions: FIRST, FIRST-LAST or FIRST-latest; see raftnode history. "
-        + "Keys that others have changed since are listed, and left alone.", valueName: "revisions"),
+        + "Keys that others have written since are listed, and left alone.", valueName: "revisions"),
     transform: BackupImport.revisions)
   var undo: ClosedRange<UInt64>?
   @OptionGroup var authors: AuthorChoice
@@ -64,10 +64,12 @@ struct BackupImport: ParsableArguments {
   func perform(from source: String, into node: NodeOptions) throws {
     // A wrong address or password should show before the download.
     let target = try ImportTarget(node)
+    let clock = ClockSkew(of: node)
     if let undo {
       let plan = try UndoPlan(undo, at: source, keys: keys, authors: authors, awaiting: dryRun ? nil : node)
-      let intent = "This undoes \(Prose.count(plan.count, "change")), the first of \(Self.age(plan.time))."
-      return try write(into: target, json: node.json, intent) {
+      let intent =
+        "This undoes \(Prose.count(plan.count, "change")), the first of \(Self.age(plan.time, by: clock))."
+      return try write(into: target, clock, json: node.json, intent) {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
     }
@@ -76,24 +78,25 @@ struct BackupImport: ParsableArguments {
     try past.examine(observe: nil) { machine in
       past.tellMoment()
       let intent =
-        "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time)). Later writes to them are lost; "
+        "This returns \(keys.isGiven ? "the chosen" : "ALL") keys to \(Self.age(past.time, by: clock)). Later writes to them are lost; "
         + "--undo would revert only an accident."
-      try write(into: target, json: node.json, intent) { restorer in
+      try write(into: target, clock, json: node.json, intent) { restorer in
         try machine.visitKeys(in: keys.only, matching: keys.pattern) { try restorer.add(WantedKey($0)) }
       }
     }
   }
 
-  private static func age(_ time: UInt64) -> String {
-    "\(CalendarTime.text(milliseconds: time)), \(Prose.ago(max(Timestamp.now.sinceEpoch, time) - time))"
+  private static func age(_ time: UInt64, by clock: ClockSkew) -> String {
+    "\(CalendarTime.text(milliseconds: time)), \(Prose.ago(max(clock.now, time) - time))"
   }
 
   /// Writes the keys, after a dry run for the question if one is needed, and prints the result.
   private func write(
-    into target: ImportTarget, json: Bool, _ intent: String, keys: (KeyRestorer) throws -> Void
+    into target: ImportTarget, _ clock: ClockSkew, json: Bool, _ intent: String,
+    keys: (KeyRestorer) throws -> Void
   ) throws {
     func run(isDry: Bool) throws -> RestoreTally {
-      let restorer = KeyRestorer(target, RestoreTally(isDryRun: isDry, isUndo: undo != nil))
+      let restorer = KeyRestorer(target, RestoreTally(isDryRun: isDry, isUndo: undo != nil), clock: clock)
       do {
         try keys(restorer)
         return try restorer.finish()

@@ -28,23 +28,27 @@ final class KeyRestorer {
   private static let bytesMax = 1 << 20
 
   private let target: ImportTarget
+  private let clock: ClockSkew
   private let assembler: ValueAssembler
   private let line = ProgressLine()
   private var tally: RestoreTally
   private var batch: [Item] = []
   private var batchBytes = 0
 
-  init(_ target: ImportTarget, _ tally: RestoreTally) {
+  init(_ target: ImportTarget, _ tally: RestoreTally, clock: ClockSkew) {
+    self.clock = clock
     (self.target, self.tally, assembler) = (target, tally, ValueAssembler(target))
     target.announce = { [line] in line.warn("connecting again, because \($0)") }
   }
 
   func add(_ key: WantedKey) throws {
+    // Counter-example to comparing it first: the accident increments a counter, and a client decrements it.
+    guard !key.isUncertain else { return tally.count(key, as: .leftAlone) }
     var key = key
-    if key.value?.expiry ?? .max <= Timestamp.now.sinceEpoch {
+    if key.value?.expiry ?? .max <= clock.now {
       tally.note(.expired, key)
       // Counter-example to removing it without a condition: a client has renewed that session since.
-      guard key.trace?.version ?? 0 > 0 else { return }
+      guard key.trace?.version ?? 0 > 0 || key.earlier != nil else { return }
       key.value = nil
     }
     batch.append(Item(key))
@@ -99,7 +103,7 @@ final class KeyRestorer {
   private func judge(_ item: Item, exists: Bool, isEqual: Bool, isUntouched: Bool) {
     guard !isEqual else { return settle(item, as: item.isSent ? .changed(item.action) : .equal) }
     if let trace = item.key.trace {
-      let mayBeAbsent = trace.version == 0 || trace.expiry ?? .max <= Timestamp.now.sinceEpoch
+      let mayBeAbsent = trace.version == 0 || trace.expiry ?? .max <= clock.now
       guard item.key.later == nil, exists ? isUntouched && item.key.origin == nil : mayBeAbsent else {
         return settle(item, as: .leftAlone)
       }
@@ -227,7 +231,7 @@ final class KeyRestorer {
       return settle(item, as: .refused(found.refusal ?? "the node tells no version"))
     }
     // JSON takes only the time that is left, so an expiry comes back a little late.
-    let left = key.value?.expiry.map { Double($0 - min($0 - 1, Timestamp.now.sinceEpoch)) / 1_000 }
+    let left = key.value?.expiry.map { Double($0 - min($0 - 1, clock.now)) / 1_000 }
     let hasExpiry = abs((data["ttl"]?.digits.flatMap { Double($0) } ?? -1) - (left ?? -1)) < 1
     let isEqual =
       value.map { version > 0 && data["value"]?.hasText($0) == true && hasExpiry } ?? (version == 0)

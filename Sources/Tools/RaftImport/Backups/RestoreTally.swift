@@ -11,12 +11,14 @@ struct RestoreTally {
   enum Outcome {
     case changed(Action)
     case equal
-    /// Another client has changed the key since the accident, or it has the only copy of moved data.
+    /// Another client has written the key since the accident, or it has the only copy of moved data.
     case leftAlone
     case refused(String)
   }
 
-  private typealias Listed = (namespace: Bytes, key: Bytes, change: OtherChange?, origin: WantedKey.ID?)
+  private typealias Listed = (
+    namespace: Bytes, key: Bytes, change: OtherChange?, origin: WantedKey.ID?, dependency: WantedKey.ID?
+  )
 
   let isDryRun: Bool
   let isUndo: Bool
@@ -49,13 +51,13 @@ struct RestoreTally {
     case .equal: unchanged += 1
     case .leftAlone:
       if key.value != nil { unrestored.append(key.id) }
-      return leftAlone.append((key.namespace, key.name, key.later, key.origin))
+      return leftAlone.append((key.namespace, key.name, key.later, key.origin, key.dependency))
     case .refused:
       if isUndo, key.value != nil { unrestored.append(key.id) }
       failed += 1
       return
     }
-    if key.earlier != nil { partly.append((key.namespace, key.name, key.earlier, nil)) }
+    if key.earlier != nil { partly.append((key.namespace, key.name, key.earlier, nil, nil)) }
   }
 
   /// The numbers for the question before the import.
@@ -72,7 +74,7 @@ struct RestoreTally {
         JSONValue([
           "namespace": JSONValue(name: $0.namespace), "key": JSONValue(name: $0.key),
           "revision": ($0.change?.revision).json, "user": JSONValue(name: $0.change?.user),
-          "moved_from": JSONValue(name: $0.origin?.name),
+          "moved_from": JSONValue(name: $0.origin?.name), "depends_on": JSONValue(name: $0.dependency?.name),
         ])
       }
     }
@@ -104,14 +106,15 @@ struct RestoreTally {
       }
     }
     for (title, keys) in [("left alone", leftAlone), ("partly undone", partly)] {
-      lines += keys.map { namespace, key, change, origin in
+      lines += keys.map { namespace, key, change, origin, dependency in
         let cause = change.map { "by \($0.user?.legibleWord ?? "default") at revision \($0.revision)" }
         let reason =
           origin.map {
             "has data moved from \($0.name.legibleWord) in \($0.namespace.legibleWord), which does not get it back"
           }
           ?? "changed \(cause ?? "since then")"
-        return "\(title): \(key.legibleWord) in \(namespace.legibleWord), \(reason)"
+        let source = dependency.map { ", depending on \($0.name.legibleWord) in \($0.namespace.legibleWord)" }
+        return "\(title): \(key.legibleWord) in \(namespace.legibleWord), \(reason)\(source ?? "")"
       }
     }
     let verb = isDryRun ? "would change" : isUndo ? "undone" : "imported"

@@ -14,7 +14,7 @@ struct HistoryCommand: OperatorCommand {
     discussion: """
       With a place, it works without the cluster. It replays the log, so --since makes it faster. \
       If a piece of the log is missing or \
-      damaged, the command names it, and ends with status 1.
+      damaged, also at its end, the command names it, and ends with status 1.
       """)
 
   @Argument(help: "s3://BUCKET/PREFIX, or file:///FOLDER. (default: that of the schedule at --ip)") var place:
@@ -36,12 +36,13 @@ struct HistoryCommand: OperatorCommand {
   }
 
   func perform() throws {
-    let start = try since.map { try MomentOptions.time($0, of: "--since").milliseconds } ?? 0
-    let end = try until.map { try MomentOptions.time($0, of: "--until").milliseconds }
-    guard start <= end ?? .max else { throw UsageError("--since is later than --until") }
+    let first = try since.map { try MomentOptions.time($0, of: "--since") }
+    let last = try until.map { try MomentOptions.time($0, of: "--until") }
+    guard first?.milliseconds ?? 0 <= last?.milliseconds ?? .max else {
+      throw UsageError("--since is later than --until")
+    }
     // The temporary folder must be removed, also after `| head`.
     signal(SIGPIPE, SIG_IGN)
-    let point = end.map { RestorePoint.at(milliseconds: $0) } ?? .latest
     if let user = node.login.user, hasPlace, authors.by == nil {
       StandardError.write(
         "raftnode: --user is a login; to see only that user's changes, use --by \(user.shellWord)")
@@ -52,16 +53,28 @@ struct HistoryCommand: OperatorCommand {
     }
     let scheduled = hasPlace ? nil : try ScheduledPlace(of: node)
     let place = scheduled?.address ?? place ?? ""
-    let isWhole = try PastState.reading(place) { try list(place, from: start, to: point) }
+    let skew = hasPlace || since == nil && until == nil ? nil : ClockSkew(of: node)
+    let start = first.map { skew?.convert($0, of: "--since") ?? $0.milliseconds } ?? 0
+    let end = last.map { skew?.convert($0, of: "--until") ?? $0.milliseconds }
+    let point = end.map { RestorePoint.at(milliseconds: $0) } ?? .latest
+    var isWhole = try PastState.reading(place) {
+      try list(place, from: start, to: point, expecting: scheduled?.storedIndex)
+    }
     if let scheduled, scheduled.lacksChanges(through: end ?? .max) == true {
-      let reason = scheduled.view.log["failure"]?.string ?? "that takes up to \(Prose.time(scheduled.lag))"
+      let failure = scheduled.view.log["failure"]?.string
+      let reason = failure ?? "that takes up to \(Prose.time(scheduled.lag))"
       StandardError.write("raftnode: later changes are not stored yet: \(reason)")
+      if failure != nil { isWhole = false }
     }
     guard isWhole else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
   }
 
   /// Prints the changes. After a gap, it continues from the next backup. Returns whether there was no gap.
-  private func list(_ place: String, from start: UInt64, to point: RestorePoint) throws -> Bool {
+  ///
+  /// - Parameter stored: The last entry that the cluster has stored, if it was asked.
+  private func list(_ place: String, from start: UInt64, to point: RestorePoint, expecting stored: UInt64?)
+    throws -> Bool
+  {
     let log = try PastState.log(at: place)
     guard log.hasPieces else {
       throw NodeError.notInTime(
@@ -72,7 +85,7 @@ struct HistoryCommand: OperatorCommand {
     var (count, isWhole) = (0, true)
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { machine, applied in
       guard applied.context.timeOfDay >= start else { return true }
-      for change in LoggedChange.all(of: applied, in: machine) where count < countMax && isWanted(change) {
+      for change in LoggedCommand(applied, in: machine).changes where count < countMax && isWanted(change) {
         if count == 0, !json { print(LoggedChange.heading) }
         count += 1
         guard puts(json ? change.json : change.text) >= 0 else { return false }
@@ -91,11 +104,9 @@ struct HistoryCommand: OperatorCommand {
         fflush(nil)
         let span = start > replay.reached.time ? "the stored log ends at" : "searched from \(first) to"
         StandardError.write("raftnode: changes: \(count); \(span) \(replay.reachedText)")
-        if replay.isAtEndOfLog,
-          let newest = try log.newestBackup(where: { _, _ in true }), newest.index > replay.reached.index
-        {
-          StandardError.write(
-            "raftnode: the stored log ends before \(newest.name), which may hold later changes")
+        if let gap = try gap(after: replay, of: log, at: place, expecting: stored) {
+          StandardError.write("raftnode: \(gap)")
+          isWhole = false
         }
       } catch  where replay.failure?.code == StoredLog.gapCode {
         fflush(nil)
@@ -106,6 +117,26 @@ struct HistoryCommand: OperatorCommand {
       }
     }
     return isWhole
+  }
+
+  /// Describes the gap at the end of the log; nil if a replay has missed nothing that is known to exist.
+  private func gap(after replay: LogReplay, of log: StoredLog, at place: String, expecting stored: UInt64?)
+    throws -> String?
+  {
+    let reached = replay.reached.index
+    if replay.isAtEndOfLog, let stored, stored > reached {
+      return
+        "the cluster has stored its log through entry \(stored), but the entries after \(reached) are missing"
+    }
+    guard let newest = try log.backup(beyond: replay) else { return nil }
+    // A small backup can be complete a moment before the entries that it includes are stored.
+    let deadline = SystemClock.milliseconds + (newest.time + 60_000 > Timestamp.now.sinceEpoch ? 5_000 : 0)
+    while SystemClock.milliseconds < deadline {
+      let later = try? PastState.log(at: place).entries(after: reached, of: newest.cluster)
+      if later?.isEmpty == false { return nil }
+      usleep(500_000)
+    }
+    return "the stored log ends before \(newest.name), which may hold later changes"
   }
 
   private var filter: (LoggedChange) -> Bool {

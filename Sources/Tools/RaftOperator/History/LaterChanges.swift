@@ -11,6 +11,8 @@ struct LaterChanges {
   /// The last entry that was read, and the time of day of the last change.
   private(set) var index: UInt64
   private(set) var time: UInt64
+  /// The corrections of the cluster's time: the time of day just after each, and its offset from the time of the log.
+  private(set) var corrections: [(time: UInt64, offset: Int64)] = []
   /// The reason why the log can't be read any further.
   private(set) var failure: BackupError?
 
@@ -25,16 +27,34 @@ struct LaterChanges {
         for case .payload(let payload) in entries.map(\.content) {
           guard var batch = try? BatchReader(payload) else { continue }
           while let operation = try? batch.next() {
+            var body = operation.command
+            if operation.kind == .timeOffset, let offset = try? TimeOffset(from: &body) {
+              corrections.append((offset.date(of: batch.time), offset.milliseconds))
+            }
+            let offset = TimeOffset(milliseconds: corrections.last?.offset ?? base.timeOffset)
             let isChange =
               operation.kind == .command
               ? !isKeyValue || !KeyValueCommand.isHousekeeping(operation.command)
               : operation.kind == .part || operation.kind.isKeyed
-            if isChange { (count, time) = (count + 1, batch.time &+ base.time &- base.logTime) }
+            if isChange { (count, time) = (count + 1, offset.date(of: batch.time)) }
           }
         }
       }
     } catch {
       failure = error
     }
+  }
+}
+
+extension BackupPosition {
+  /// The milliseconds by which the time of day was later than the time of the log.
+  var timeOffset: Int64 { Int64(bitPattern: time &- logTime) }
+}
+
+extension StoredLog {
+  /// Returns the newest backup if a replay has reached the end of the log before it.
+  func backup(beyond replay: LogReplay) throws(BackupError) -> BackupPosition? {
+    guard replay.isAtEndOfLog, let newest = try newestBackup(where: { _, _ in true }) else { return nil }
+    return newest.index > replay.reached.index ? newest : nil
   }
 }

@@ -70,7 +70,7 @@ package struct AuthorChoice: ParsableArguments {
     if names?.contains("eval") == true { names?.append("evalsha") }
     return { change in
       guard user == nil || user == change.author else { return false }
-      return names?.contains { $0 == change.command || $0 == change.script } ?? true
+      return names?.contains { $0 == change.command || $0 == change.script || $0 == change.caller } ?? true
     }
   }
 }
@@ -90,6 +90,11 @@ package struct KeyChoice: ParsableArguments {
   package var pattern: GlobPattern? { match.map { GlobPattern(Bytes($0.utf8)) } }
 
   package init() {}
+
+  /// Returns the test for a single key.
+  var includes: (WantedKey.ID) -> Bool {
+    { [only, pattern] key in (only == nil || only == key.namespace) && pattern?.matches(key.name) ?? true }
+  }
 
   /// Returns the test for the options. A flush counts as a change of every key that it could have removed.
   func filter(key: Bytes?) -> (LoggedChange) -> Bool {

@@ -14,6 +14,8 @@ package struct PastState {
   private let source: String
   /// The time that was asked for, if no cluster has confirmed that the stored log has all changes up to it.
   private var unconfirmedTime: UInt64?
+  /// The time that was asked for, in the cluster's time; nil for any other kind of moment.
+  private var wantedTime: UInt64?
 
   /// Downloads the backup that a moment needs. Remove ``copy`` afterwards.
   ///
@@ -41,7 +43,7 @@ package struct PastState {
   private static func state(
     of place: String, at typed: TypedTime, beside volume: String?, awaiting node: NodeOptions?
   ) throws -> Self {
-    let time = typed.milliseconds
+    let time = node.map { clusterTime(of: typed, in: place, asking: $0) } ?? typed.milliseconds
     var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
     let isPast = time <= max(Timestamp.now.sinceEpoch, scheduled?.view.now ?? 0)
     let lacksChanges = isPast ? scheduled?.awaitChanges(through: time) : true
@@ -59,7 +61,17 @@ package struct PastState {
       try lacksChanges != true && log.hasPieces && log.newestBackup { _, _ in true } == replay.base
     var past = try Self(place, replay: replay, beside: volume)
     if lacksChanges == nil { past.unconfirmedTime = time }
+    past.wantedTime = time
     return past
+  }
+
+  /// Allows for the skew of a running cluster, if the backups are its own.
+  private static func clusterTime(of typed: TypedTime, in place: String, asking node: NodeOptions) -> UInt64 {
+    guard typed.backupName == nil, case let skew = ClockSkew(of: node), !skew.isZero,
+      let cluster = try? node.ask(.status)["cluster"]?.string,
+      (try? BackupAddress(place).backups())?.first?.backup.cluster == cluster
+    else { return typed.milliseconds }
+    return skew.convert(typed, of: "--at")
   }
 
   init(_ source: String, replay: LogReplay?, beside volume: String?) throws {
@@ -110,7 +122,8 @@ package struct PastState {
     Leftovers.add(folder)
     defer { Leftovers.remove(folder) }
     // The history keeps all changes of the latest command, and no others.
-    let history = ChangeHistory(bytesMax: 0, eventsMax: observe == nil ? 0 : .max)
+    var history = ChangeHistory(bytesMax: 0, eventsMax: observe == nil ? 0 : .max)
+    if observe != nil { history.trail = CallTrail() }
     try withSnapshot(showsProgress: observe == nil) { saved in
       guard saved.label == nil else {
         throw VolumeRefusal.unfit(
@@ -131,6 +144,11 @@ package struct PastState {
   @discardableResult
   package func tellMoment() -> String? {
     if source.contains("://") { StandardError.write("raftnode: the data is as of \(momentText)") }
+    if let replay, let wantedTime, let log = try? Self.log(at: source),
+      let skew = try? ClockSkew(at: wantedTime, reachedBy: replay, in: log)
+    {
+      skew.warnOfCorrection(after: wantedTime, of: "--at")
+    }
     let omission: String?
     do { omission = try self.omission() } catch {
       omission = "the stored log, which cannot be read: \(error)"

@@ -51,6 +51,9 @@ struct ScheduledPlace {
   /// The longest time until a change is stored, in milliseconds.
   var lag: UInt64 { UInt64(view.log["lag"]?.integer(UInt32.self) ?? 0) * 1_000 }
 
+  /// The last entry that is stored; nil if the schedule stores no log.
+  var storedIndex: UInt64? { view.log["index"]?.integer(UInt64.self) }
+
   /// Returns whether changes up to a time aren't stored yet; nil if the node is too old to tell.
   func lacksChanges(through time: UInt64) -> Bool? {
     if view.log["through"]?.integer(UInt64.self) ?? 0 > time { return false }

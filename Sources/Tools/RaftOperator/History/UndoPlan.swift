@@ -17,6 +17,7 @@ package final class UndoPlan {
     case value(Accident.Key)
     case trace(Accident.Key)
     case flush(namespace: Bytes?)
+    case existence(Accident.Key, question: Int)
   }
 
   private let choice: KeyChoice
@@ -25,13 +26,17 @@ package final class UndoPlan {
   private var traces: [Accident.Key: WantedKey.Trace] = [:]
   /// The keys that were absent before the accident.
   private var created: [Accident.Key] = []
+  /// The questions of the ``Influence`` whose keys existed.
+  private var existing = Set<Int>()
+  /// The keys whose values without the accident are unknown.
+  private var uncertain = Set<Accident.Key>()
 
   /// The number of changes to undo, and the time of the first.
   package var count: Int { accident.count }
   package var time: UInt64 { accident.time ?? 0 }
 
-  /// - Parameter node: The cluster that should first store its latest changes. A key that a client has set and removed
-  ///   again looks untouched, so only the log tells of it.
+  /// - Parameter node: The cluster that should first store its latest changes. A write that has found nothing to change
+  ///   leaves no mark on its key, so only the log tells of it.
   package init(
     _ revisions: ClosedRange<UInt64>, at place: String, keys: KeyChoice, authors: AuthorChoice,
     awaiting node: NodeOptions?
@@ -51,10 +56,18 @@ package final class UndoPlan {
     var past = try PastState(place, replay: search, beside: nil)
     defer { past.copy.remove() }
     try findKeys(in: past, search, isWhole: lacksChanges == false)
+    if lacksChanges == nil, let newest = try log.backup(beyond: search) {
+      StandardError.write(
+        "raftnode: warning: the log archive ends before \(newest.name), so later writes may be overlooked")
+    }
     let stops = stops
-    guard let end = stops.last?.revision else { return }
-    past.replay = try LogReplay(log, from: base, to: .before(revision: end))
-    try read(stops[...], in: past)
+    if let end = stops.last?.revision {
+      past.replay = try LogReplay(log, from: base, to: .before(revision: end))
+      try read(stops[...], in: past)
+    }
+    accident.influence.resolve(existing: existing)
+    uncertain = Set(
+      accident.influence.affectedKeys.filter { accident.course(of: $0).map { $0.later != nil } ?? true })
   }
 
   /// Visits the keys that the accident has changed.
@@ -77,14 +90,24 @@ package final class UndoPlan {
 
   private func visitAll(_ visit: (WantedKey) throws -> Void) throws {
     func offer(_ key: Accident.Key, _ value: SavedKey?) throws {
-      let course = accident.course(of: key)
-      try visit(
-        WantedKey(
-          namespace: key.namespace, name: key.name, value: value, trace: traces[key] ?? WantedKey.Trace(),
-          later: course?.later, earlier: course?.earlier))
+      let (course, write) = (accident.course(of: key), accident.influence.dependentWrite(to: key))
+      var wanted = WantedKey(
+        namespace: key.namespace, name: key.name, value: value, trace: traces[key] ?? WantedKey.Trace(),
+        later: course?.later, earlier: course?.earlier ?? write?.change)
+      if uncertain.contains(key) {
+        (wanted.isUncertain, wanted.later) = (true, course?.later ?? write?.change)
+        wanted.dependency = write?.source == key ? nil : write?.source
+      }
+      try visit(wanted)
     }
     // Removals come first, because they make room.
-    for key in created where traces[key] != nil { try offer(key, nil) }
+    for key in created {
+      let isReported = uncertain.contains(key) || accident.influence.dependentWrite(to: key) != nil
+      if traces[key] != nil || isReported { try offer(key, nil) }
+    }
+    for key in uncertain.filter({ accident.keys[$0] == nil }).sorted(by: Self.isBefore) {
+      try offer(key, nil)
+    }
     var offset: UInt64 = 0
     while offset < values.bytes {
       var head = ByteReader(try values.read(8, at: offset))
@@ -100,9 +123,7 @@ package final class UndoPlan {
     defer { line.end() }
     replay.progress = { line.tell("searching: \(CalendarTime.text(milliseconds: $0))") }
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { [self] machine, applied in
-      if applied.revision >= revisions.lowerBound {
-        accident.take(LoggedChange.all(of: applied, in: machine))
-      }
+      if applied.revision >= revisions.lowerBound { accident.take(LoggedCommand(applied, in: machine)) }
       return true
     }
     do {
@@ -113,7 +134,7 @@ package final class UndoPlan {
       guard replay.reached.revision >= revisions.upperBound else {
         throw VolumeRefusal.unfit("\(text); only changes up to there can be undone")
       }
-      line.warn("warning: \(text); a key that others have set and removed since then may come back")
+      line.warn("warning: \(text); a key that others have removed since then may come back")
     }
     guard isWhole || revisions.upperBound == .max || replay.reached.revision >= revisions.upperBound else {
       throw VolumeRefusal.unfit(
@@ -128,14 +149,26 @@ package final class UndoPlan {
     if accident.keylessCount > 0 {
       line.warn("not undone: \(Prose.count(accident.keylessCount, "change")) of users or settings")
     }
+    if let script = accident.searchingScript {
+      line.warn(
+        "warning: a script has searched for keys at revision \(script.revision); "
+          + "without the accident, it might also have changed keys that are now undone")
+    }
+  }
+
+  private static func isBefore(_ one: Accident.Key, _ other: Accident.Key) -> Bool {
+    one.name.lexicographicallyPrecedes(other.name)
   }
 
   /// The stops of the second replay, in order.
   private var stops: [(revision: UInt64, stop: Stop)] {
     var stops = accident.flushed.map { (revision: $0.value.first, stop: Stop.flush(namespace: $0.key)) }
-    for (key, course) in accident.keys.sorted(by: { $0.key.name.lexicographicallyPrecedes($1.key.name) }) {
+    for (key, course) in accident.keys.sorted(by: { Self.isBefore($0.key, $1.key) }) {
       stops.append((course.first, .value(key)))
       stops.append((course.last + 1, .trace(key)))
+    }
+    for (number, key, revision) in accident.influence.questions {
+      stops.append((revision, .existence(key, question: number)))
     }
     return stops.sorted { $0.revision < $1.revision }
   }
@@ -159,6 +192,8 @@ package final class UndoPlan {
         created.append(key)
       }
     case .trace(let key): traces[key] = try WantedKey.Trace(of: key, in: machine)
+    case .existence(let key, let question):
+      if machine.savedHead(of: key.name, in: key.namespace) != nil { existing.insert(question) }
     case .flush(let namespace):
       try machine.visitKeys(in: namespace ?? choice.only, matching: choice.pattern) {
         guard accident.keys[Accident.Key(namespace: $0.namespace, name: $0.name)] == nil,

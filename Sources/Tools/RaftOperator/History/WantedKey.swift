@@ -32,6 +32,10 @@ package struct WantedKey {
   package var earlier: OtherChange?
   /// The key from which the accident has moved data to this one, if that data doesn't return there.
   package var origin: ID?
+  /// Whether a later write may have had another effect without the accident, so that the right value is unknown.
+  package var isUncertain = false
+  /// The accident's key on which that write depends, if it is another one.
+  package var dependency: ID?
 
   package var id: ID { ID(namespace: namespace, name: name) }
 }

@@ -1,0 +1,1 @@
+"""Checks `raftnode import --undo` against a model. compare-undo.py runs it."""
