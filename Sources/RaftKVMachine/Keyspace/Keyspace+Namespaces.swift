@@ -22,6 +22,19 @@ extension Keyspace {
   /// The earliest expiry of any key, even if it has already passed.
   package var nextExpiry: UInt64? { expiries.earliest(in: backend) }
 
+  /// Moves the expiry of a stored key that is no collection. Its version stays, and no event reports the change.
+  mutating func postponeExpiry(of stored: Bytes, by delay: UInt64) {
+    guard let record = backend.get(stored), var header = StoredValue.Header(record), let old = header.expiry,
+      case (let new, false) = old.addingReportingOverflow(delay)
+    else { return }
+    header.expiry = new
+    backend.put(header.record(with: record[header.length...]).array, for: stored)
+    stored.lend {
+      ExpiryIndex.remove($0, at: old, in: &backend)
+      expiries.add($0, at: new, in: &backend)
+    }
+  }
+
   /// Removes expired keys and fields, starting with the earliest expiry.
   ///
   /// - Returns: The number of entries removed from the expiry table, at most `limit`.

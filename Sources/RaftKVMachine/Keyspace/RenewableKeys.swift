@@ -76,17 +76,3 @@ struct RenewableKeys: Sendable {
     return (stored, size)
   }
 }
-
-extension Keyspace {
-  fileprivate mutating func postponeExpiry(of stored: Bytes, by delay: UInt64) {
-    guard let record = backend.get(stored), var header = StoredValue.Header(record), let old = header.expiry,
-      case (let new, false) = old.addingReportingOverflow(delay)
-    else { return }
-    header.expiry = new
-    backend.put(header.record(with: record[header.length...]).array, for: stored)
-    stored.lend {
-      ExpiryIndex.remove($0, at: old, in: &backend)
-      expiries.add($0, at: new, in: &backend)
-    }
-  }
-}
