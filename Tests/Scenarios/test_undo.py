@@ -204,6 +204,17 @@ def test_a_later_write_counts_even_if_it_changed_nothing(place: Place, client: R
     assert sorted(contents(client)) == [b"free", b"newer", b"read", b"wrong"]
 
 
+def test_a_script_that_takes_names_from_a_flushed_key_is_reported(place: Place, client: RedisClient) -> None:
+    send(client, "SADD sessions:bob s1; SET s1 x")
+    with deploy(place.cluster.nodes[0]) as script:
+        send(script, "FLUSHALL")
+    log_out = "for _, name in ipairs(redis.call('smembers', KEYS[1])) do redis.call('del', name) end"
+    client.insist("EVAL", log_out, 1, "sessions:bob")
+    done = place.run(*undoing(place, "--by", "deploy"))
+    assert "used one of the accident" in done.stderr
+    assert "with EVAL" in done.stdout and "may still be missing" in done.stdout
+
+
 def test_writes_that_depend_on_the_accident_are_reported(place: Place, client: RedisClient) -> None:
     send(client, "SADD team ann; MSET counter 5 twice 1; SELECT other; SET flushed 1; SELECT 0")
     with deploy(place.cluster.nodes[0]) as script:

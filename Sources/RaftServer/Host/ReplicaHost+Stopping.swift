@@ -73,6 +73,7 @@ extension ReplicaHost {
     beatTimer?.cancel()
     space.stop()
     held.stop()
+    appliedNote = nil
     noticeReadiness()
     noticeLeadership()
     // A state that failed, or whose disk did, isn't worth keeping because the log has everything. A state

@@ -30,7 +30,7 @@ package struct LogCut {
       )
     }
     self.mark = mark
-    wasApplied = ApplyingFile(reading: report.path)?.wasApplied(mark) ?? false
+    wasApplied = report.hasApplied(mark)
     if mark.position > 0 {
       var reader = ByteReader(payload)
       _ = try reader.readRaw(BatchLayout.headerBytes)
@@ -62,5 +62,10 @@ extension VolumeReport {
   /// The operation that has failed or at which the node has ended twice, and which it hasn't applied since.
   package var fatalMark: ApplyingMark? {
     ApplyingFile(reading: path)?.furthest(after: max(applied?.index ?? .zero, snapshot?.last.index ?? .zero))
+  }
+
+  /// Whether the node has got past an operation before, so that the operation isn't at fault.
+  package func hasApplied(_ mark: ApplyingMark) -> Bool {
+    ApplyingFile(reading: path)?.wasApplied(mark) ?? false
   }
 }

@@ -49,9 +49,12 @@ package struct BackupRotation {
       names.append(backups[place].description)
     }
     names.removeAll { name in promise.spared.contains { $0.name == name } }
-    // Only the backup's contents tell which pieces it needs, so all of them stay while it can't be read.
-    guard first > 0, let oldest = try BackupPosition.unlessCold(of: backups[first].description, in: store)
-    else { return (names, nil) }
+    // Only a readable backup tells which pieces it needs. Waiting for one in an archive class would keep all pieces forever.
+    var readable: BackupPosition?
+    for place in regular where first > 0 && readable == nil {
+      readable = try BackupPosition.unlessCold(of: backups[place].description, in: store)
+    }
+    guard let oldest = readable else { return (names, nil) }
     let end = listing.end ?? .max
     for piece in listing.pieces where piece.last <= oldest.index && piece.last < end {
       if promise.spared.contains(where: { piece.last > $0.after && piece.first <= $0.through }) { continue }

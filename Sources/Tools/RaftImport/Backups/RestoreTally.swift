@@ -107,7 +107,9 @@ struct RestoreTally {
     }
     for (title, keys) in [("left alone", leftAlone), ("partly undone", partly)] {
       lines += keys.map { namespace, key, change, origin, dependency in
-        let cause = change.map { "by \($0.user?.legibleWord ?? "default") at revision \($0.revision)" }
+        let cause = change.map {
+          "by \($0.user?.legibleWord ?? "default") at revision \($0.revision), with \($0.command.uppercased())"
+        }
         let reason =
           origin.map {
             "has data moved from \($0.name.legibleWord) in \($0.namespace.legibleWord), which does not get it back"
@@ -116,6 +118,11 @@ struct RestoreTally {
         let source = dependency.map { ", depending on \($0.name.legibleWord) in \($0.namespace.legibleWord)" }
         return "\(title): \(key.legibleWord) in \(namespace.legibleWord), \(reason)\(source ?? "")"
       }
+    }
+    if !leftAlone.isEmpty {
+      lines.append(
+        "The keys that are left alone may still be missing or damaged. To get one back, restore it with --before and "
+          + "--match, and then repeat the later writes.")
     }
     let verb = isDryRun ? "would change" : isUndo ? "undone" : "imported"
     let details =

@@ -41,7 +41,7 @@ extension VolumeReport {
     var report = try VolumeCheck.report(on: path, progress: StateProgress.lastEntry) {
       line.tell("checking \($0)")
     }
-    if let mark = report.fatalMark {
+    if let mark = report.fatalMark, !report.hasApplied(mark) {
       report.notes.append(
         "the node has ended while it applied \(mark.title); if that happens at each start, see --before in raftnode recover --help"
       )

@@ -43,8 +43,8 @@ struct Accident {
   private(set) var time: UInt64?
   /// The number of chosen changes of users and settings, which stay.
   private(set) var keylessCount = 0
-  /// The first script of another client that has searched for keys since. Nothing tells what it would have done to those
-  /// that it didn't find.
+  /// The first script of another client that has searched for keys since, or has used a key of the accident, whose value may
+  /// have named others. Nothing tells what it would have done to those that it didn't find.
   private(set) var searchingScript: OtherChange?
 
   init(_ revisions: ClosedRange<UInt64>, keys: KeyChoice, authors: AuthorChoice) {
@@ -77,7 +77,7 @@ struct Accident {
   }
 
   private mutating func take(_ change: LoggedChange, as role: Role) {
-    let step = OtherChange(revision: change.context.revision, user: change.user)
+    let step = OtherChange(revision: change.context.revision, user: change.user, command: change.command)
     func after(_ course: Course?) -> Course? { Self.course(course, after: step, of: role) }
     if role == .accident { (count, time) = (count + 1, time ?? change.context.timeOfDay) }
     switch change.subject {
@@ -111,7 +111,7 @@ struct Accident {
   ///
   /// Counter-example to going by changes: after a flush, `SREM admins bob` finds nothing, and the undo brings him back.
   private mutating func take(_ write: LoggedCommand.Write, of command: LoggedCommand) {
-    let step = OtherChange(revision: command.context.revision, user: command.user)
+    let step = OtherChange(revision: command.context.revision, user: command.user, command: write.name)
     let places = write.changes.filter { command.changes[$0].cause == .client }
     let undone = places.filter { role(of: command.changes[$0]) == .accident }
     for place in places { spreadChange(at: place, of: command) }
@@ -129,7 +129,9 @@ struct Accident {
       keys[key] = Self.course(course(of: key), after: step, of: .other)
     }
     influence.noteWrite(step, to: outputs, from: write.keys)
-    if write.isScript, write.keys.readsUnnamedKeys, count > 0, searchingScript == nil {
+    if write.isScript, count > 0, searchingScript == nil,
+      write.keys.readsUnnamedKeys || write.keys.inputs.contains(where: { course(of: $0) != nil })
+    {
       searchingScript = step
     }
   }
@@ -164,4 +166,5 @@ extension LoggedChange {
 package struct OtherChange {
   package let revision: UInt64
   package let user: Bytes?
+  package let command: String
 }

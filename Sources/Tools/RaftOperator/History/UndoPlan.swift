@@ -46,7 +46,12 @@ package final class UndoPlan {
     let lacksChanges = scheduled?.awaitChanges(through: .max)
     if lacksChanges == true {
       StandardError.write(
-        "raftnode: warning: the cluster's latest changes are not stored, so they are not undone")
+        "raftnode: warning: the cluster's latest changes are not stored, so they are not undone, "
+          + "and what others have removed since may come back")
+    } else if lacksChanges == nil, node != nil {
+      StandardError.write(
+        "raftnode: warning: the cluster doesn't archive its log to this destination, "
+          + "so what others have removed after the archive's end may come back")
     }
     let log = try PastState.reading(place) { try PastState.log(at: place) }
     let base = try PastState.reading(place) {
@@ -151,7 +156,7 @@ package final class UndoPlan {
     }
     if let script = accident.searchingScript {
       line.warn(
-        "warning: a script has searched for keys at revision \(script.revision); "
+        "warning: a script has searched for keys, or used one of the accident, at revision \(script.revision); "
           + "without the accident, it might also have changed keys that are now undone")
     }
   }
