@@ -56,7 +56,7 @@ struct SearchTests {
       }
     }
     #expect((error?.underlyingError as? Shop.Symptom)?.text == "1")
-    #expect(error?.faults.contains { $0.hasPrefix("5.") && $0.hasSuffix("all faults end") } == true)
+    #expect(error?.faults.contains { $0.hasPrefix("6.") && $0.hasSuffix("all faults end") } == true)
   }
 
   // MARK: - Replicas that differ
@@ -136,7 +136,7 @@ struct SearchTests {
     ]
     for error in errors {
       #expect(
-        error?.description.contains("Task.sleep") == true
+        error?.description.contains("on a real clock, as with Task.sleep") == true
           && error?.description.contains("cluster.clock") == true)
     }
   }

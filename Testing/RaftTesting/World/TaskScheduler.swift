@@ -84,7 +84,8 @@ package final class TaskScheduler: TaskExecutor, @unchecked Sendable {
     else { return }
     let sleep = realSleeps.remove(at: position).sleep
     let before = wakeUps
-    sleep.timer.runSynchronously(on: asUnownedTaskExecutor())
+    // The timer is a task that prefers no executor. Under this one, it would move to another thread, and race with the test.
+    sleep.timer.runSynchronously(on: globalConcurrentExecutor.asUnownedTaskExecutor())
     if wakeUps > before { report(sleep.duration) }
   }
 
