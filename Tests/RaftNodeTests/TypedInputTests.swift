@@ -155,7 +155,7 @@ struct TypedInputTests {
   func declarations() throws {
     let plain = """
       key value ifValue prefix match namespace name user by shell masterName writeCommand readCommand seed reads
-      WatchCommand.command LockCommand.command RegisterCommand.command
+      WatchCommand.command LockCommand.command RegisterCommand.command RegisterCommand.check
       """
     // Their types parse them, or their commands do, to name the option or a range in an error.
     let later = """
