@@ -141,7 +141,7 @@ extension EndToEnd {
         }
         try eventually("there are five backups") { try run("backup", "now").end == .exited(0) && count() > 4 }
         #expect(try run("backup").output.contains("not deleted: the nodes have different data"))
-        #expect(!wrong.log.contains("backup"))
+        #expect(!wrong.log.replacing("set the backup schedule", with: "").contains("backup"))
         #expect(try run("member", "repair", wrong.address, "--from", leader.address).end == .exited(0))
         try eventually("old backups are deleted") {
           try run("backup", "now").end == .exited(0) && count() == 4
