@@ -4,6 +4,7 @@ set -eu
 case ${1:-} in
   actionlint) packages="actionlint=1.7.12" ;;
   helm) packages="kubernetes-helm=4.2.0" ;;
+  kubernetes) packages="kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16" ;;
   *) echo "usage: Scripts/install-conda.sh NAME, with a name that the script lists" >&2 && exit 64 ;;
 esac
 

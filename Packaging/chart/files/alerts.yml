@@ -1,0 +1,1 @@
+../../../Docs/operating/alerts.yml

@@ -1,0 +1,81 @@
+{{- define "raftnode.name" -}}
+{{ .Values.fullnameOverride | default (print .Release.Name (ternary "" "-raftnode" (contains "raftnode" .Release.Name))) }}
+{{- end }}
+
+{{/* A StatefulSet's selector is immutable, and that of 0.6 has only this label. So its value tells releases apart. */}}
+{{- define "raftnode.selector" -}}
+app.kubernetes.io/name: {{ include "raftnode.name" . }}
+{{- end }}
+
+{{- define "raftnode.metadata" -}}
+namespace: {{ quote .Release.Namespace }}
+labels:
+  {{ include "raftnode.selector" . }}
+{{- end }}
+
+{{- define "raftnode.keySecret" -}}
+{{ .Values.keySecret | default (print (include "raftnode.name" .) "-key") }}
+{{- end }}
+
+{{- define "raftnode.job" -}}
+{{ .Release.Namespace }}/{{ include "raftnode.name" . }}
+{{- end }}
+
+{{/* The addresses of a range of pods. Arguments: the name, the first ordinal, and the one after the last. */}}
+{{- define "raftnode.addresses" -}}
+{{- range $position, $ordinal := untilStep (index . 1) (int (index . 2)) 1 }}
+{{- if $position }},{{ end }}{{ first $ }}-{{ $ordinal }}.$(DOMAIN):5000
+{{- end }}
+{{- end }}
+
+{{/* A value as it was typed. YAML reads `off` as false, and Helm would print 1000000000 as 1e+09. */}}
+{{- define "raftnode.text" -}}
+{{ if kindIs "bool" . }}{{ ternary "on" "off" . }}{{ else if kindIs "string" . }}{{ trim . }}{{ else }}{{ toJson . }}{{ end }}
+{{- end }}
+
+{{/* A value as one word in a node's files, which have quotes but no escapes. */}}
+{{- define "raftnode.word" -}}
+{{- $text := include "raftnode.text" . }}
+{{- if or (regexMatch "[\r\n]" $text) (and (contains "'" $text) (contains "\"" $text)) }}
+{{- fail (printf "the value %q can't contain a line break, or both kinds of quotes" $text) }}
+{{- end }}
+{{- if contains "'" $text }}"{{ $text }}"{{ else }}'{{ $text }}'{{ end }}
+{{- end }}
+
+{{/* All users as YAML, each with the name of its Secret. */}}
+{{- define "raftnode.users" -}}
+{{- $users := deepCopy (.Values.users | default dict) }}
+{{- if .Values.requireLogin }}{{ $users = merge $users (dict "admin" (dict "role" "admin")) }}{{ end }}
+{{- if .Values.podMonitor.enabled }}{{ $users = merge $users (dict "prometheus" (dict "role" "monitor")) }}{{ end }}
+{{- range $name, $user := $users }}
+{{- if not $user.secret }}
+{{- $suffix := regexReplaceAll "[^a-z0-9]+" (lower $name) "-" | trimAll "-" }}
+{{- $_ := merge $user (dict "secret" (printf "%s-user-%s" (include "raftnode.name" $) $suffix) "isGenerated" true) }}
+{{- end }}
+{{- end }}
+{{- toYaml $users }}
+{{- end }}
+
+{{/* The file of --provision. */}}
+{{- define "raftnode.provision" -}}
+{{- range $name, $user := include "raftnode.users" . | fromYaml }}
+user add {{ $name }} --role {{ $user.role }} --password-file /run/raftnode/password-{{ $name }}
+{{- if hasKey $user "namespace" }} --namespace {{ include "raftnode.word" $user.namespace }}{{ end }}
+{{- with $user.rules }}
+acl setuser {{ $name }}{{ range regexFindAll "\\S+" . -1 }} {{ include "raftnode.word" . }}{{ end }}
+{{- end }}
+{{- end }}
+{{- range concat (.Values.removedUsers | default list) (ternary (list "default") list .Values.requireLogin) | uniq }}
+user remove {{ . }}
+{{- end }}
+{{- range $name, $value := .Values.settings }}
+config set {{ $name }} {{ include "raftnode.word" $value }}
+{{- end }}
+{{- with .Values.backup }}
+{{- if eq (include "raftnode.text" .destination) "off" }}
+backup schedule off
+{{- else if .destination }}
+backup schedule {{ include "raftnode.word" .destination }} --every {{ include "raftnode.word" .every }} --keep {{ int .keep }} --log-lag {{ include "raftnode.word" .logLag }}
+{{- end }}
+{{- end }}
+{{- end }}

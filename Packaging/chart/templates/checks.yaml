@@ -1,0 +1,68 @@
+{{- /* Rejects what the schema can't: values that contradict each other, or the running cluster. */}}
+{{- $name := include "raftnode.name" . }}
+{{- $replicas := int .Values.replicas }}
+{{- $users := include "raftnode.users" . | fromYaml }}
+
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" $name) }}
+{{- fail (printf "the name %q must start with a letter, and have at most 52 lowercase letters, digits and dashes; set fullnameOverride" $name) }}
+{{- end }}
+{{- if regexMatch "[:@][^/]*$" .Values.image.repository }}
+{{- fail "image.repository contains a tag or digest; put that in image.tag, as TAG or TAG@DIGEST" }}
+{{- end }}
+
+{{- $variables := list }}
+{{- range include "raftnode.env" . | fromYamlArray }}{{ $variables = append $variables .name }}{{ end }}
+{{- range $option, $_ := .Values.options }}
+{{- if has (print "RAFTNODE_" (upper $option | replace "-" "_")) $variables }}
+{{- fail (printf "options.%s would have no effect, because the chart sets that option; see 'helm show values'" $option) }}
+{{- end }}
+{{- end }}
+{{- range .Values.env }}
+{{- if has .name $variables }}{{ fail (printf "env can't contain %s, because the chart sets that variable" .name) }}{{ end }}
+{{- end }}
+
+{{- range .Values.removedUsers }}
+{{- if hasKey $users . }}{{ fail (printf "removedUsers has %s, but users, requireLogin or podMonitor adds that user" .) }}{{ end }}
+{{- end }}
+{{- if and .Values.requireLogin (ne (dig "admin" "role" "" $users) "admin") }}
+{{- fail "with requireLogin, users.admin.role must be admin" }}
+{{- end }}
+{{- if and .Values.prometheusRule.enabled (not .Values.podMonitor.enabled) }}
+{{- fail "prometheusRule needs podMonitor.enabled, because its alerts select that job" }}
+{{- end }}
+{{- if .Values.podMonitor.enabled }}
+{{- with lookup "v1" "Secret" .Release.Namespace (include "raftnode.keySecret" .) }}
+{{- if not (hasKey .data "ca.pem") }}
+{{- fail (printf "podMonitor needs the item ca.pem in the Secret %s; 'raftnode key authority cluster.key' prints it" .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- with .Values.maintenance }}
+{{- if and .recover (not .enabled) }}
+{{- fail "maintenance.recover needs maintenance.enabled; clear it when you leave maintenance" }}
+{{- else if and .before (not .recover) }}
+{{- fail "maintenance.before needs the name of a pod in maintenance.recover" }}
+{{- else if and .recover (not (regexMatch (printf "^%s-[0-%d]$" $name (sub $replicas 1)) .recover)) }}
+{{- fail (printf "maintenance.recover is %q, but the pods are %s-0 to %s-%d" .recover $name $name (sub $replicas 1)) }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $claim := (first .spec.volumeClaimTemplates).spec }}
+{{- if and (eq $replicas 1) (gt (int .spec.replicas) 1) }}
+{{- fail "replicas can't go below 3, because the cluster would lose its majority; restore a backup into a new release instead" }}
+{{- end }}
+{{- /* Kubernetes rewrites 1.5Gi as 1536Mi, so only sizes with the same unit can be compared. */}}
+{{- $size := $claim.resources.requests.storage }}
+{{- $isResized := and (ne $size $.Values.storage.size) (eq (trimAll "0123456789" $size) (trimAll "0123456789" $.Values.storage.size)) }}
+{{- if or $isResized (ne (get $claim "storageClassName") $.Values.storage.className) }}
+{{- fail (printf "Kubernetes can't change a StatefulSet's storage; keep storage.size=%s and storage.className=%q, and resize the claims themselves" $size (get $claim "storageClassName")) }}
+{{- end }}
+{{- if and (not (dig "annotations" "meta.helm.sh/release-name" "" .metadata)) (or $.Values.requireLogin (ne $replicas (int .spec.replicas))) }}
+{{- fail (printf "to adopt the running cluster with its clients and members, set requireLogin=false and replicas=%d; you can change both afterwards" (int .spec.replicas)) }}
+{{- end }}
+{{- if and $.Values.maintenance.recover (not (first .spec.template.spec.containers).command) }}
+{{- fail "all nodes must stop before maintenance.recover; upgrade with only maintenance.enabled first" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,31 @@
+{{- $name := include "raftnode.name" . -}}
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ $name }}-status
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{ $name }}-client: "true"
+  annotations:
+    helm.sh/hook: test
+spec:
+  {{- include "raftnode.pod" . | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: status
+      {{- include "raftnode.container" . | nindent 6 }}
+      args: [status]
+      env:
+        - name: DOMAIN
+          value: {{ $name }}-peers.{{ .Release.Namespace }}.svc
+        - name: RAFTNODE_ADDRS
+          value: {{ include "raftnode.addresses" (list $name 0 .Values.replicas) }}
+        - name: RAFTNODE_KEY
+          value: /run/cluster/cluster.key
+      resources:
+        requests: {cpu: 50m, memory: 128Mi}
+        limits: {memory: 128Mi}
+      volumeMounts:
+        - {name: key, mountPath: /run/cluster, readOnly: true}
+  volumes:
+    {{- include "raftnode.keyVolume" . | nindent 4 }}

@@ -1,0 +1,122 @@
+# The procedures are in Docs/operating/kubernetes.md.
+
+# 3 to 7, or 1 for a trial. A cluster of three or more can't shrink to one.
+replicas: 3
+
+image:
+  repository: raftnode
+  # The default is the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# NAME, the name of the Service and the prefix of all others. The default is the release's name, followed by
+# "-raftnode" unless it contains that word.
+fullnameOverride: ""
+
+# Kubernetes can't change these after the installation.
+storage:
+  size: 10Gi
+  className: ""
+
+# A node sizes its caches by the memory limit.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+# Creates the Secrets NAME-key and NAME-user-USER if they are missing. The chart never changes or deletes them.
+# With `helm template` or Argo CD, turn this off and create them yourself. Otherwise, each rendering has new ones.
+generateSecrets: true
+# Your own Secret instead of NAME-key, with the items cluster.key and, for the PodMonitor, ca.pem.
+keySecret: ""
+
+# Adds the user admin, and removes anonymous access. Turning it off later undoes neither.
+requireLogin: true
+# Rejects clients without TLS. Nodes always use TLS among themselves.
+requireTLS: false
+# Names for the certificates, besides those of the Service and the pod.
+certificateNames: []
+clusterDomain: cluster.local
+
+# A user, setting or schedule that you drop from these values stays in the cluster.
+users: {}
+#  app:
+#    role: write         # read, write, monitor or admin
+#    namespace: shop     # optional: confines the user
+#    rules: +keys        # optional: more rules of ACL SETUSER
+#    secret: app-login   # optional: your own Secret, with the item password
+removedUsers: []
+
+# Settings of the cluster, such as `maxmemory: 2gb`.
+settings: {}
+# Options of each node, such as `hold-level: 8`.
+options: {}
+
+backup:
+  # s3://bucket/prefix, file:///directory on one of extraVolumes, or off. Give credentials in envFrom or env.
+  destination: ""
+  every: 1h
+  keep: 48
+  logLag: 1m
+
+# Starts a new cluster from a backup. It has no effect on a cluster that exists.
+restore:
+  from: ""
+  # latest, a time, or "" for the newest backup without the later log.
+  at: latest
+
+# Pods run `raftnode check` instead of a node, and then idle.
+maintenance:
+  enabled: false
+  # This pod runs `raftnode recover --force-new-cluster` first.
+  recover: ""
+  # With a revision, it runs `raftnode recover --before REVISION` instead.
+  before: ""
+
+# How long a terminating pod keeps running while the majority depends on it.
+safeStopSeconds: 86400
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# These two need the Prometheus Operator. The PodMonitor adds the user prometheus, and the job NAMESPACE/NAME.
+podMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+prometheusRule:
+  enabled: false
+  labels: {}
+# A ConfigMap for Grafana's sidecar.
+dashboard:
+  enabled: false
+  labels: {grafana_dashboard: "1"}
+
+# Admits only the nodes, pods of this namespace with the label NAME-client=true, and the peers in `from`.
+networkPolicy:
+  enabled: false
+  from: []
+
+# These go into the pods as they are.
+env: []
+envFrom: []
+extraVolumes: []
+extraVolumeMounts: []
+podLabels: {}
+podAnnotations: {}
+serviceAccountName: ""
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+topologySpreadConstraints: []
+# By default, pods prefer different machines.
+affinity: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
