@@ -14,10 +14,12 @@ RUN apt-get update \
   && apt-get install --yes --no-install-recommends dpkg-dev g++ librocksdb-dev libssl-dev zlib1g-dev
 WORKDIR /source
 COPY . .
+RUN Scripts/build.sh --configuration release --product raftnode && Scripts/bundle.sh .build/release /bundle
 # Git's history isn't copied, so the package can't take its date from the last commit.
 ARG SOURCE_DATE_EPOCH
-RUN SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(date +%s)}" Scripts/package.sh /packages
+RUN SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(date +%s)}" Scripts/package.sh /bundle /packages
 
+# `make dist` builds this stage too, from its own package and base.
 FROM ${BASE}
 
 # Not a mount, which Docker supports only with BuildKit.
@@ -27,6 +29,7 @@ RUN apt-get update \
   && rm -rf /packages /var/lib/apt/lists/* \
   && install -d -o 65532 -g 65532 -m 700 /var/lib/raftnode
 
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # No user of the machine has this number.
 USER 65532:65532
 WORKDIR /var/lib/raftnode

@@ -48,9 +48,18 @@ install: release ## Install it in PREFIX (/usr/local), below DESTDIR if given
 	install -m 755 .build/release/raftnode "$(DESTDIR)$(or $(PREFIX),/usr/local)/bin/raftnode"
 	Scripts/share.sh .build/release/raftnode "$(DESTDIR)$(or $(PREFIX),/usr/local)/share"
 
-package: ## Build a .deb in .build/debian; MAINTAINER="Name <address>"
+.PHONY: bundle dist test-dist
+bundle: $(if $(BUILT),,release)
 	@Scripts/prerequisites.sh dpkg-shlibdeps=dpkg-dev
-	@Scripts/package.sh
+	@rm -rf .build/bundle
+	Scripts/bundle.sh .build/release .build/bundle
+
+package: bundle ## Build a .deb in .build/debian; MAINTAINER="Name <address>"
+	Scripts/package.sh .build/bundle .build/debian
+
+dist: bundle ## Build a release's files in .build/dist (needs root)
+	@Scripts/prerequisites.sh mmdebstrap buildah jq
+	Scripts/dist.sh .build/bundle
 
 docs: ## Build all documentation as one site, in .build/docs
 	@Scripts/prerequisites.sh python3 markdown_py=python3-markdown
@@ -104,6 +113,12 @@ test-fresh: ## Follow the README's "Try it" in a minimal Debian that has only Sw
 test-package: package ## Install the package on three minimal Debian machines, and upgrade a cluster there (needs root)
 	@Scripts/prerequisites.sh python3 mmdebstrap systemd-nspawn=systemd-container
 	@Scripts/try-package.py .build/debian/raftnode_*.deb
+
+test-dist: dist ## Run clusters from the tarball and the image where Swift isn't installed, and lint the workflows (needs root)
+	@Scripts/prerequisites.sh python3 python3-venv skopeo umoci
+	@Scripts/install-python.sh python
+	@Scripts/install-conda.sh actionlint
+	Scripts/python.sh -m pytest Tests/Scenarios/dist
 
 test-sqlite: ## Try the replicated SQLite with 1 GiB: kills, a join, a full disk and a restore (needs root); ARGUMENTS: --mebibytes N, --kills N
 	@Scripts/prerequisites.sh python3 libsqlite3-dev

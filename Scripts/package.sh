@@ -1,42 +1,15 @@
 #!/bin/bash
-# Builds a Debian package that needs no Swift toolchain. Swift's libraries and RocksDB are linked statically, because
-# target systems have other versions or none. OpenSSL is linked dynamically, so that the system can patch it.
+# Builds a Debian package from a prefix of Scripts/bundle.sh, and writes it into a folder.
 set -euo pipefail
-cd "$(dirname "$0")/.."
 
-folder=${1:-.build/debian}
-build=.build/package
-# RocksDB and its dependencies. zlib and bzip2 are part of every system, and get their security updates there.
-libraries=(rocksdb gflags snappy zstd lz4)
+if [ $# -ne 2 ]; then echo "usage: Scripts/package.sh PREFIX FOLDER" >&2 && exit 64; fi
+prefix=$(realpath -e "$1")
+folder=$(realpath -m "$2")
+cd "$(dirname "$0")/.."
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
-
-link() {
-  swift build --scratch-path "$build" --configuration release -debug-info-format none --product raftnode \
-    --static-swift-stdlib
-  # The linker searches this folder first, so it uses these libraries instead of shared ones with the same name.
-  mkdir "$work/static"
-  local system name
-  system=/usr/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)
-  for name in "${libraries[@]}"; do ln -s "$system/lib$name.a" "$work/static"; done
-  swiftc -static-stdlib -emit-executable -o "$1" "@$build/release/raftnode.product/Objects.LinkFileList" \
-    -Xlinker --defsym=main=raftnode_main -Xlinker --gc-sections -Xlinker -s -Xlinker -z -Xlinker now \
-    -l_FoundationCollections -l_FoundationCShims \
-    -L "$work/static" -Xlinker --start-group "$work"/static/*.a -Xlinker --end-group -lbz2 -lz -lstdc++
-}
-
-# The licenses of the libraries in the executable.
-licenses() {
-  local file
-  for file in "${libraries[@]/#/lib}"; do
-    file=$(dpkg -S "/usr/lib/*/$file.a" | head -n 1 | cut -d: -f1)
-    echo
-    echo "=== $file"
-    cat "/usr/share/doc/$file/copyright"
-  done
-}
 
 # The executable's runtime dependencies, with the minimum versions of their packages.
 dependencies() {
@@ -45,25 +18,21 @@ dependencies() {
   (cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/raftnode") | sed 's/^shlibs:Depends=//'
 }
 
-mkdir -p "$root"/{DEBIAN,etc/default,usr/bin,usr/lib/systemd/system,usr/share/doc/raftnode}
-link "$root/usr/bin/raftnode"
+mkdir -p "$root"/{DEBIAN,etc/default,usr/lib/systemd/system}
+cp -R "$prefix"/{bin,share} "$root/usr"
 version=$("$root/usr/bin/raftnode" --version | cut -d' ' -f2)
 architecture=$(dpkg --print-architecture)
 maintainer=${MAINTAINER:-The raftnode authors <raftnode@packages.invalid>}
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 
-Scripts/share.sh "$root/usr/bin/raftnode" "$root/usr/share"
 gzip -9n "$root/usr/share/man/man1/raftnode.1"
 # It isn't a program.
 sed -i '1{/^#!/d}' "$root/usr/share/bash-completion/completions/raftnode"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 install -m 644 Packaging/raftnode.service "$root/usr/lib/systemd/system/raftnode.service"
 install -m 644 Packaging/default "$root/etc/default/raftnode"
-documents=$root/usr/share/doc/raftnode
-{ cat Packaging/copyright LICENSE; licenses; } >"$documents/copyright"
 printf 'raftnode (%s) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- %s  %s\n' \
-  "$version" "$maintainer" "$(date -R -u -d "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$documents/changelog.gz"
-gzip -9nc CHANGELOG.md >"$documents/NEWS.gz"
+  "$version" "$maintainer" "$(date -R -u -d "@$SOURCE_DATE_EPOCH")" | gzip -9n >"$root/usr/share/doc/raftnode/changelog.gz"
 
 echo /etc/default/raftnode >"$root/DEBIAN/conffiles"
 install -m 755 Packaging/{postinst,prerm,postrm} "$root/DEBIAN"

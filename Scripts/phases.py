@@ -174,6 +174,7 @@ def build_more(tests: list[Test]) -> list[Check]:
         tool("released SQLite", f"Scripts/check-api.py example ReplicatedSQLite {SQLITE}", "build for SQLite"),
         tool("build for NIO", f"Scripts/build.sh --package-path {NIO}"),
         tool("build without RocksDB", "Scripts/python.sh Tests/Scenarios/test-without-rocksdb.py --build .build/plain"),
+        tool("build for distribution", "make dist BUILT=1"),
         tool("coverage", "make fuzz-coverage"),
         *suites(test for test in tests if test.phase == "build-more"),
     ]
@@ -198,6 +199,7 @@ def packages(_: list[Test]) -> list[Check]:
     return [
         scenario("embedding", "test-embedding.py --run .build/embedding"),
         scenario("without RocksDB", "test-without-rocksdb.py --run .build/plain"),
+        tool("distribution", "make --assume-old=dist test-dist BUILT=1", is_calm=False),
         Check("NIO", [f"{NIO}/.build/debug/NIOTransport", *(f"127.0.0.1:{port}" for port in free_ports(3))]),
         Check("SQLite", [program, "--testing-library", "swift-testing", "--no-parallel"]),
     ]

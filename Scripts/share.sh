@@ -1,5 +1,6 @@
 #!/bin/bash
-# Writes what comes with the executable, its manual page and completions for shells, into a folder such as /usr/share.
+# Writes what comes with the executable into a folder such as /usr/share: its manual page, completions for shells, the
+# dashboard and the alert rules.
 # Usage: Scripts/share.sh EXECUTABLE FOLDER
 set -euo pipefail
 
@@ -22,3 +23,4 @@ put "$2/man/man1/raftnode.1" "$1" manual
 put "$2/bash-completion/completions/raftnode" "$1" completions bash
 put "$2/zsh/site-functions/_raftnode" "$1" completions zsh
 put "$2/fish/vendor_completions.d/raftnode.fish" "$1" completions fish
+for name in alerts.yml grafana.json; do put "$2/raftnode/$name" cat "$(dirname "$0")/../Docs/operating/$name"; done
