@@ -3,6 +3,8 @@
 #   docker compose --file Packaging/compose.yaml up --detach --wait
 #   redis-cli -p 5001 set color blue
 #   docker compose --file Packaging/compose.yaml exec node1 raftnode status
+#
+# Sentinel and Cluster clients are sent to the published ports. If yours run in containers, remove RAFTNODE_CLIENT_ADDRESS.
 name: raftnode
 
 x-options: &options
@@ -49,6 +51,7 @@ services:
     environment:
       <<: *options
       RAFTNODE_IP: node1:5000
+      RAFTNODE_CLIENT_ADDRESS: 127.0.0.1:5001
     ports: ["127.0.0.1:5001:5000"]
     volumes: ["node1:/var/lib/raftnode", "key:/run/cluster:ro"]
   node2:
@@ -56,6 +59,7 @@ services:
     environment:
       <<: *options
       RAFTNODE_IP: node2:5000
+      RAFTNODE_CLIENT_ADDRESS: 127.0.0.1:5002
     ports: ["127.0.0.1:5002:5000"]
     volumes: ["node2:/var/lib/raftnode", "key:/run/cluster:ro"]
   node3:
@@ -63,6 +67,7 @@ services:
     environment:
       <<: *options
       RAFTNODE_IP: node3:5000
+      RAFTNODE_CLIENT_ADDRESS: 127.0.0.1:5003
     ports: ["127.0.0.1:5003:5000"]
     volumes: ["node3:/var/lib/raftnode", "key:/run/cluster:ro"]
 

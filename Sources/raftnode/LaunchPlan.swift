@@ -24,6 +24,8 @@ struct NodeSettings: Settings, Hashable {
 
   /// The files that protect connections; nil if there are none.
   var security: SecurityFiles?
+  /// The hosts in the node's certificate, besides that of `--ip`.
+  var certificateNames: [String] = []
   var plainClients = TransportSecurity.PlainClients.none
   var allowsPlainPeers = false
   var admission = Admission.open
@@ -38,6 +40,9 @@ struct NodeSettings: Settings, Hashable {
   var verification = Verification.on
   var checks = StateCheckOptions()
   var firstSettings = FirstSettings()
+  /// The path of the file that declares users, settings and backups.
+  var provision: String?
+  var restoreSource: RestoreSource?
   var leavesOnStop = false
   var logLevel = Logger.Level.info
 
@@ -150,6 +155,8 @@ struct LaunchPlan: Hashable, Sendable {
     }
     settings.replica.clusterName = options.clusterName
     settings.showsKeysToAll = options.browseKeys
+    try readNames(options)
+    try readContents(options)
     let disk = settings.store == .durable ? space(BufferLimits.existingFolder(at: settings.volume.path)) : nil
     settings.fit(into: memory, disk: disk?.total)
     try options.set(&settings)
@@ -157,6 +164,36 @@ struct LaunchPlan: Hashable, Sendable {
       settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
     }
     try settings.complete()
+  }
+
+  /// Reads the further names under which clients know the node.
+  private mutating func readNames(_ options: Options) throws(UsageError) {
+    settings.certificateNames = [listen.host]
+    if let text = options.clientAddress {
+      let announced = try NodeAddresses.endpoint(text, of: "--client-address")
+      guard !["0.0.0.0", "::"].contains(announced.host) else {
+        throw UsageError("--client-address \(announced) is not an address that clients can dial")
+      }
+      settings.replica.clientAddress = announced.description
+      settings.certificateNames.append(announced.host)
+    }
+    guard let names = options.certificateNames else { return }
+    guard options.key != nil else { throw UsageError("--certificate-names requires --key") }
+    do { settings.certificateNames += try TypedText.certificateNames(names) } catch {
+      throw UsageError("--certificate-names: \(error)")
+    }
+  }
+
+  /// Reads the options that say what the cluster contains.
+  private mutating func readContents(_ options: Options) throws(UsageError) {
+    settings.provision = try options.provision.map(TypedText.path)
+    if let source = options.restoreFrom {
+      try OptionNeed.database.check("--restore-from", settings)
+      settings.restoreSource = try RestoreSource(source, at: options.restoreAt)
+      settings.replica.defersFounding = true
+    } else if options.restoreAt != nil {
+      throw UsageError("--restore-at requires --restore-from")
+    }
   }
 
   private static func peers(_ list: String?, own: Endpoint) throws(UsageError) -> [Endpoint] {

@@ -2,6 +2,7 @@ import Dispatch
 import Logging
 import RaftCore
 import RaftKV
+import RaftOperator
 import RaftProcess
 import RaftServer
 import RaftStore
@@ -14,6 +15,8 @@ struct Launcher {
   private let settings: NodeSettings
   private let logger: Logger
 
+  private var staging: RestoreStaging { RestoreStaging(volume: settings.volume.path) }
+
   init(_ plan: LaunchPlan) {
     (self.plan, settings) = (plan, plan.settings)
     logger = Logger(label: "raftnode") { [level = plan.settings.logLevel] _ in LineLogHandler(level: level) }
@@ -23,16 +26,43 @@ struct Launcher {
   func run() async -> ExitStatus {
     // This comes first, so that a signal during startup can't kill a half-started process.
     let signals = ProcessSignals()
+    guard let source = settings.restoreSource else { return await runReplica(until: signals) }
+    // A signal that stops the empty replica must also stop the restored one.
+    let laterSignals = ProcessSignals()
+    let restore = FirstRestore(from: source, in: staging, at: plan.address, logger)
+    let status = await runReplica(until: signals, restore: restore)
+    switch await restore.finish() {
+    case .unused: return status
+    case .restored: return await runReplica(until: laterSignals)
+    // `_exit` skips the cleanup of the database library, which the restoring thread still uses.
+    case .running: _exit(status.rawValue)
+    case .failed(let error):
+      StandardError.write("raftnode: --restore-from: \(error)")
+      return RestoreSource.status(after: error)
+    }
+  }
+
+  private func runReplica(until signals: ProcessSignals, restore: FirstRestore? = nil) async -> ExitStatus {
     do {
       if let refusal { throw UsageError(refusal) }
       ResolverWarnings.send { [logger] text in DispatchQueue.global().async { logger.warning("\(text)") } }
       let security = try settings.security.map { files throws(UsageError) in
-        try SecurityWatch(files, of: plan.address, listeningAt: plan.listen, logger) { [settings] in
+        try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
+          [settings] in
           TransportSecurity(
             $0, plainClients: settings.plainClients, allowsPlainNodes: settings.allowsPlainPeers)
         }
       }
-      let replica = try await start(security?.first)
+      let provision = try settings.provision.map(ProvisionFile.read)
+      let port = try clientPort(expectingUsers: provision?.restrictsDefault == true)
+      let isRestored = try staging.install()
+      let replica = try await start(security?.first, port, isRestored: isRestored)
+      let tasks = [
+        Task { if let restore { await restore.follow(replica) } },
+        Task { if isRestored { await FirstRestore.admit(plan.peers, to: replica, staging) } },
+        Task { if let provision { await Provisioner(provision, replica, port, logger).follow() } },
+      ]
+      defer { for task in tasks { task.cancel() } }
       let clock = ExpiryClock(of: replica)
       let backups = BackupRunner(of: replica) { [logger] line, isFailure in
         logger.log(level: isFailure ? .warning : .info, "\(line)")
@@ -60,8 +90,11 @@ struct Launcher {
   /// Checks the files that the options name, without changing any.
   func checkFiles() throws(UsageError) {
     if let refusal { throw UsageError(refusal) }
+    _ = try settings.provision.map(ProvisionFile.read)
     guard let files = settings.security else { return }
-    _ = try SecurityWatch(files, of: plan.address, listeningAt: plan.listen, logger) { TransportSecurity($0) }
+    _ = try SecurityWatch(files, of: plan.address, alsoNamed: settings.certificateNames, logger) {
+      TransportSecurity($0)
+    }
   }
 
   private func warnOfFewFiles() {
@@ -74,13 +107,23 @@ struct Launcher {
       """)
   }
 
-  private func start(_ security: TransportSecurity?) async throws -> Replica<KeyValueMachine> {
+  private func clientPort(expectingUsers: Bool) throws -> ClientPort {
     let port = try ClientPort(settings.clients, process: { .current })
     port.masterName = settings.masterName
     if settings.showsKeysToAll { port.showKeysToAll() }
+    port.expectsUsers = expectingUsers
+    return port
+  }
+
+  private func start(_ security: TransportSecurity?, _ port: ClientPort, isRestored: Bool) async throws
+    -> KeyValueReplica
+  {
+    var options = settings.replica
+    if isRestored { options.readinessHolds.append(FirstRestore.hold) }
+    if settings.provision != nil { options.readinessHolds.append(Provisioner.hold) }
     return try await Replica.start(
       KeyValueMachine(), at: plan.address.description, listeningAt: plan.listen.description,
-      peers: plan.peers.map(\.description), store: store, options: settings.replica, security: security,
+      peers: plan.peers.map(\.description), store: store, options: options, security: security,
       clients: port.accept)
   }
 

@@ -28,6 +28,12 @@ struct Options: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
+      "The address that Sentinel and Cluster clients get for this node, if they can't reach --ip. (default: --ip)",
+      valueName: "host:port"))
+  var clientAddress: String?
+
+  @Option(
+    help: ArgumentHelp(
       "The other nodes, separated by commas. To bootstrap a cluster, start every node with the same set of addresses in --ip "
         + "and --peers. To join a running cluster, name any member. Without --peers, the node is a cluster of one.",
       valueName: "host:port,..."))
@@ -44,6 +50,12 @@ struct Options: ParsableArguments {
       "The cluster's key file, which raftnode key new creates. Use the same key on all nodes. It encrypts all "
         + "connections, and nodes authenticate each other with it.", valueName: "file"), completion: .file())
   var key: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "With --key: further host names and IP addresses for this node's certificate, such as that of a load balancer.",
+      valueName: "host,..."))
+  var certificateNames: String?
 
   @Option(
     help: ArgumentHelp(
@@ -230,6 +242,24 @@ struct Options: ParsableArguments {
 
   @Option(\.firstSettings, .valueLimit, "the size of a value")
   var protoMaxBulkLen: Setting?
+
+  @Option(
+    help: ArgumentHelp(
+      "A file that declares users, settings and the backup schedule. The node applies it at startup and when it changes.",
+      valueName: "file"), completion: .file())
+  var provision: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "Bootstrap a new cluster from this backup destination or snapshot file. It has no effect on an existing cluster.",
+      valueName: "source"), completion: .file())
+  var restoreFrom: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "With --restore-from: the point in time, or latest for the end of the log archive. (default: the newest backup)",
+      valueName: "time"))
+  var restoreAt: String?
 
   @Option(
     \.replica.snapshotBytesPerSecond, .bytes(64 << 10...1 << 40), default: "no limit",

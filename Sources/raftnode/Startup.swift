@@ -53,6 +53,7 @@ extension LaunchPlan {
   fileprivate var values: [String: String] {
     [
       "ip": "\(address)", "listen": "\(listen)",
+      "client-address": settings.replica.clientAddress ?? "\(address)",
       "peers": peers.isEmpty ? "none" : peers.map(\.description).joined(separator: ","),
       "store": settings.store == .memory ? "memory" : "database", "volume": settings.volume.path,
       "admission": settings.admission.rawValue, "cache-bytes": "\(settings.volume.cacheBytes)",

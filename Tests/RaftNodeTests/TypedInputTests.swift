@@ -48,9 +48,9 @@ struct TypedInputTests {
     #expect(try node("--election-timeout", "300ms").settings.replica.electionMilliseconds == 300)
     #expect(try node("--remove-dead-after", "1h").settings.replica.removeAbsentMilliseconds == 3_600_000)
     for text in ["1.5h", "90min", "1h30m", "1 hour 30 minutes", "5400s", "90m"] {
-      #expect(BackupCommand.Schedule.seconds(text) == 5_400, "\(text)")
+      #expect(BackupCommand.Timetable.seconds(text) == 5_400, "\(text)")
     }
-    #expect(BackupCommand.Schedule.seconds("90") == nil)
+    #expect(BackupCommand.Timetable.seconds("90") == nil)
     let status: StatusCommand = try command("status", "--patience", "2m", "--watch", "500ms")
     #expect(status.node.patience == 120 && status.watch == 1)
     let bench: BenchCommand = try command(
@@ -122,7 +122,7 @@ struct TypedInputTests {
     #expect(try node("--log-level", "INFO").settings.logLevel.rawValue == "info")
     #expect(try node("--log-level", "warn").settings.logLevel.rawValue == "warning")
     let add: UserCommand.Add = try command("user", "add", "--role", "Admin", "root")
-    #expect(add.role == .admin)
+    #expect(add.account.role == .admin)
     let home = try TypedText.path("~")
     #expect(try home.hasPrefix("/") && node("--volume=~/data").settings.volume.path == "\(home)/data")
     #expect(try node("--key=~/k").settings.security?.proof == .key("\(home)/k"))

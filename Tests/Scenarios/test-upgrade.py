@@ -174,6 +174,16 @@ class Trial:
             backup.unlink()
         place.run("backup", "verify", place.address)
 
+    def client_address(self) -> None:
+        """The old version skips the address in the handshake, and is named by its own."""
+        node = self.cluster.nodes[0]
+        self.replace(node, self.new, ["--client-address", "localhost:1"])
+        with node.redis() as client:
+            lines = client.insist("CLUSTER", "NODES").text.decode().splitlines()
+        named = {line.split()[1].split("@")[0] for line in lines}
+        if named != {"localhost:1", *(other.address for other in self.cluster.nodes[1:])}:
+            raise Violation(f"clients are sent to {named}")
+
     def too_late(self) -> None:
         self.cluster.kill()
         self.cluster.start(self.new, self.release.hold)
@@ -228,6 +238,7 @@ def main() -> None:
         ("snapshots in both directions", "database", Trial.snapshots),
         ("a full cache keeps its keys", "database", Trial.full_cache),
         ("backups and their log", "database", Trial.backups),
+        ("one node announces an address for clients", "database", Trial.client_address),
         ("no way back once the hold has ended", "database", Trial.too_late),
         ("all at once after kill -9", "database", Trial.all_at_once),
     ]

@@ -158,6 +158,22 @@ def test_a_secure_cluster_is_durable_and_needs_a_login(operator: Operator) -> No
     assert "NOAUTH" in operator.run(f"redis-cli --tls --cacert ca.pem -h 127.0.0.1 -p {port} GET color")
 
 
+def test_declaring_users(operator: Operator) -> None:
+    operator.read("security.md", "Starting a secure cluster")
+    operator.follow(1, 5)
+    operator.copy_key()
+    section = ("security.md", "Declaring users, settings and backups")
+    operator.read(*section)
+    operator.follow(1)
+    for node in operator.members[1:]:
+        for name in ("root.password", "cluster.conf"):
+            shutil.copy(operator.shell.folder / name, node.folder)
+    for index in range(3):
+        operator.read(*section, first=index)
+        operator.follow(2)
+    operator.check()
+
+
 def test_enabling_tls_and_rotating_the_key(operator: Operator) -> None:
     def distribute_key() -> None:
         """SIGHUP spares the test the ten seconds until the nodes reload the file."""

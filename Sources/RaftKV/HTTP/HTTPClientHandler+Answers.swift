@@ -43,7 +43,11 @@ extension HTTPClientHandler {
     return Viewer(
       login: login, rights: entry?.rights ?? .beforeLogin, isProven: isProven,
       seesData: isProven
-        || page.showsKeysToAll && request.isAddressed(toOneOf: replica.currentStatus.members.map(\.address)))
+        || page.showsKeysToAll && request.isAddressed(toOneOf: memberAddresses))
+  }
+
+  private var memberAddresses: [String] {
+    replica.currentStatus.members.flatMap { [$0.address, $0.clientAddress ?? $0.address] }
   }
 
   /// Passes the login of a request to `body`, or answers that it has failed.

@@ -34,6 +34,10 @@ extension JSONHandler {
     guard denial != nil || isAdministrative else {
       return carryOut(operation, number, as: login)
     }
+    // Nobody can log in yet, and the operator must be able to see why.
+    if case .status = operation, access.source?.users() == nil {
+      return carryOut(operation, number, as: login)
+    }
     guard !login.isAnonymous, isAdministrative || number >= confirmedEnd else {
       return conclude(operation, number, denial)
     }

@@ -54,6 +54,13 @@ public final class ClientPort: @unchecked Sendable {
   /// Lets the status page show keys to viewers without a password or a certificate. Call it before the replica starts.
   package func showKeysToAll() { page.showsKeysToAll = true }
 
+  /// Whether anonymous clients are kept out even of a cluster that has no users yet. Set it before the replica starts, or
+  /// on its loop.
+  package var expectsUsers: Bool {
+    get { context.access.expectsUsers }
+    set { context.access.expectsUsers = newValue }
+  }
+
   /// Returns the handler for a client that has sent its first bytes, or nil if no protocol starts with them.
   public func accept(
     _ replica: KeyValueReplica, _ connection: StreamConnection, _ firstBytes: Bytes

@@ -9,12 +9,12 @@ extension RESPHandler {
   func facts() -> ServerInfo {
     let status = replica.currentStatus
     var facts = ServerInfo()
-    facts.address = status.address
+    facts.address = status.clientAddress(of: status.address)
     facts.clientAddress = connection.remoteAddress
     facts.clientSeconds = (connection.loop.milliseconds - connectedAt) / 1_000
     facts.users = { [context] in context.access.knownUsers }
     facts.isLeader = status.role == .leader
-    facts.leaderAddress = status.leaderAddress
+    facts.leaderAddress = status.leaderAddress.map(status.clientAddress)
     facts.members = status.members.count
     facts.otherVoters = status.members.count { $0.isVoter && $0.id != status.id }
     facts.clientsMax = replica.clientConnectionsMax
@@ -39,8 +39,8 @@ extension RESPHandler {
     facts.userOfClient = { [self] id in
       clients[id].flatMap { $0 === self || $0.isOver ? nil : $0.client.state.session.login.user }
     }
-    facts.others = { [self] in
-      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: status.address) }
+    facts.others = { [self, address = facts.address] in
+      clients.all.filter { $0 !== self && !$0.isOver }.map { $0.description(at: address) }
     }
     facts.end = { [self] id, isWaiting, isError in
       // This client is running the command, so it isn't waiting, and its state is in use.

@@ -149,16 +149,17 @@ final class RedisClients: ChangeFollower, @unchecked Sendable {
   func watchLeader(of replica: KeyValueReplica) {
     guard !isWatchingLeader else { return }
     isWatchingLeader = true
-    let loop = replica.loop
-    noteLeader(replica.currentStatus.leaderAddress, at: loop.milliseconds)
-    replica.observeEvents { [weak self] event in
-      guard let self, case .leaderChanged(let address, _) = event else { return }
-      loop.async { self.noteLeader(address, at: loop.milliseconds) }
+    noteLeader(replica.currentStatus.leaderAddress, of: replica)
+    replica.observeEvents { [weak self, weak replica] event in
+      guard let self, let replica, case .leaderChanged(let address, _) = event else { return }
+      replica.loop.async { self.noteLeader(address, of: replica) }
     }
   }
 
-  private func noteLeader(_ address: String?, at now: UInt64) {
-    guard let message = leaders.note(address, at: now, masterName: masterName),
+  private func noteLeader(_ address: String?, of replica: KeyValueReplica) {
+    let announced = address.map { replica.currentStatus.clientAddress(of: $0) }
+    let now = replica.loop.milliseconds
+    guard let message = leaders.note(address, announcedAs: announced, at: now, masterName: masterName),
       settings.cluster().redisMode.hasSentinels
     else { return }
     var round = Round()

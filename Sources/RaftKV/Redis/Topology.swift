@@ -59,7 +59,8 @@ extension Topology {
     (ownID, shardID) = (Self.name(of: status.id.rawValue), Self.name(of: status.clusterID?.rawValue ?? 0))
     for member in status.members {
       let isReachable = (member.isReachable || member.id == status.id) && member.isWithdrawn != true
-      guard let node = Node(member.id, at: member.address, isReachable: isReachable) else { continue }
+      let address = member.clientAddress ?? member.address
+      guard let node = Node(member.id, at: address, isReachable: isReachable) else { continue }
       nodes.append(node)
       if member.address == leader, master == nil || member.isVoter { master = node }
     }
@@ -79,6 +80,8 @@ struct LeaderMemory: Sendable {
   static let graceMilliseconds: UInt64 = 3_000
 
   private var latest: String?
+  /// The address under which clients know that leader.
+  private var announced: String?
   private var lostAt: UInt64?
 
   /// Returns the address of the latest leader, unless it was lost long ago.
@@ -87,13 +90,19 @@ struct LeaderMemory: Sendable {
   }
 
   /// Notes the current leader, or that there is none. If it's a new one, returns the message for ``channel``.
-  mutating func note(_ leader: String?, at now: UInt64, masterName: String) -> String? {
+  mutating func note(
+    _ leader: String?, announcedAs address: String? = nil, at now: UInt64, masterName: String
+  ) -> String? {
     guard let leader else {
       lostAt = lostAt ?? now
       return nil
     }
-    defer { (latest, lostAt) = (leader, nil) }
-    guard leader != latest, let new = try? Endpoint(leader), let old = try? Endpoint(latest ?? leader) else {
+    let address = address ?? leader
+    let former = exchange(&announced, with: address)
+    latest = leader
+    lostAt = nil
+    guard address != former, let new = try? Endpoint(address), let old = try? Endpoint(former ?? address)
+    else {
       return nil
     }
     return "\(masterName) \(old.host) \(old.port) \(new.host) \(new.port)"

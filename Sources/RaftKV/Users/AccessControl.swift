@@ -84,6 +84,19 @@ final class AccessControl: @unchecked Sendable {
   /// The number of logins with an unknown user or a wrong password.
   private(set) var failedLogins: UInt64 = 0
 
+  /// The users for anonymous clients while the cluster is open, or may be; nil to let them in.
+  private var closedUsers: UserTable?
+
+  /// Whether the node keeps anonymous clients out until the cluster's own users do. Otherwise, anyone could use a new or
+  /// restored cluster between its first election and the entry with its users.
+  var expectsUsers: Bool {
+    get { closedUsers != nil }
+    set { closedUsers = newValue ? UserTable(only: User(name: User.defaultName)) : nil }
+  }
+
+  /// The users that the node has applied; nil if it doesn't know them, or expects others.
+  private var appliedUsers: UserTable? { summary?.users.flatMap { expectsUsers && $0.isOpen ? nil : $0 } }
+
   /// Connects to a replica. Only the first call has an effect, because there is only one replica.
   func attach(to replica: KeyValueReplica) {
     guard source == nil else { return }
@@ -91,7 +104,7 @@ final class AccessControl: @unchecked Sendable {
     replica.describeLogins { [summary] in summary?.users.map { $0.entry(for: .anonymous) == nil } }
     source = Source(
       loop: replica.loop, isProtected: { [weak replica] in replica?.isProtected ?? true },
-      users: { [summary] in summary?.users },
+      users: { [weak self] in self?.appliedUsers },
       currentUsers: { [weak replica] handler in
         guard let replica else { return handler(.failure(.notExecuted(.stopping))) }
         // Counter-example to waiting: a library's handshake has a command that its user may not run. Each connection
@@ -117,12 +130,12 @@ final class AccessControl: @unchecked Sendable {
 
   /// Returns the users if the client's requests need checks, or nil if everything is allowed.
   func users(for login: Login) -> UserTable? {
-    guard let users = summary?.users else { return nil }
-    return users.isOpen && login.isAnonymous ? nil : users
+    guard let users = summary?.users else { return login.isAnonymous ? closedUsers : nil }
+    return users.isOpen && login.isAnonymous ? closedUsers : users
   }
 
   /// A number that changes whenever the users that the node knows do.
-  var edition: Int { summary?.usersEdition ?? 0 }
+  var edition: Int { (summary?.usersEdition ?? 0) ^ (expectsUsers ? -1 : 0) }
 
   /// The users that the node knows, whether or not requests need checks.
   var knownUsers: UserTable { source?.users() ?? UserTable() }

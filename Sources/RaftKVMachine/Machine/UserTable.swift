@@ -39,6 +39,12 @@ public struct UserTable: Sendable {
   /// Creates the initial table, in which no user has been changed.
   package init() {}
 
+  /// Creates a table with a single user, which isn't stored anywhere.
+  package init(only user: User) {
+    entries = [Entry(user)]
+    noteDefault()
+  }
+
   /// Reads the users that are stored in `backend`.
   package init(in backend: NodeBackend) {
     backend.scan(from: StoredTable.users.prefix, to: StoredTable.users.end) { key, record in

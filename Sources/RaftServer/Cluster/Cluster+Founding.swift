@@ -27,6 +27,7 @@ extension Cluster {
         report(.joining(through: members.map(\.address)))
         askToJoin()
       }
+    case .found where options.defersFounding: break
     case .found(let members):
       do {
         let configuration = try Configuration(
@@ -43,6 +44,12 @@ extension Cluster {
         report(.violation(from: "the listed peers", reason: error.description))
       }
     }
+  }
+
+  /// Whether only ``ReplicaOptions/defersFounding`` keeps this node from bootstrapping a cluster.
+  var isFoundingDeferred: Bool {
+    guard beginning == nil, case .found? = founding?.decide() else { return false }
+    return true
   }
 
   /// Becomes a founding member.
@@ -102,6 +109,7 @@ extension Cluster {
     identity.machineVersion = options.announcedVersion
     identity.machineOutline = options.machineOutline
     identity.clusterName = options.clusterName
+    identity.clientAddress = options.clientAddress
     act(.identify(identity))
   }
 

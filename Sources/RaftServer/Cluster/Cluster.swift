@@ -147,6 +147,7 @@ package struct Cluster: Sendable {
     identity.machineVersion = options.announcedVersion
     identity.machineOutline = options.machineOutline
     identity.clusterName = options.clusterName
+    identity.clientAddress = options.clientAddress
     around.remembered = file?.note?.former.members ?? []
     around.given = peers.filter { $0 != known.address }
     around.probed = around.given

@@ -9,6 +9,8 @@ final class ReadinessWatch {
   /// The number of beats since the node last had a leader, and the handlers for when that has lasted too long.
   private(set) var leaderlessBeats: UInt64 = 0
   var whileCutOff: [() -> Void] = []
+  /// Those of ``ReplicaOptions/readinessHolds`` that have ended.
+  var releasedHolds: Set<String> = []
 
   var hasWaiters: Bool { !waiters.isEmpty }
 

@@ -34,6 +34,9 @@ extension ReplicaHost {
     if running.driver.isWithdrawn { return "the node's data differs from the others', or is being repaired" }
     if replay != nil { return "the node applies its log again after a start" }
     if let reason = leaderlessReason { return reason }
+    if let hold = options.readinessHolds.first(where: { !readiness.releasedHolds.contains($0) }) {
+      return hold
+    }
     let status = running.driver.status
     if status.receivedSnapshotBytes != nil { return "the node is receiving a snapshot" }
     let backlog =

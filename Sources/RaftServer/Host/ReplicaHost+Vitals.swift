@@ -78,6 +78,8 @@ extension ReplicaHost {
     let told = leader.flatMap { measurements.vitals.latest(of: $0.id, now: now) }
     for position in status.members.indices {
       let member = status.members[position]
+      status.members[position].clientAddress =
+        member.id == identity.node ? options.clientAddress : measurements.clientAddresses[member.id]
       status.members[position].lag =
         status.lag(of: member) ?? told?.lags.first { $0.member == member.id }?.entries
       if let caughtUp = told?.caughtUp, member.id != leader?.id {

@@ -404,6 +404,7 @@ extension ReplicaHost: TransportDelegate {
     guard trafficClass == .consensus else { return }
     dropCounts(of: peer.node)
     noteCall(from: peer)
+    measurements.clientAddresses.note(peer.identity, keeping: isMember)
     withCluster { $0.called(by: peer) }
   }
 
@@ -413,6 +414,7 @@ extension ReplicaHost: TransportDelegate {
     }
     guard trafficClass == .consensus else { return }
     strangers.noteFriend(at: peer.address)
+    measurements.clientAddresses.note(peer.identity, keeping: isMember)
     running?.driver.core.links.setAddress(peer.identity.address, of: peer.node)
     // A node must know this history before it believes that it was removed in it.
     if let running, !isMember(peer.node) { sendAll(running) }

@@ -36,7 +36,7 @@ struct BackupAudit: Hashable, Sendable {
 
 extension BackupState {
   /// The schedule that was turned off.
-  var formerSchedule: Schedule? { history?.audit?.former }
+  package var formerSchedule: Schedule? { history?.audit?.former }
 
   /// Updates the audit for a change that is about to be applied.
   mutating func audit(_ change: BackupChange) {

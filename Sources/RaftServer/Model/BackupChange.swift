@@ -74,6 +74,9 @@ public enum BackupChange: ByteCodable, Hashable, Sendable {
     }
   }
 
+  /// Ends the alerts about a schedule that was turned off.
+  package static var dismissal: Self { Self(.dismiss) }
+
   /// Whether the change comes from an operator, not from a node.
   package var isOfOperator: Bool {
     switch self {

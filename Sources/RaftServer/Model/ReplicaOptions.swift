@@ -80,6 +80,12 @@ public struct ReplicaOptions: Hashable, Sendable {
   /// a cluster only with replicas of the same name. The default, nil, matches only replicas without a name. See
   /// <doc:RunningForMonths#Name-the-cluster>.
   public var clusterName: String?
+  /// The address that the node announces for clients; nil if they use the same one as its peers.
+  package var clientAddress: String?
+  /// Whether the node waits where it would bootstrap an empty cluster, so that the program can restore one instead.
+  package var defersFounding = false
+  /// The program's reasons why the node isn't ready after its start. It ends each with `Replica.releaseReadiness`.
+  package var readinessHolds: [String] = []
   /// Whether this node, as leader, lets new nodes join only after ``Replica/permitJoining(at:)``. Must be the
   /// same on all nodes. Default false.
   public var joiningNeedsPermission = false

@@ -54,6 +54,20 @@ extension Replica {
     }
   }
 
+  /// Whether only ``ReplicaOptions/defersFounding`` keeps this replica from bootstrapping a cluster.
+  package var isFoundingDeferred: Bool {
+    onLoop { !host.shutdown.hasBegun && host.cluster.isFoundingDeferred }
+  }
+
+  /// Stops the replica if ``isFoundingDeferred``, and returns whether it did. It can't join a cluster in between.
+  package func stopInsteadOfFounding() -> Bool {
+    onLoop {
+      guard isFoundingDeferred else { return false }
+      host.stop(isFailing: false)
+      return true
+    }
+  }
+
   private func call(
     _ begin: @escaping @Sendable (@escaping LoopCall<Void, MembershipError>.Done) -> (() -> Void)?
   ) async throws(MembershipError) {

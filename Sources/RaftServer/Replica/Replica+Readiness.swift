@@ -34,6 +34,11 @@ extension Replica {
   /// The reason not to send requests to this replica right now, for load balancers; nil if it can serve them.
   public var unreadyReason: String? { onLoop { host.unreadyReason } }
 
+  /// Ends one of ``ReplicaOptions/readinessHolds``.
+  package func releaseReadiness(from hold: String) {
+    loop.async { [host] in host.readiness.releasedHolds.insert(hold) }
+  }
+
   /// Whether the replica has been without a leader for some seconds.
   package var isCutOff: Bool { onLoop { host.isCutOff } }
 

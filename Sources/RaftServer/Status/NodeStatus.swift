@@ -135,12 +135,20 @@ extension NodeStatus: JSONRecord {
 // MARK: - Members
 
 extension NodeStatus {
+  /// Returns the address at which clients reach the member with an address.
+  package func clientAddress(of address: String) -> String {
+    let candidates = members.filter { $0.address == address }
+    return (candidates.first(where: \.isVoter) ?? candidates.first)?.clientAddress ?? address
+  }
+
   /// A member of the cluster, as this node knows it.
   public struct MemberStatus: Hashable, Sendable {
     /// The ID of the member's incarnation.
     public var id = NodeID(0)
     /// The member's address, as `host:port`.
     public var address = ""
+    /// The address that the member announces for clients; nil if it has none, or this node hasn't met it since its start.
+    package var clientAddress: String?
     /// Whether the member votes.
     public var isVoter = false
     /// Whether the member is connected and was heard from within ``ReplicaOptions/unreachableMilliseconds``.
@@ -217,6 +225,7 @@ extension NodeStatus.MemberStatus: JSONRecord {
     fields.pass("role", &role)
     fields.pass("reachable", &isReachable)
     fields.pass("store", &store)
+    fields.pass("client_addr", ifAny: &clientAddress)
     fields.pass("priority", ifAny: &priority)
     fields.pass("match", ifAny: &matchIndex)
     fields.pass("caught_up", ifAny: &isCaughtUp)

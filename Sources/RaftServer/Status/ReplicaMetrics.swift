@@ -64,6 +64,7 @@ final class Measurements {
   /// The slow disks and links that the last second showed.
   var problemsOfPace: [Problem] = []
   var vitals = VitalsTable()
+  var clientAddresses = ClientAddresses()
   /// Returns the latencies of client requests; nil until a source is set.
   var clientDurations: (() -> RequestDurations)?
   private(set) var traffic: ClientTraffic?

@@ -203,10 +203,11 @@ extension LocalIdentity {
     for id in ids { writer.write(id.rawValue) }
     Self.write(former?.members ?? [], into: &writer)
     writer.write(level)
-    let hasTexts = machineOutline != nil || clusterName != nil
+    let hasTexts = machineOutline != nil || clusterName != nil || clientAddress != nil
     if machineVersion > 1 || hasTexts { writer.write(machineVersion) }
     if hasTexts { writer.write(machineOutline?.text ?? "") }
-    if let clusterName { writer.write(clusterName) }
+    if clusterName != nil || clientAddress != nil { writer.write(clusterName ?? "") }
+    if let clientAddress { writer.write(clientAddress) }
   }
 
   private static func write(_ addresses: [String], into writer: inout ByteWriter) {
@@ -233,6 +234,11 @@ extension LocalIdentity {
     if reader.remaining >= 4 { machineVersion = max(try reader.readUInt32(), 1) }
     if reader.remaining >= 4 { machineOutline = MachineOutline(try reader.readString()) }
     if reader.remaining >= 4 { clusterName = try ClusterName.read(from: &reader) }
+    if reader.remaining >= 4 {
+      // The field is empty if a later version has further fields.
+      let text = try reader.readString()
+      clientAddress = (try? Endpoint(text))?.description
+    }
   }
 
   fileprivate static func readAddresses(from reader: inout ByteReader) throws(MalformedBytes) -> [String] {

@@ -48,6 +48,8 @@ public struct LocalIdentity: Hashable, Sendable {
   package var machineOutline: MachineOutline?
   /// The name that the operator has given to the node's cluster; nil if there is none.
   package var clusterName: String?
+  /// The address that the node announces for clients; nil if they use ``address``.
+  package var clientAddress: String?
 
   /// Creates an identity. The founders may be in any order.
   ///

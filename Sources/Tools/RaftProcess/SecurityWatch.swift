@@ -25,14 +25,14 @@ package actor SecurityWatch {
   ///
   /// - Parameters:
   ///   - address: The address at which others reach the node.
-  ///   - listen: The address at which the node listens.
+  ///   - names: The further hosts for a certificate that comes from the cluster's key.
   ///   - protect: Returns the protection that the node derives from a certificate.
   package init(
-    _ files: SecurityFiles, of address: Endpoint, listeningAt listen: Endpoint, _ logger: Logger,
+    _ files: SecurityFiles, of address: Endpoint, alsoNamed names: [String], _ logger: Logger,
     protect: @escaping @Sendable (TLSContext) -> TransportSecurity
   ) throws(UsageError) {
     (self.files, self.logger, self.protect) = (files, logger, protect)
-    hosts = Self.hosts(of: [address, listen])
+    hosts = Self.hosts(of: [address.host] + names)
     contents = try files.contents()
     let context = try files.context(of: contents, hosts: hosts)
     first = protect(context)
@@ -44,13 +44,13 @@ package actor SecurityWatch {
   }
 
   /// Returns the hosts at which other machines, and its own, reach the node.
-  private static func hosts(of endpoints: [Endpoint]) -> [String] {
+  private static func hosts(of given: [String]) -> [String] {
     var name = [CChar](repeating: 0, count: 256)
     gethostname(&name, name.count - 1)
     let machine = String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     let isName = (try? Endpoint(host: machine, port: 1)) != nil
     var hosts: [String] = []
-    for host in endpoints.map(\.host) + (isName ? [machine] : []) + ["localhost", "127.0.0.1", "::1"]
+    for host in given + (isName ? [machine] : []) + ["localhost", "127.0.0.1", "::1"]
     where !hosts.contains(host) && !["0.0.0.0", "::"].contains(host) {
       hosts.append(host)
     }

@@ -37,6 +37,20 @@ package enum TypedText {
     }
   }
 
+  /// Parses a list of names for a certificate: host names, which may start with `*.`, and IP addresses.
+  package static func certificateNames(_ text: String) throws(UsageError) -> [String] {
+    try list(text).map { item throws(UsageError) in
+      var name = item.hasPrefix("[") && item.hasSuffix("]") ? item.dropFirst().dropLast() : item[...]
+      if name.hasSuffix(".") { name.removeLast() }
+      // The wildcard stands for one label.
+      let host = name.hasPrefix("*.") ? "x\(name.dropFirst())" : String(name)
+      guard (try? Endpoint(host: host, port: 1)) != nil else {
+        throw UsageError("'\(item)' is no host; write a name, *.DOMAIN or an IP address, without a port")
+      }
+      return String(name)
+    }
+  }
+
   /// Splits a list at commas, semicolons and white space. It may be in brackets, as in JSON or YAML. Empty
   /// items are left out, because templates end each one with a comma.
   package static func list(_ text: String) -> [String] {

@@ -40,7 +40,7 @@ extension RequestFields {
         schedule.logSeconds = UInt32(try number("lag", in: BackupState.Schedule.logSecondsAllowed))
       }
       return .change(.schedule(schedule))
-    case "dismiss": return .change(BackupChange(.dismiss))
+    case "dismiss": return .change(.dismissal)
     case "off": return .change(.schedule(nil))
     case "now": return .change(.now)
     case "test":

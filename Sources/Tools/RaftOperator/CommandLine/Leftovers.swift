@@ -11,11 +11,12 @@ package enum Leftovers {
   nonisolated(unsafe) private static var paths: [String] = []
   private static let received = Atomic<Int32>(0)
   private static let alarm = Atomic<Int32>(-1)
+  private static let handlesSignals = Atomic(true)
 
   /// A handler must not allocate, so it only wakes a thread through a pipe.
   private static let installation: Void = {
     var ends: [Int32] = [0, 0]
-    guard pipe(&ends) == 0 else { return }
+    guard handlesSignals.load(ordering: .relaxed), pipe(&ends) == 0 else { return }
     received.store(0, ordering: .relaxed)
     alarm.store(ends[1], ordering: .relaxed)
     DispatchQueue.global().async { [source = ends[0]] in
@@ -37,6 +38,9 @@ package enum Leftovers {
 
   /// Whether a signal waits for the end of ``postponing(_:)``.
   package static var isInterrupted: Bool { received.load(ordering: .sequentiallyConsistent) != 0 }
+
+  /// Leaves the signals to a node, which must stop gracefully. Call this first.
+  static func leaveSignalsAlone() { handlesSignals.store(false, ordering: .relaxed) }
 
   /// Announces a file or a folder of this process.
   static func add(_ path: String) { withPaths { $0.append(path) } }

@@ -7,17 +7,8 @@ import RaftServer
 import RaftSystem
 
 extension BackupCommand {
-  struct Schedule: OperatorCommand {
-    static let configuration = CommandConfiguration(
-      abstract: "Make backups on a schedule, starting now; off stops them.",
-      usage: """
-        raftnode backup schedule s3://BUCKET/PREFIX [--every 1h] [--keep 48]
-        raftnode backup schedule file:///FOLDER [--every 1h] [--keep 48]
-        raftnode backup schedule off
-        """,
-      discussion: "An omitted option keeps its value. The defaults are those of a cluster's first schedule.")
-
-    @OptionGroup var node: NodeOptions
+  /// The arguments of a schedule.
+  struct Timetable: ParsableArguments {
     @Option(
       help: ArgumentHelp(
         "The time between two backups: 1m to 366d, in s, m, h or d. (default: 1h)", valueName: "time"))
@@ -49,7 +40,7 @@ extension BackupCommand {
       }
     }
 
-    private func lagSeconds() throws(UsageError) -> UInt64? {
+    func lagSeconds() throws(UsageError) -> UInt64? {
       guard let logLag else { return nil }
       if TypedText.word(logLag) == "off" { return 0 }
       guard let time = try? Quantity.milliseconds(logLag, plain: nil), time >= 1_000,
@@ -63,6 +54,22 @@ extension BackupCommand {
       let seconds = (try? Quantity.milliseconds(text, plain: nil)).map { UInt64($0 / 1_000) }
       return seconds.flatMap { BackupState.Schedule.secondsAllowed.contains($0) ? $0 : nil }
     }
+  }
+
+  struct Schedule: OperatorCommand {
+    static let configuration = CommandConfiguration(
+      abstract: "Make backups on a schedule, starting now; off stops them.",
+      usage: """
+        raftnode backup schedule s3://BUCKET/PREFIX [--every 1h] [--keep 48]
+        raftnode backup schedule file:///FOLDER [--every 1h] [--keep 48]
+        raftnode backup schedule off
+        """,
+      discussion: "An omitted option keeps its value. The defaults are those of a cluster's first schedule.")
+
+    @OptionGroup var node: NodeOptions
+    @OptionGroup var timetable: Timetable
+
+    private var place: String { timetable.place }
 
     func perform() throws {
       guard TypedText.word(place) != "off" else {
@@ -73,14 +80,15 @@ extension BackupCommand {
         throw NodeError.unreadable(node.ip)
       }
       warnOfUnusableFolder()
-      let seconds = every.flatMap(Self.seconds) ?? view.options["every"]?.integer(UInt64.self) ?? 3_600
-      let count = keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
+      let seconds =
+        timetable.every.flatMap(Timetable.seconds) ?? view.options["every"]?.integer(UInt64.self) ?? 3_600
+      let count = timetable.keep.map { UInt64($0) } ?? countThatDeletesNothing(view)
       var request = NodeRequest("backup", [("action", "schedule"), ("to", place)])
       request.add("every", seconds)
       request.add("copies", count)
-      let lag = try lagSeconds() ?? (view.options["lag"] ?? view.log["lag"])?.integer(UInt64.self)
+      let lag = try timetable.lagSeconds() ?? (view.options["lag"] ?? view.log["lag"])?.integer(UInt64.self)
       if let lag { request.add("lag", lag) }
-      let interval = every ?? (seconds % 3_600 == 0 ? "\(seconds / 3_600)h" : "\(seconds)s")
+      let interval = timetable.every ?? (seconds % 3_600 == 0 ? "\(seconds / 3_600)h" : "\(seconds)s")
       node.show(
         try node.ask(request),
         "backing up to \(place) now, and every \(interval), keeping the last \(count); see raftnode backup")

@@ -99,11 +99,14 @@ struct ClusterKeyCommand: ParsableCommand {
 
     func validate() throws {
       try ClusterKeyCommand.check(days)
-      for host in hosts { _ = try Endpoint(host: host, port: 1) }
+      guard try !hosts.flatMap(TypedText.certificateNames).isEmpty else {
+        throw ValidationError("name at least one host")
+      }
     }
 
     func perform() throws {
-      print(String(decoding: try ClusterKey(file: key).issue(nodeAt: hosts, days: days), as: UTF8.self))
+      let names = try hosts.flatMap(TypedText.certificateNames)
+      print(String(decoding: try ClusterKey(file: key).issue(nodeAt: names, days: days), as: UTF8.self))
     }
   }
 

@@ -22,6 +22,15 @@ struct ConfigCommand: ParsableCommand {
     return setting
   }
 
+  static func change(of name: String, to value: String) throws(ValidationError) -> SettingChange {
+    let setting = try setting(named: name)
+    do throws(UsageError) {
+      return SettingChange(setting, to: try setting.number(typed: value))
+    } catch {
+      throw ValidationError("\(setting.name) is '\(value)'; \(error)")
+    }
+  }
+
   /// Returns a value as people read it. Nodes give sizes in bytes.
   static func words(_ text: String, of setting: ClusterSetting) -> String {
     guard case .bytes = setting.kind, let bytes = Int(text) else { return text }
@@ -61,12 +70,8 @@ struct ConfigCommand: ParsableCommand {
 
     /// Returns the setting, and its value in the form that nodes show.
     private func change() throws(ValidationError) -> (setting: ClusterSetting, text: String) {
-      let setting = try setting(named: name)
-      do throws(UsageError) {
-        return (setting, setting.text(of: try setting.number(typed: value)))
-      } catch {
-        throw ValidationError("\(setting.name) is '\(value)'; \(error)")
-      }
+      let change = try ConfigCommand.change(of: name, to: value)
+      return (change.setting, change.setting.text(of: change.number))
     }
 
     /// Asks if the limit and the policy together would evict more than half of the data.

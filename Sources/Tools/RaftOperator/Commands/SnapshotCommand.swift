@@ -72,12 +72,7 @@ struct SnapshotCommand: ParsableCommand {
         let resume = Words.command("raftnode", "backup", "now", "--ip", address)
         StandardError.write("raftnode: backups to \(place) are paused; to resume them: \(resume)")
       }
-      let report = try VolumeReport.looking(at: volume)
-      guard report.isSound else {
-        throw VolumeRefusal.failed(
-          "\(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; ")). Remove it, and check the disk"
-        )
-      }
+      let report = try SnapshotCommand.verified(volume: volume)
       guard !json else {
         return print(
           JSONLine.text([
@@ -112,6 +107,17 @@ struct SnapshotCommand: ParsableCommand {
       }
       return try saved.restore(UnknownMachine(), into: volume, as: identity)?.place
     }
+  }
+
+  /// Checks a directory that was just restored.
+  static func verified(volume: String) throws -> VolumeReport {
+    let report = try VolumeReport.looking(at: volume)
+    guard report.isSound else {
+      throw VolumeRefusal.failed(
+        "\(volume) is damaged: \(report.defects.map(\.what).joined(separator: "; ")). Remove it, and check the disk"
+      )
+    }
+    return report
   }
 
   /// Verifies a snapshot file, and returns its head. Correct checksums don't prove who made the file, so this

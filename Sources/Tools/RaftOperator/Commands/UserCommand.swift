@@ -49,6 +49,26 @@ struct UserCommand: ParsableCommand {
     }
   }
 
+  /// A user with a role.
+  struct Account: ParsableArguments {
+    @Option(help: "The role of the user: read, write, admin or monitor.") var role: Role
+    @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
+    var namespace: String?
+    @Argument(help: "The name.") var name: String
+
+    func validate() throws {
+      guard namespace == nil || role != .admin else {
+        throw ValidationError("--role admin is for all namespaces; remove --namespace")
+      }
+      guard namespace.map({ !$0.isEmpty && !$0.contains { " ,\t\n".contains($0) } }) ?? true else {
+        throw ValidationError(
+          "--namespace is '\(namespace ?? "")'; it must not be empty, or contain spaces or commas")
+      }
+    }
+
+    var rules: [String] { role.rules + (namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules) }
+  }
+
   struct List: OperatorCommand {
     static let configuration = CommandConfiguration(abstract: "List all users with their rules.")
 
@@ -73,28 +93,15 @@ struct UserCommand: ParsableCommand {
         """)
 
     @OptionGroup var node: NodeOptions
-    @Option(help: "The role of the user: read, write, admin or monitor.") var role: Role
-    @Option(name: .shortAndLong, help: "The only namespace that the user may use. (default: all)")
-    var namespace: String?
-    @Argument(help: "The name.") var name: String
-
-    func validate() throws {
-      guard namespace == nil || role != .admin else {
-        throw ValidationError("--role admin is for all namespaces; remove --namespace")
-      }
-      guard namespace.map({ !$0.isEmpty && !$0.contains { " ,\t\n".contains($0) } }) ?? true else {
-        throw ValidationError(
-          "--namespace is '\(namespace ?? "")'; it must not be empty, or contain spaces or commas")
-      }
-    }
+    @OptionGroup var account: Account
 
     func perform() throws {
+      let name = account.name
       let password = try Password.read(for: name)
-      let scope: [String] = namespace.map { ["resetdbs", "db=" + $0] } ?? role.channelRules
-      let rules = ["reset", "on", ">" + password] + role.rules + scope
+      let rules = ["reset", "on", ">" + password] + account.rules
       let reply = try node.ask(UserCommand.change(name, rules))
-      let place = namespace.map { " in \($0)" } ?? ""
-      node.show(reply, "\(name) can log in, with the role \(role.rawValue)\(place)")
+      let place = account.namespace.map { " in \($0)" } ?? ""
+      node.show(reply, "\(name) can log in, with the role \(account.role.rawValue)\(place)")
       let users = try? node.ask(NodeRequest("user", [("action", "list")]))
       guard let users, let all = try? UserRow.list(of: users, from: node.ip) else { return }
       guard let open = all.first(where: { $0.name == "default" }), open.isOn, !open.needsPassword else {

@@ -1,0 +1,165 @@
+import ArgumentParser
+import RaftBackup
+import RaftCore
+import RaftKV
+import RaftKVMachine
+import RaftProcess
+import RaftServer
+import RaftSystem
+
+/// The file of `--provision`, which declares users, settings and the backup schedule in the words of the subcommands.
+package struct ProvisionFile: Sendable {
+  package enum Backups: Sendable {
+    case off
+    /// An omitted value is nil, and stays as it is.
+    case scheduled(place: String, seconds: UInt64?, keep: UInt32?, logSeconds: UInt32?)
+  }
+
+  private struct UserLine: ParsableArguments {
+    @OptionGroup var account: UserCommand.Account
+    @Option(transform: TypedText.path) var passwordFile: String
+  }
+
+  package let path: String
+  package private(set) var users: [DeclaredUser] = []
+  package private(set) var settings: [SettingChange] = []
+  package private(set) var backups: Backups?
+  /// Whether anonymous clients lack any permission.
+  package private(set) var restrictsDefault = false
+  /// This file and those of the passwords, as they were read.
+  private var sources: [(path: String, bytes: Bytes)] = []
+
+  private init(path: String) { self.path = path }
+
+  /// Reads a file, and the passwords that it names.
+  package static func read(_ path: String) throws(UsageError) -> Self {
+    var file = Self(path: path)
+    let lines = TextFile.lines(of: try file.load(path))
+    // Rules come last, so that they may stand before their user.
+    for takesRules in [false, true] {
+      for (index, line) in lines.enumerated() {
+        do {
+          let words = try words(in: line)
+          if let first = words.first, (first.lowercased() == "acl") == takesRules { try file.declare(words) }
+        } catch {
+          let reason = (error as? CommandError)?.text ?? UserLine.message(for: error)
+          throw UsageError("\(path), line \(index + 1): \(reason)")
+        }
+      }
+    }
+    file.restrictsDefault = file.users.contains(where: \.restrictsDefault)
+    guard !file.restrictsDefault || file.users.contains(where: \.isAdministrator) else {
+      throw UsageError(
+        "\(path) restricts the user default, so it needs an admin: user add NAME --role admin --password-file FILE"
+      )
+    }
+    return file
+  }
+
+  /// Whether any of the files has changed since it was read.
+  package var isOutdated: Bool { sources.contains { FileContent.bytes(of: $0.path) != $0.bytes } }
+
+  private mutating func load(_ path: String) throws(UsageError) -> Bytes {
+    let bytes = try FileContent.smallFile(at: path)
+    sources.append((path, bytes))
+    return bytes
+  }
+
+  /// Splits a line at white space outside of quotes, up to its comment.
+  private static func words(in line: Substring) throws(UsageError) -> [String] {
+    var words: [String] = []
+    var word: String?
+    var quote: Character?
+    for character in line {
+      if character == quote {
+        quote = nil
+      } else if quote == nil, character.isWhitespace {
+        if let ended = word.take() { words.append(ended) }
+      } else if quote == nil, character == "\"" || character == "'" {
+        quote = character
+        word = word ?? ""
+      } else if word == nil, character == "#" {
+        break
+      } else {
+        word = (word.take() ?? "") + String(character)
+      }
+    }
+    guard quote == nil else { throw UsageError("a quote is not closed") }
+    if let word { words.append(word) }
+    return words.first == "raftnode" ? Array(words.dropFirst()) : words
+  }
+
+  private mutating func declare(_ words: [String]) throws {
+    let arguments = Array(words.dropFirst(2))
+    switch (words.prefix(2).joined(separator: " ").lowercased(), arguments.count) {
+    case ("user add", _): try add(try UserLine.parse(arguments))
+    case ("user remove", 1): try add(DeclaredUser(removing: arguments[0]))
+    case ("acl setuser", 1...): try add(rules: Array(arguments.dropFirst()), to: arguments[0])
+    case ("config set", 2):
+      let change = try ConfigCommand.change(of: arguments[0], to: arguments[1])
+      guard !settings.contains(where: { $0.setting == change.setting }) else {
+        throw UsageError("\(change.setting.name) is declared twice")
+      }
+      settings.append(change)
+    case ("backup schedule", _): try add(try BackupCommand.Timetable.parse(arguments))
+    default:
+      throw UsageError(
+        "write user add NAME OPTIONS, user remove NAME, acl setuser NAME RULES, config set NAME VALUE, "
+          + "or backup schedule DESTINATION OPTIONS")
+    }
+  }
+
+  private mutating func add(_ line: UserLine) throws {
+    let password = Password.firstLine(of: try load(line.passwordFile))
+    guard !password.isEmpty else {
+      throw UsageError("the first line of \(line.passwordFile) has no password")
+    }
+    var user = try DeclaredUser(line.account.name, password: password)
+    try user.add(line.account.rules)
+    try add(user)
+  }
+
+  private mutating func add(_ user: DeclaredUser) throws(UsageError) {
+    guard !users.contains(where: { $0.name == user.name }) else {
+      throw UsageError("the user is declared twice")
+    }
+    users.append(user)
+  }
+
+  private mutating func add(rules: [String], to name: String) throws {
+    let index = users.firstIndex { $0.name == Bytes(name.utf8) } ?? users.count
+    if index == users.count {
+      guard name == "default" else { throw UsageError("the user also needs a line with user add") }
+      users.append(try DeclaredUser(name, password: nil))
+    }
+    try users[index].add(rules)
+  }
+
+  private mutating func add(_ line: BackupCommand.Timetable) throws {
+    guard backups == nil else { throw UsageError("the backup schedule is declared twice") }
+    if TypedText.word(line.place) == "off" {
+      backups = .off
+    } else {
+      backups = .scheduled(
+        place: try BackupAddress(line.place).description,
+        seconds: line.every.flatMap(BackupCommand.Timetable.seconds), keep: line.keep.map { UInt32($0) },
+        logSeconds: try line.lagSeconds().map { UInt32($0) })
+    }
+  }
+}
+
+extension ProvisionFile.Backups {
+  /// Returns the changes that a cluster's backups need.
+  package func changes(in state: BackupState) -> [BackupChange] {
+    let last = state.schedule ?? state.formerSchedule
+    guard case .scheduled(let place, let seconds, let keep, let logSeconds) = self else {
+      return last == nil ? [] : [.schedule(nil), .dismissal]
+    }
+    var wanted = last ?? BackupState.Schedule(place: place, seconds: 3_600, keep: 48)
+    wanted.place = place
+    wanted.seconds = seconds ?? wanted.seconds
+    wanted.keep = keep ?? wanted.keep
+    wanted.logSeconds = logSeconds ?? wanted.logSeconds
+    return wanted == state.schedule && !state.isPaused ? [] : [.schedule(wanted)]
+  }
+}

@@ -1,0 +1,279 @@
+"""Clusters that get their users, settings, backups and first data from options, without a command."""
+
+import http.client
+import os
+import shutil
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+from harness.clients import JSON
+from harness.cluster import Cluster, Node, eventually, free_ports
+from harness.place import Place
+from harness.shell import Shell
+
+SECURE = "user remove default\nuser add root --role admin --password-file ../password\n"
+
+
+def probe(node: Node, path: str = "/readyz") -> bool:
+    with closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=30)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().status == 200
+
+
+def start(nodes: list[Node]) -> None:
+    for node in nodes:
+        node.start()
+    eventually("all are ready", lambda: all(probe(node) for node in nodes))
+
+
+def save(path: Path, text: str) -> None:
+    path.with_suffix(".new").write_text(text)
+    path.with_suffix(".new").replace(path)
+
+
+def declare(cluster: Cluster, text: str, password: str = "secret") -> None:
+    save(cluster.folder / "password", password + "\n")
+    save(cluster.folder / "provision", text)
+    for node in cluster.nodes:
+        node.environment["RAFTNODE_PROVISION"] = "../provision"
+
+
+def call(node: Node, line: str, user: str = "root", password: str = "secret") -> bytes:
+    with node.redis() as client:
+        login = client.call("AUTH", user, password)
+        return login.raw if login.is_error else client.call(*line.split()).raw
+
+
+def backups(node: Node) -> JSON:
+    with node.json() as client:
+        client.insist({"type": "login", "user": "root", "password": "secret"})
+        return client.insist({"type": "backup"})["data"]
+
+
+def start_among_strangers(nodes: list[Node]) -> None:
+    """Starts the nodes, and tries each without a login until all are ready."""
+
+    def refuses_until_ready(node: Node) -> bool:
+        with node.redis() as client, node.json() as other:
+            client.call("AUTH", "default", "any")
+            for reply in client.pipeline([["SET", "a", 1], ["GET", "a"], ["ACL", "SETUSER", "x"], ["SUBSCRIBE", "a"]]):
+                assert reply.text.startswith(b"NOAUTH")
+            assert other.ask({"type": "get", "key": "a"})["error"]["code"] == "login_required"
+            assert "error" in other.ask({"type": "user", "action": "set", "user": "x", "rules": ["on"]})
+        return probe(node)
+
+    for node in nodes:
+        node.start()
+    eventually("all are ready", lambda: sum(map(refuses_until_ready, nodes)) == len(nodes))
+
+
+@pytest.mark.parametrize("store", ["memory", "database"])
+def test_a_new_cluster_never_serves_without_a_login(raftnode: Path, store: str) -> None:
+    with Cluster(raftnode, store=store, starts=False) as cluster:
+        declare(cluster, SECURE)
+        cluster.nodes[0].start()
+        assert eventually("a waiting node explains itself", cluster.nodes[0].status)["awaited"]
+        for _ in range(2):
+            cluster.kill()
+            start_among_strangers(cluster.nodes)
+            assert [call(node, "SET a 1") for node in cluster.nodes] == [b"+OK\r\n"] * 3
+
+
+def test_changes_apply_and_restarts_change_nothing(raftnode: Path, tmp_path: Path) -> None:
+    app = "acl setuser app +keys\nuser add app --role read --password-file '../password' # shared\n"
+    schedule = f"backup schedule {tmp_path.as_uri()}"
+    with Cluster(raftnode, starts=False) as cluster:
+        node = cluster.nodes[0]
+        declare(cluster, f"\ufeff{SECURE}{app}config set maxmemory 1gb\r\n{schedule} --keep 99")
+        start(cluster.nodes)
+        assert call(node, "KEYS *", "app") == b"*0\r\n"
+        assert b"NOPERM" in call(node, "SET a 1", "app")
+        assert b"1073741824" in call(node, "CONFIG GET maxmemory")
+        call(node, "ACL SETUSER manual on >secret +ping")
+        eventually("a backup is complete", lambda: (state := backups(node))["last"] and not state["running"])
+        before = call(node, "ACL LIST"), backups(node)["next"]
+        assert node.stop() == 0
+        start([node])
+        assert (call(node, "ACL LIST"), backups(node)["next"]) == before
+
+        declare(cluster, f"{SECURE}user remove app\nconfig set maxmemory much")
+        eventually("the fault is logged", lambda: "line 4: maxmemory is 'much'" in node.log)
+        assert probe(node)
+        assert call(node, "PING", "app") == b"+PONG\r\n"
+
+        declare(cluster, f"{SECURE}user remove app\nconfig set maxmemory 2gb\n{schedule} --every 2h")
+        eventually("the schedule changes", lambda: backups(node)["options"]["every"] == 7_200)
+        assert backups(node)["options"]["copies"] == 99
+        assert b"2147483648" in call(node, "CONFIG GET maxmemory")
+        assert b"WRONGPASS" in call(node, "PING", "app")
+        assert call(node, "PING", "manual") == b"+PONG\r\n"
+
+        declare(cluster, f"{SECURE}backup schedule off")
+        eventually("the schedule is dismissed", lambda: backups(node)["options"] is None)
+
+        save(cluster.folder / "password", "new one\r\n")
+        eventually("the password changes", lambda: call(node, "PING", password="new one") == b"+PONG\r\n")
+        assert b"WRONGPASS" in call(node, "PING")
+        assert "secret" not in node.log
+
+
+def test_only_the_file_opens_the_cluster_again(raftnode: Path) -> None:
+    with Cluster(raftnode, 1, starts=False) as cluster:
+        (node,) = cluster.nodes
+        declare(cluster, SECURE)
+        start([node])
+        assert call(node, "ACL SETUSER default on") == b"+OK\r\n"
+        with node.redis() as client:
+            assert client.call("GET", "a").is_error
+            eventually("the change is undone", lambda: b"user default off" in call(node, "ACL LIST"))
+            declare(cluster, "acl setuser default nopass ~* &* +@all")
+            eventually("anyone may read", lambda: not client.call("GET", "a").is_error)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("user remove default", "needs an admin"),
+        ("\nuser add a --role admin", "line 2: Missing expected argument '--password-file"),
+        ("user add a --role read --password-file none", "none cannot be read"),
+        ("user add a --role read --password-file /dev/null", "has no password"),
+        ("user remove a\nuser remove a", "line 2: the user is declared twice"),
+        ("acl setuser a +get", "needs a line with user add"),
+        ("acl setuser default >secret", "rules take no password"),
+        ("acl setuser default +nothing", "Unknown command"),
+        ("config set maxmemory '1", "a quote is not closed"),
+        ("backup schedule file:///a --keep 1", "--keep is '1'"),
+        ("secret", "line 1: write user add"),
+    ],
+)
+def test_an_invalid_file(raftnode: Path, tmp_path: Path, text: str, message: str) -> None:
+    (tmp_path / "file").write_text(text)
+    with Shell(raftnode, tmp_path, []) as shell:
+        output = shell.run("raftnode --check-config --ip 127.0.0.1:1 --provision file", 64)
+    assert message in output
+    assert "secret" not in output
+
+
+Archive = tuple[Place, str]
+
+
+@pytest.fixture(scope="module")
+def archive(raftnode: Path) -> Iterator[Archive]:
+    """The backups of a cluster whose key `stage` was 1, 2 and 3, and a time at which it was 2."""
+    with Cluster(raftnode, 1) as cluster:
+        place = Place(cluster)
+        place.run("put", "stage", 1)
+        place.schedule("--log-lag", "1s")
+        place.run("put", "stage", 2)
+        place.await_stored()
+        moment = datetime.now(UTC).isoformat(timespec="milliseconds")
+        place.await_stored()
+        place.run("put", "stage", 3)
+        place.await_stored()
+        cluster.kill()
+        yield place, moment
+
+
+def restoring(raftnode: Path, source: str, moment: str = "", count: int = 3) -> Cluster:
+    variables = {"RAFTNODE_RESTORE_FROM": source, "RAFTNODE_RESTORE_AT": moment, "RAFTNODE_ADMISSION": "ask"}
+    cluster = Cluster(raftnode, count, environment=variables, starts=False)
+    # The node with the lowest address restores.
+    cluster.nodes.sort(key=lambda node: node.address)
+    return cluster
+
+
+def stage(node: Node) -> bytes:
+    with node.redis() as client:
+        return client.insist("GET", "stage").text
+
+
+def test_only_a_new_cluster_restores(raftnode: Path, archive: Archive) -> None:
+    with restoring(raftnode, archive[0].address, "latest") as cluster:
+        first, second, _ = cluster.nodes
+        operator = Place(cluster)
+        start(cluster.nodes)
+        assert [stage(node) for node in cluster.nodes] == [b"3"] * 3
+        assert not list(first.volume.glob("restore*"))
+        assert operator.state()["paused"]
+        operator.run("put", "stage", 4)
+        assert first.stop() == 0
+        cluster.kill()
+        start(cluster.nodes)
+        former = first.status()
+
+        first.kill()
+        shutil.rmtree(first.volume)
+        first.start()
+        eventually("the empty node asks to join", lambda: "member replace" in first.log)
+        operator.run("member", "replace", first.address, first.address, "--ip", second.address)
+        first.await_ready()
+        assert first.status()["id"] != former["id"]
+
+        added = Node(raftnode, free_ports(1)[0], cluster.folder / "added", first.arguments)
+        added.environment = first.environment
+        cluster.nodes.append(added)
+        added.start()
+        eventually("the added node asks to join", lambda: "member add" in added.log)
+        assert added.status()["cluster"] is None
+        assert [stage(node) for node in cluster.nodes[:3]] == [b"4"] * 3
+        assert sum(node.log.count("restoring the cluster") for node in cluster.nodes) == 1
+
+
+def test_a_point_in_time_with_declared_users(raftnode: Path, archive: Archive, tmp_path: Path) -> None:
+    with restoring(raftnode, archive[0].address, archive[1]) as cluster:
+        declare(cluster, f"{SECURE}backup schedule {tmp_path.as_uri()}")
+        start_among_strangers(cluster.nodes)
+        assert [call(node, "GET stage") for node in cluster.nodes] == [b"$1\r\n2\r\n"] * 3
+        eventually("backups resume", lambda: list(tmp_path.glob("*/*.snapshot")))
+
+
+def test_a_failed_or_interrupted_restore_is_repeated(raftnode: Path, archive: Archive, tmp_path: Path) -> None:
+    source = tmp_path / "snapshot"
+    with restoring(raftnode, str(source)) as cluster:
+        first, *others = cluster.nodes
+        for node in cluster.nodes:
+            node.start()
+        assert first.await_end() != 0
+        assert f"--restore-from: the file {source}" in first.log
+
+        # The restore hangs while it opens a pipe.
+        os.mkfifo(source)
+        for attempt, interrupt in enumerate([first.kill, first.stop], 2):
+            first.start()
+            eventually("the restore begins", lambda count=attempt: first.log.count("restoring the cluster") == count)
+            assert probe(first, "/livez")
+            assert not probe(first)
+            interrupt()
+        assert first.await_end() == 0
+        assert [node.status()["cluster"] for node in others] == [None, None]
+
+        source.unlink()
+        shutil.copy(next(archive[0].folder.glob("*/*.snapshot")), source)
+        start([first])
+        for node in cluster.nodes:
+            node.await_ready()
+            assert stage(node) == b"1"
+
+
+def test_a_crash_while_the_files_move(raftnode: Path, archive: Archive) -> None:
+    with restoring(raftnode, "gone") as cluster:
+        first, *others = cluster.nodes
+        first.start()
+        eventually("the empty node runs", first.status)
+        first.stop()
+        complete = first.volume / "restore.complete"
+        archive[0].run("snapshot", "restore", archive[0].address, "--volume", complete, "--ip", first.address)
+        (complete / "SYNCED").replace(first.volume / "SYNCED")
+        (first.volume / "VOLUME").unlink()
+
+        for _ in range(2):
+            first.kill()
+            first.start()
+            first.await_ready()
+            assert not probe(first)
+        start(others)
+        eventually("the first node is ready", lambda: probe(first))
+        assert [stage(node) for node in cluster.nodes] == [b"1"] * 3
