@@ -141,7 +141,7 @@ struct LaunchPlan: Hashable, Sendable {
     settings.security = try SecurityFiles(
       key: options.key, certificate: options.certificate, authority: options.authority,
       revoked: options.revoked)
-    settings.admission = settings.security == nil ? .open : .ask
+    settings.admission = settings.security == nil || options.elastic ? .open : .ask
     settings.store = try Self.store(options)
     if let volume = options.volume { settings.volume.path = try TypedText.path(volume) }
     if settings.volume.path.isEmpty { throw UsageError("--volume is empty; it must name a directory") }
@@ -159,6 +159,7 @@ struct LaunchPlan: Hashable, Sendable {
     try readContents(options)
     let disk = settings.store == .durable ? space(BufferLimits.existingFolder(at: settings.volume.path)) : nil
     settings.fit(into: memory, disk: disk?.total)
+    try automate(options)
     try options.set(&settings)
     if let disk, options.writeBufferBytes == nil {
       settings.growWriteBuffer(memory: memory, freeDisk: disk.free)
@@ -194,6 +195,30 @@ struct LaunchPlan: Hashable, Sendable {
     } else if options.restoreAt != nil {
       throw UsageError("--restore-at requires --restore-from")
     }
+  }
+
+  private mutating func automate(_ options: Options) throws(UsageError) {
+    var automation = settings.replica.automation
+    if options.autoReplace { try OptionNeed.database.check("--auto-replace", settings) }
+    automation.replacesMembers = options.autoReplace
+    if options.elastic {
+      try OptionNeed.database.check("--elastic", settings)
+      automation.permanentMembers = try NodeAddresses.endpoints(options.peers ?? "", of: "--peers").map(
+        \.description)
+      guard !automation.permanentMembers.isEmpty else {
+        throw UsageError("--elastic requires --peers with the addresses of all permanent members")
+      }
+    }
+    automation.otherPeers = try NodeAddresses.endpoints(options.otherPeers ?? "", of: "--other-peers").map(
+      \.description)
+    if !automation.otherPeers.isEmpty { try OptionNeed.database.check("--other-peers", settings) }
+    guard automation.otherPeers.count <= Configuration.memberLimit else {
+      throw UsageError("--other-peers names more than \(Configuration.memberLimit) nodes")
+    }
+    if settings.store == .durable, !peers.isEmpty || !automation.otherPeers.isEmpty || options.elastic {
+      automation.bootstrapMilliseconds = MemberAutomation.redialMilliseconds
+    }
+    settings.replica.automation = automation
   }
 
   private static func peers(_ list: String?, own: Endpoint) throws(UsageError) -> [Endpoint] {

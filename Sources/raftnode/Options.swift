@@ -83,7 +83,7 @@ struct Options: ParsableArguments {
   var plainPeers = false
 
   @Option(
-    \.admission, default: "ask with a key, otherwise open",
+    \.admission, default: "ask with a key and without --elastic, otherwise open",
     "New nodes that may join a running cluster: any node if open, or only those named by raftnode member add if ask. Use the same value on all nodes."
   )
   var admission: Setting?
@@ -151,6 +151,36 @@ struct Options: ParsableArguments {
     \.replica.votersMin, .count(1...64, of: "voters"), needs: .removal,
     "The minimum number of voters to keep when the leader removes silent members.")
   var votersMin: Setting?
+
+  @Flag(
+    help:
+      "Let an empty node at a member's address replace that member, while a majority is up. Use it on all nodes."
+  )
+  var autoReplace = false
+
+  @Flag(
+    help: """
+      Treat --peers as the list of permanent members. Other nodes join by themselves, vote only while they run, and may return \
+      after their removal. Use it on all nodes.
+      """)
+  var elastic = false
+
+  @Option(
+    \.replica.automation.safeStopMilliseconds, .milliseconds(1_000...86_400_000), default: "off",
+    "How long a voter keeps serving after SIGTERM or SIGINT while the cluster needs it for a majority.")
+  var safeStop: Setting?
+
+  @Option(
+    \.replica.automation.bootstrapMilliseconds, .milliseconds(0...3_600_000), needs: .database,
+    default: "1.5 with peers",
+    "How long an empty node waits for members of an existing cluster before it bootstraps a new one.")
+  var bootstrapWait: Setting?
+
+  @Option(
+    help: ArgumentHelp(
+      "Further addresses at which members may run. If one answers, an empty node joins it, and bootstraps no cluster.",
+      valueName: "host:port,..."))
+  var otherPeers: String?
 
   @Option(
     \.replica.electionMilliseconds, .milliseconds(100...60_000),

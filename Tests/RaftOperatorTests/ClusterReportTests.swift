@@ -177,7 +177,7 @@ struct ClusterReportTests {
     #expect(try advice(.silent(seconds: 3), silence: 10).contains("kill -CONT"))
     #expect(try advice(.noConnection(seconds: 3), silence: 9_000).contains("Its machine is off"))
     #expect(try advice(.noConnection(seconds: 3), silence: 10).contains("the leader hears from it"))
-    #expect(try advice(.noAddress("unknown"), silence: 9_000).contains("DNS"))
+    #expect(try advice(.noAddress("unknown"), silence: 9_000).contains("remove it"))
     #expect(try advice(.refused, silence: 10).contains("end of its log"))
   }
 

@@ -8,12 +8,15 @@ import RaftTransport
 extension Cluster {
   /// Starts looking for the other nodes.
   package mutating func start() {
+    let wait = options.automation.bootstrapMilliseconds
+    if founding != nil, wait > 0 { bootstrapAt = now + wait }
     refreshPeers()
     proceedWithFounding()
   }
 
   mutating func proceedWithFounding() {
     guard let founding, beginning == nil else { return }
+    if founding.isSuperseded { renounce(founding) }
     switch founding.decide() {
     case .wait(let addresses):
       let obstacle = founding.obstacle
@@ -28,6 +31,7 @@ extension Cluster {
         askToJoin()
       }
     case .found where options.defersFounding: break
+    case .found where bootstrapAt != nil: break
     case .found(let members):
       do {
         let configuration = try Configuration(
@@ -48,8 +52,18 @@ extension Cluster {
 
   /// Whether only ``ReplicaOptions/defersFounding`` keeps this node from bootstrapping a cluster.
   var isFoundingDeferred: Bool {
-    guard beginning == nil, case .found? = founding?.decide() else { return false }
+    guard beginning == nil, bootstrapAt == nil, case .found? = founding?.decide() else { return false }
     return true
+  }
+
+  /// Dials the survivors, and withdraws this node's offer to bootstrap. Otherwise, an initial member that the survivors
+  /// haven't reached would bootstrap a cluster with it.
+  private mutating func renounce(_ founding: Founding) {
+    if !identity.founders.isEmpty {
+      identify(as: identity.node, in: nil, founding)
+      if let obstacle = founding.obstacle { report(.joinRefused(reason: obstacle)) }
+    }
+    refreshPeers()
   }
 
   /// Becomes a founding member.

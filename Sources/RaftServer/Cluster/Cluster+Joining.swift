@@ -15,7 +15,8 @@ extension Cluster {
       return
     }
     nextAsk = now + Neighbourhood.askMilliseconds
-    let leader = standing?.leaderAddress ?? around.leaderAddress
+    // A removed node hears of no election, so a member's hint is newer than the leader that it knows.
+    let leader = (rejoins ? around.leaderAddress : nil) ?? standing?.leaderAddress ?? around.leaderAddress
     let members = around.linked.filter { $0.cluster != nil }
     guard !members.isEmpty else { return }
     around.attempts += 1
@@ -55,6 +56,17 @@ extension Cluster {
       baseConfiguration: IndexedConfiguration(index: .zero, configuration: configuration),
       entries: [], commitIndex: .zero, appliedIndex: .zero)
     enter(cluster, configuration, state, isJoining: true)
+  }
+
+  /// Whether this node asks for its vote again after it was demoted or removed.
+  var rejoins: Bool { options.automation.isElastic && departure == nil && !around.isGone }
+
+  /// Asks to join under the same ID. That is safe, because the node still has its log and its vote on disk.
+  mutating func rejoin() {
+    guard !around.isJoining, !isStopping else { return }
+    around.isJoining = true
+    report(.joinWaits(reason: "this node has lost its vote, and asks for it again"))
+    askToJoin()
   }
 
   /// Ends the joining phase, now that the node votes.
@@ -108,7 +120,7 @@ extension Cluster {
   private mutating func reply(to newcomer: Member) -> JoinReply? {
     guard let standing, let cluster = identity.cluster else { return nil }
     guard standing.isLeader else {
-      return standing.leaderAddress.map { .ask(address: $0) } ?? .wait(reason: "no leader is known")
+      return standing.leaderAddress.map { .ask(address: $0) } ?? .wait(reason: JoinReply.noLeader)
     }
     let configuration = standing.configuration
     if let known = around.linked.first(where: { $0.node == newcomer.id })?.identity,
@@ -120,7 +132,7 @@ extension Cluster {
       )
     }
     let admission = Admission(
-      of: newcomer, in: configuration, replacing: around.replaced(at: newcomer.address, now: now),
+      of: newcomer, in: configuration, replacing: replaced(by: newcomer, in: configuration),
       isPermitted: !options.joiningNeedsPermission || around.permissions.contains(newcomer.address, now: now))
     switch admission {
     case .refused(let reason): return refuse(newcomer, reason)

@@ -60,9 +60,23 @@ extension Cluster {
     if standing?.isLeader == true { propose([.remove(frame.header.sender)], for: .news([])) }
   }
 
+  /// Makes a stopping voter a learner, if this node leads. The voter repeats its request, like one that leaves.
+  mutating func takeVote(of node: NodeID) {
+    guard let standing, standing.isLeader, standing.configuration.voters.contains(node),
+      !around.rivals.contains(node)
+    else { return }
+    propose([.demote(node)], for: .news([]))
+  }
+
   /// Handles a member's notice that this node is no longer a member.
   mutating func receiveRemoved(_ frame: Frame) throws(MalformedBytes) {
     let notice = try RemovedNotice(decoding: frame.body)
+    if rejoins {
+      // An uncommitted configuration may be newer than the notice, and yet never take effect.
+      guard !around.isJoining, standing?.committed?.index ?? .zero <= notice.index else { return }
+      around.removedAt = notice.index
+      return rejoin()
+    }
     guard let standing, !around.isJoining, around.wasMember, standing.newest.index <= notice.index else {
       return
     }
@@ -71,9 +85,9 @@ extension Cluster {
 
   // MARK: - Silent members
 
-  /// Removes a member that is gone for good, if that is enabled and this node leads.
+  /// Removes a member that is gone for good, or demotes a silent extra member, if that is enabled and this node leads.
   mutating func removeAbsent() {
-    guard let limit = options.removeAbsentMilliseconds, departure == nil, let standing, standing.isLeader,
+    guard departure == nil, let standing, standing.isLeader,
       !standing.configuration.isJoint, standing.isCommitted
     else { return }
     let (now, tick) = (now, UInt64(options.tickMilliseconds))
@@ -81,13 +95,22 @@ extension Cluster {
     let presence = UInt64(options.raft.electionTimeoutTicksMax) * tick
     let present = [identity.node] + peers.filter { silence(of: $0) <= presence }.map(\.id)
     let policy = AbsencePolicy(votersMin: options.votersMin)
-    let longest = peers.filter { silence(of: $0) >= limit }.sorted {
+    let automation = options.automation
+    let longest = peers.sorted {
       (silence(of: $1), $0.id) < (silence(of: $0), $1.id)
     }
     for peer in longest where !around.rivals.contains(peer.id) {
-      guard let member = standing.configuration.member(peer.id) else { continue }
+      guard let member = standing.configuration.member(peer.id),
+        !automation.permanentMembers.contains(member.address)
+      else { continue }
+      let isDead = silence(of: peer) >= options.removeAbsentMilliseconds ?? .max
+      let losesVote =
+        automation.isElastic && standing.configuration.isVoter(peer.id)
+        && silence(of: peer) >= max(MemberAutomation.demotionMilliseconds, presence)
+      guard isDead || losesVote else { continue }
       switch policy.judge(member, in: standing.configuration, present: present) {
       case .keep(let reason): report(.absentKept(address: member.address, reason: reason))
+      case .remove where !isDead: return takeVote(of: member.id)
       case .remove:
         // Removes one at a time, because each decision depends on the members that the previous one left.
         let event = ReplicaEvent.removingAbsent(address: member.address, milliseconds: silence(of: peer))

@@ -7,6 +7,7 @@ extension Cluster {
   /// Connects to exactly the nodes that this node must be able to reach.
   mutating func refreshPeers() {
     var addresses = founding?.peerAddresses ?? []
+    if let founding, founding.isSuperseded { addresses += founding.survivors }
     addresses += standing?.configuration.members.map(\.address) ?? []
     addresses += around.probed
     addresses += around.newcomers.addresses(now: now)
@@ -60,6 +61,7 @@ extension Cluster {
   /// configuration, this node must dial it before it can respond.
   package mutating func called(by peer: RemotePeer) {
     around.called(peer)
+    if founding?.noteSurvivor(peer.identity) == true { proceedWithFounding() }
     guard let standing, peer.cluster == identity.cluster, peer.node != identity.node else { return }
     if let member = standing.configuration.member(peer.node) {
       if member.address != peer.address { around.heard(peer.node, at: peer.address, now: now) }

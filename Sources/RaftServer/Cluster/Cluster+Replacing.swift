@@ -1,7 +1,7 @@
 import RaftCore
 import RaftTransport
 
-// The steps by which an operator replaces a member.
+// The steps by which a member is replaced.
 
 extension Cluster {
   /// Returns the member to remove, demote, or replace, given its ID or address.
@@ -44,6 +44,19 @@ extension Cluster {
     let stale = present.filter { $0.id != new.id }.map(\.id)
     let promotion = configuration.voters.contains(new.id) ? [] : [ConfigurationChange.promote(new.id)]
     return promotion + ([old] + stale).map { .remove($0) }
+  }
+
+  /// Returns the members that a joining node replaces, on an operator's request or automatically.
+  ///
+  /// No committed write is lost either way: the node gets its vote after it has caught up, in a change that a majority of the
+  /// former voters must commit without it.
+  mutating func replaced(by newcomer: Member, in configuration: Configuration) -> [NodeID] {
+    let requested = around.replaced(at: newcomer.address, now: now)
+    guard options.automation.replacesMembers, newcomer.store == .durable else { return requested }
+    let former = configuration.members.filter { $0.address == newcomer.address && $0.id != newcomer.id }
+    // A member that answers at another address has moved, and still has its data.
+    return requested
+      + former.map(\.id).filter { id in id != identity.node && !around.linked.contains { $0.node == id } }
   }
 
   private func reasonToWait(for place: String, insteadOf old: NodeID) -> String {

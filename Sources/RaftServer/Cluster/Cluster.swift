@@ -115,6 +115,8 @@ package struct Cluster: Sendable {
   private(set) var now: UInt64 = 0
   /// The time at which the node next asks to join; nil if it isn't asking.
   var nextAsk: UInt64?
+  /// The time before which the node doesn't bootstrap a cluster; nil once it has passed.
+  var bootstrapAt: UInt64?
   /// The times of the next checks for members that have moved and members that are gone.
   private var (nextMove, nextAbsence): (UInt64, UInt64) = (0, 0)
   private var actions: [Action] = []
@@ -137,7 +139,7 @@ package struct Cluster: Sendable {
     if !isMember {
       founding = Founding(
         own: Member(id: known.node, address: known.address, store: store), peers: peers, note: file?.note,
-        mustJoin: file?.isDamaged ?? false)
+        mustJoin: file?.isDamaged ?? false, automation: options.automation)
     }
     identity = LocalIdentity(
       node: known.node, boot: boot, cluster: isMember ? known.cluster : nil, address: known.address,
@@ -161,11 +163,17 @@ package struct Cluster: Sendable {
   var founders: [String] { founding?.founders ?? [] }
   /// The founders that this node is waiting for; nil if it isn't waiting.
   var awaited: [String]? {
+    if let founding, founding.isSuperseded { return founding.survivors }
     guard case .wait(let addresses)? = founding?.decide() else { return nil }
     return addresses
   }
   /// The reason why the node isn't a member yet.
-  package var joinObstacle: String? { standing == nil || around.isJoining ? around.joinObstacle : nil }
+  package var joinObstacle: String? {
+    if let founding, founding.isSuperseded, around.joinObstacle == JoinReply.noLeader {
+      return founding.obstacle
+    }
+    return standing == nil || around.isJoining ? around.joinObstacle : nil
+  }
   /// Whether the node isn't in a cluster, or is asking for its vote.
   package var isJoining: Bool { founding != nil || around.isJoining }
   /// Whether the node was a member and no longer is.
@@ -185,6 +193,10 @@ package struct Cluster: Sendable {
       self.standing = standing
       notice()
     }
+    if let bootstrapAt, bootstrapAt <= now {
+      self.bootstrapAt = nil
+      proceedWithFounding()
+    }
     if let nextAsk, nextAsk <= now { askToJoin() }
     if let departure, departure.nextAsk <= now { askToLeave() }
     if isMoveDue, nextMove <= now {
@@ -201,12 +213,14 @@ package struct Cluster: Sendable {
     standing?.isLeader == true
       && (around.isMoving || around.moved.contains { $0.until > now } || hasRecordableMove)
   }
-  private var isWatching: Bool { options.removeAbsentMilliseconds != nil && standing != nil }
+  private var isWatching: Bool {
+    (options.removeAbsentMilliseconds != nil || options.automation.isElastic) && standing != nil
+  }
 
   /// The latest time at which the shell must call ``advance(to:_:peers:)`` again; nil if it doesn't have to.
   package var nextDeadline: UInt64? {
     let looks = [isMoveDue ? nextMove : nil, isWatching ? nextAbsence : nil]
-    return ([nextAsk, departure?.nextAsk] + looks).compactMap { $0 }.min()
+    return ([nextAsk, departure?.nextAsk, bootstrapAt] + looks).compactMap { $0 }.min()
   }
 
   /// Handles a new configuration in the log or a change of leader.
@@ -229,8 +243,14 @@ package struct Cluster: Sendable {
     let isMember = configuration.member(identity.node) != nil
     if isMember { around.wasMember = true }
     guard standing.isCommitted else { return }
-    if around.isJoining, configuration.voters.contains(identity.node) { endJoining() }
-    if around.wasMember, !isMember, !around.isJoining { didLeave() }
+    // A node that was removed in its absence still has a vote in its own log.
+    let isCurrent = around.removedAt.map { $0 < standing.newest.index } ?? true
+    if around.isJoining, isCurrent, configuration.voters.contains(identity.node) { endJoining() }
+    if rejoins {
+      if !configuration.isVoter(identity.node) { rejoin() }
+    } else if around.wasMember, !isMember, !around.isJoining {
+      didLeave()
+    }
   }
 
   /// Resumes as a member after a restart.

@@ -29,7 +29,7 @@ struct Founding: Sendable {
   }
 
   let own: Member
-  /// The addresses of all founders, including this node, sorted and without duplicates; empty if the node
+  /// The addresses of all founders, including this node unless it is extra, sorted and without duplicates; empty if the node
   /// must not bootstrap a cluster.
   let founders: [String]
   /// The clusters that the node has lost.
@@ -39,6 +39,11 @@ struct Founding: Sendable {
   /// The addresses of possible founders, and of possible members of a running cluster.
   let peerAddresses: [String]
   private var peers: [Peer] = []
+  /// Whether the node isn't a permanent member of its elastic cluster, and so only joins.
+  private let isExtra: Bool
+  /// The disk-backed members of a cluster that were seen outside the list of founders. They are never forgotten, because
+  /// the operator stops them to recover the cluster.
+  private(set) var survivors: [String] = []
 
   private struct Peer: Sendable {
     let identity: LocalIdentity
@@ -56,13 +61,20 @@ struct Founding: Sendable {
   ///   - note: The node's record of its last cluster.
   ///   - mustJoin: Whether the node may have been in a cluster but can't tell which one. If so, it doesn't
   ///     bootstrap one.
-  init(own: Member, peers: [String], note: MemberNote? = nil, mustJoin: Bool = false) {
+  init(
+    own: Member, peers: [String], note: MemberNote? = nil, mustJoin: Bool = false,
+    automation: MemberAutomation = MemberAutomation()
+  ) {
     self.own = own
+    isExtra = automation.isExtra(own.address)
     let given = Self.sorted([own.address] + peers)
-    founders = mustJoin ? [] : note?.former.members ?? given
+    let initial = isExtra ? Self.sorted(automation.permanentMembers) : given
+    founders = mustJoin ? [] : note?.former.members ?? initial
     former = mustJoin ? nil : note?.former
     isFresh = !mustJoin && note.map { $0.isFresh && $0.former.members == given } ?? true
-    peerAddresses = Self.sorted(given + (note?.former.members ?? [])).filter { $0 != own.address }
+    peerAddresses = Self.sorted(given + automation.otherPeers + (note?.former.members ?? [])).filter {
+      $0 != own.address
+    }
   }
 
   private static func sorted(_ addresses: [String]) -> [String] {
@@ -78,7 +90,27 @@ struct Founding: Sendable {
   /// that moment, an operator starts a new, empty D with A as its only peer. Both name the same two
   /// addresses. If D took A for a new node, it would bootstrap a second cluster of the two. A would then
   /// accept writes that the first cluster never sees.
-  var announced: [String] { isFresh ? founders : [] }
+  var announced: [String] { isFresh && !isExtra && survivors.isEmpty ? founders : [] }
+
+  /// Records a node if it proves that a cluster exists beyond the founders. Returns whether that is news.
+  ///
+  /// Otherwise, if a cluster has grown from three to five, and the first three lose their disks, they bootstrap a second one.
+  @discardableResult
+  mutating func noteSurvivor(_ identity: LocalIdentity) -> Bool {
+    guard own.store == .durable, identity.store == .durable, identity.cluster != nil,
+      !(founders + survivors).contains(identity.address), survivors.count < Configuration.memberLimit
+    else { return false }
+    survivors = Self.sorted(survivors + [identity.address])
+    return true
+  }
+
+  /// Whether there are survivors, and the founders that were met are all empty. Only then does the node turn to the
+  /// survivors. Otherwise, a cluster that once had this address could capture a node that is meant for another one.
+  var isSuperseded: Bool {
+    let met = peers.filter { founders.contains($0.address) }
+    return !survivors.isEmpty && (!met.isEmpty || founders == [own.address])
+      && met.allSatisfy { $0.identity.cluster == nil }
+  }
 
   /// Records that a peer was met. If the peer was started with a different set of addresses, returns that
   /// set.
@@ -86,7 +118,8 @@ struct Founding: Sendable {
     peers.removeAll { $0.address == address }
     let place = peers.firstIndex { $0.address > address } ?? peers.count
     peers.insert(Peer(identity: identity, address: address), at: place)
-    guard identity.cluster == nil, !identity.founders.isEmpty, isFresh else { return nil }
+    noteSurvivor(identity)
+    guard identity.cluster == nil, !identity.founders.isEmpty, !announced.isEmpty else { return nil }
     return identity.founders != founders ? identity.founders : nil
   }
 
@@ -108,6 +141,8 @@ struct Founding: Sendable {
     guard members.isEmpty, !founders.isEmpty else {
       return .join(members.map { RemoteMember(node: $0.identity.node, address: $0.address) })
     }
+    guard survivors.isEmpty else { return .wait(for: survivors) }
+    guard !isExtra else { return .wait(for: founders) }
     let missing = missing
     guard missing.isEmpty, own.address == founders.first else { return .wait(for: missing) }
     return .found(
@@ -150,9 +185,18 @@ struct Founding: Sendable {
     }
   }
 
-  /// The reason why a node that has lost its cluster is waiting, and how to resolve it; nil if it hasn't lost
-  /// one or isn't waiting.
+  /// The reason why the node can't simply bootstrap a cluster with its peers, and how to resolve it; nil if there is none.
   var obstacle: String? {
+    guard survivors.isEmpty else {
+      return
+        "a cluster already has data on \(Prose.list(survivors)), so this empty node bootstraps no other. "
+        + "If that cluster has lost its majority for good, see raftnode recover --help. "
+        + "To discard its data instead, stop its members, and restart the empty nodes"
+    }
+    guard !isExtra else {
+      return
+        "with --elastic, only the nodes in --peers bootstrap a cluster, and \(own.address) is not among them"
+    }
     guard !isFresh, let former, let cluster = former.ids.first else { return nil }
     let missing = missing
     guard !missing.isEmpty else { return nil }

@@ -90,6 +90,9 @@ enum JoinReply: ByteCodable, Hashable {
   /// The node can't join until an operator intervenes.
   case refused(reason: String)
 
+  /// The reason to wait that a member without a leader gives.
+  static let noLeader = "no leader is known"
+
   func encode(into writer: inout ByteWriter) {
     switch self {
     case .admitted(let cluster, let configuration):

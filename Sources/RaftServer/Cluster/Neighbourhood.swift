@@ -34,6 +34,8 @@ struct Neighbourhood: Sendable {
   var isLost = true
   /// Whether this node is asking for its vote.
   var isJoining = false
+  /// The index of a configuration without this node, of which it knows only from a notice.
+  var removedAt: LogIndex?
   /// The number of join requests sent.
   var attempts = 0
   /// The last configuration that was handled.

@@ -19,6 +19,7 @@ package enum PeerFrames {
     case .join, .leave: try read(JoinRequest.self, frame)
     case .joinReply: try read(JoinReply.self, frame)
     case .removed: try read(RemovedNotice.self, frame)
+    case .stopPhase: try read(StopPhase.self, frame)
     case .check:
       var reader = frame.bodyReader()
       _ = try CheckNote(from: &reader)

@@ -11,6 +11,8 @@ final class ReadinessWatch {
   var whileCutOff: [() -> Void] = []
   /// Those of ``ReplicaOptions/readinessHolds`` that have ended.
   var releasedHolds: Set<String> = []
+  /// Whether this process has led, or a leader has reported it as caught up.
+  var hasCaughtUp = false
 
   var hasWaiters: Bool { !waiters.isEmpty }
 

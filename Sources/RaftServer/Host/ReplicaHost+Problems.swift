@@ -10,6 +10,7 @@ extension ReplicaHost {
     var problems = status.problems
     problems += strangers.problems(of: status, now: loop.milliseconds)
     if let problem = problemOfTime(status) { problems.append(problem) }
+    if let problem = shutdown.safeStop.problem(at: address) { problems.append(problem) }
     problems += problemsOfCertificates(at: status.address)
     problems += measurements.board.own(at: loop.milliseconds)
     if running != nil, !measurements.problemsOfPace.isEmpty { problems.merge(measurements.problemsOfPace) }

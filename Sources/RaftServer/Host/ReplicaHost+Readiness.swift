@@ -39,6 +39,10 @@ extension ReplicaHost {
     }
     let status = running.driver.status
     if status.receivedSnapshotBytes != nil { return "the node is receiving a snapshot" }
+    // A follower's own commit index says nothing about the entries that it lacks, and a rolling update waits for readiness.
+    if options.automation.safeStopMilliseconds != nil, !readiness.hasCaughtUp, status.role != .leader {
+      return "the node is catching up after a start"
+    }
     let backlog =
       status.commitIndex.rawValue &- min(status.appliedIndex.rawValue, status.commitIndex.rawValue)
     return backlog > Self.backlogMax ? "the node has \(backlog) committed entries to apply" : nil

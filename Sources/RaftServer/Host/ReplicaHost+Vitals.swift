@@ -40,6 +40,7 @@ extension ReplicaHost {
     guard running != nil else { return }
     compareEarlyHistories()
     let status = status
+    if status.role == .leader { readiness.hasCaughtUp = true }
     measurements.vitals.keep { id in status.members.contains { $0.id == id } }
     let lags = status.members.compactMap { member in
       status.lag(of: member).map { Vitals.Lag(member: member.id, entries: $0) }
@@ -64,7 +65,9 @@ extension ReplicaHost {
   func receiveVitals(_ frame: Frame, from peer: NodeID) {
     do throws(MalformedBytes) {
       var reader = frame.bodyReader()
-      measurements.vitals.take(try Vitals(from: &reader), from: peer, now: loop.nanoseconds)
+      let vitals = try Vitals(from: &reader)
+      measurements.vitals.take(vitals, from: peer, now: loop.nanoseconds)
+      if vitals.caughtUp?.contains(identity.node) == true { readiness.hasCaughtUp = true }
     } catch {
       report(.violation(from: "\(peer)", reason: error.description))
     }

@@ -405,6 +405,7 @@ extension ReplicaHost: TransportDelegate {
     dropCounts(of: peer.node)
     noteCall(from: peer)
     measurements.clientAddresses.note(peer.identity, keeping: isMember)
+    shutdown.safeStop.noteProcess(of: peer.node, boot: peer.boot)
     withCluster { $0.called(by: peer) }
   }
 
@@ -456,6 +457,7 @@ extension ReplicaHost: TransportDelegate {
     case .placement: receivePlacement(frame, from: peer)
     case .counts, .countReceipt, .deliveryQuery, .deliveryReport: receiveCounts(frame, from: peer)
     case .beat: receiveBeat(frame, from: peer)
+    case .stopPhase: receiveStopPhase(frame, from: peer)
     default: _ = withDriver { $0.receive(frame, from: peer) }
     }
   }

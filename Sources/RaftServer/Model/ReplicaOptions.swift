@@ -98,6 +98,7 @@ public struct ReplicaOptions: Hashable, Sendable {
   public var removeAbsentMilliseconds: UInt64?
   /// The minimum number of voters that must remain when a leader removes a silent one, 1 or more. Default 3.
   public var votersMin = 3
+  package var automation = MemberAutomation()
   /// The maximum number of client sessions. Opening one more closes the least recently used. Must be the same
   /// on all nodes. Default 10,000.
   public var sessionsMax = 10_000

@@ -39,6 +39,11 @@ extension Replica {
     loop.async { [host] in host.readiness.releasedHolds.insert(hold) }
   }
 
+  /// Announces a stop, and calls the handler on ``loop`` once the cluster can do without this replica.
+  package func whenSafeToStop(_ done: @escaping @Sendable () -> Void) {
+    loop.async { [host] in host.whenSafeToStop(done) }
+  }
+
   /// Whether the replica has been without a leader for some seconds.
   package var isCutOff: Bool { onLoop { host.isCutOff } }
 

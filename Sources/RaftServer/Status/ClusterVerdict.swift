@@ -32,7 +32,13 @@ package struct ClusterVerdict: Hashable, Sendable {
   }
 
   /// Returns the reason why the cluster needs the node at an address right now; nil if it doesn't.
-  package func obstacle(toStopping address: String) -> String? {
+  ///
+  /// - Parameters:
+  ///   - stopping: The members that stop first.
+  ///   - givesUpVote: Whether the node becomes a learner before it stops, which may lower the quorum.
+  package func obstacle(toStopping address: String, after stopping: [NodeID] = [], givesUpVote: Bool = false)
+    -> String?
+  {
     if problems.contains(where: { $0.kind == .conflictingHistory }) {
       return "the members have different histories"
     }
@@ -41,14 +47,16 @@ package struct ClusterVerdict: Hashable, Sendable {
     guard status.changeIndex == nil else { return "a change of members is in progress" }
     guard voters.contains(where: { $0.address == address }) else { return nil }
     let others = voters.filter { $0.address != address }
-    let (working, quorum) = (others.filter(isUpToDate), voters.count / 2 + 1)
+    let working = others.filter { isUpToDate($0) && !stopping.contains($0.id) }
+    let quorum = (givesUpVote ? others : voters).count / 2 + 1
     guard others.count >= quorum else {
       return voters.count == 1 ? "there is only one voter" : "there are only \(voters.count) voters"
     }
     guard working.count >= quorum else {
-      return others.filter { !isUpToDate($0) }
-        .map { "\($0.address) is \($0.isReachable ? "catching up" : "not reachable")" }.joined(
-          separator: ", ")
+      return others.filter { !working.contains($0) }.map { member in
+        let state = stopping.contains(member.id) ? "stopping" : "catching up"
+        return "\(member.address) is \(member.isReachable ? state : "not reachable")"
+      }.joined(separator: ", ")
     }
     return working.allSatisfy { $0.isWithdrawn == true } ? "no other voter serves clients" : nil
   }

@@ -58,8 +58,10 @@ package struct ReplicaService<Machine: StateMachine>: Sendable {
       guard !isStopping else { _exit(128 + number) }
       isStopping = true
       Supervisor.tell([("STOPPING", "1")])
-      Task {
-        if leavesOnStop { await replica.leave() } else { await replica.stop() }
+      replica.whenSafeToStop {
+        Task {
+          if leavesOnStop { await replica.leave() } else { await replica.stop() }
+        }
       }
     }
   }

@@ -25,7 +25,11 @@ extension ClusterReport {
     add(
       lagging.filter { view in !later.contains { $0.id == view.id } },
       "whether followers catch up, no second answer from")
-    return unchecked
+    let unresolved = newest.members.filter(isVouchedFor).map(\.address).sorted()
+    guard !unresolved.isEmpty else { return unchecked }
+    return unchecked + [
+      "the own status of \(Words.list(unresolved)), which \(newest.address) hears from, but this machine cannot resolve"
+    ]
   }
 
   // MARK: - Logs

@@ -13,7 +13,7 @@ extension ClusterReport {
       return reported
     }
     var found = troubleOfQuorum + troubleOfLeadership + findings.compactMap(trouble) + troublesOfLinks
-    found += views.flatMap(troubles(with:)) + troublesOfChecks
+    found += views.flatMap(troubles(with:)) + troublesOfChecks + troublesOfOutsider
     found.merge(reported)
     found.merge(troublesOfVerdict(besides: found))
     found.dropEffectsOfConflicts()
@@ -21,12 +21,6 @@ extension ClusterReport {
   }
 
   // MARK: - Commands
-
-  /// The address to use in commands: the leader's, or else the one that was queried.
-  private var contact: String {
-    guard let leader, leader.address != asked.address else { return askedAt }
-    return leader.address
-  }
 
   /// Returns the name of a member in a command. That is its address, or its id if another member has the same
   /// address.
@@ -46,7 +40,9 @@ extension ClusterReport {
   /// Nodes that were started with the address of a node that doesn't exist. No node answers there, and no
   /// other list contains it. If there are none, the nodes whose lists are too short.
   private var troublesOfPeers: [Problem] {
-    let waiting = findings.compactMap(\.view).filter { $0.clusterID == nil && !$0.founders.isEmpty }
+    let waiting = findings.compactMap(\.view).filter {
+      $0.clusterID == nil && $0.founders.contains($0.address)
+    }
     let mistyped = waiting.compactMap { view -> Problem? in
       let others = waiting.filter { $0.id != view.id }
       let strays = view.founders.filter { address in
@@ -83,12 +79,7 @@ extension ClusterReport {
 
   private var troublesWithoutCluster: [Problem] {
     guard !asked.awaited.isEmpty || asked.joinObstacle == nil else {
-      return [
-        Problem(
-          .notAdmitted, at: asked.address,
-          "\(asked.address) is in no cluster yet. It is trying to join, but was not admitted: \(asked.joinObstacle ?? "")",
-          advice: "It keeps trying. If the reason does not go away by itself, resolve it there.")
-      ]
+      return [Self.notAdmitted(asked)]
     }
     let others = findings.filter { $0.address != asked.address && $0.view == nil }
     let running = asked.awaited.filter { address in !others.contains { $0.address == address } }
@@ -112,7 +103,7 @@ extension ClusterReport {
 
   private var troubleOfQuorum: [Problem] {
     guard aliveVoters.count < quorum else { return [] }
-    let missing = voters.filter { !answers($0) }
+    let missing = voters.filter { !answers($0) && !isHidden($0) }
     let names = Words.list(missing.map(\.address))
     // If the process of a memory node has ended, the node can never return as the same voter.
     let gone = missing.filter { $0.store == .memory && isEnded($0.address) }
@@ -129,10 +120,24 @@ extension ClusterReport {
             + (rescue ?? "")
             + "Stop all nodes. Then start them again with the same commands to bootstrap a new, empty cluster, and load "
             + "the keys of that file or a backup with raftnode import FILE. To keep users and settings too, see raftnode snapshot restore --help."
-          : "Get \(names) back: run the same command as before. You need at least \(quorum - aliveVoters.count) of them. Only if "
+          : adviceOnLostDisks
+            ?? "Get \(names) back: run the same command as before. You need at least \(quorum - aliveVoters.count) of them. Only if "
             + "their data is lost for good, see raftnode recover --help. If they end again at each start, search their logs for "
             + "'recover --before' instead.")
     ]
+  }
+
+  /// The recovery if so many voters run without their data that the others are no majority; otherwise nil.
+  private var adviceOnLostDisks: String? {
+    let empty = findings.compactMap(\.view).filter { $0.clusterID == nil }.map(\.address)
+    let lost = voters.filter { !answers($0) && empty.contains($0.address) }.map(\.address).sorted()
+    guard voters.count - lost.count < quorum else { return nil }
+    let survivors = Words.list(newest.members.map(\.address).filter { !lost.contains($0) }.sorted())
+    return
+      "There is no data on \(Words.list(lost)). If the directories still exist, start those nodes with the right --volume. "
+      + "Otherwise, the data survives only on \(survivors), perhaps without the latest writes. Stop the survivors, and leave the empty "
+      + "nodes running. On the survivor for which raftnode check shows the newest entry, run raftnode recover --force-new-cluster, and "
+      + "start it. Start other survivors with empty directories. With --admission ask, admit each node with raftnode member add."
   }
 
   /// Whether the process at an address is known to have ended.
@@ -163,7 +168,7 @@ extension ClusterReport {
           "\(leader.address) leads, but has not heard from a majority for \(Words.time(silence)).",
           advice: "Check the network between it and the other nodes."))
     }
-    guard leader == nil, aliveVoters.count >= quorum else { return troubles }
+    guard leaderAddress == nil, aliveVoters.count >= quorum else { return troubles }
     let cuts = views.filter { view in
       !reached(by: view).isEmpty && 1 + reached(by: view).filter(\.isVoter).count < quorum
     }
@@ -196,12 +201,17 @@ extension ClusterReport {
     let address = finding.address
     guard let member = newest.member(at: address) ?? asked.member(at: address) else { return nil }
     switch finding.result {
-    case .failure(let error): return answers(member) ? nil : silence(of: member, error)
+    case .failure(let error):
+      return answers(member) || isVouchedFor(member) ? nil : silence(of: member, error)
     case .success(let view) where views.contains(view):
-      if let known = newest.members.first(where: { $0.id == view.id }) { return move(of: known, to: address) }
+      if let known = newest.members.first(where: { $0.id == view.id }) {
+        let isSuccessor =
+          known.address == address && !known.isVoter && voters.contains { $0.address == address }
+        guard isSuccessor else { return move(of: known, to: address) }
+      }
       return Problem(
         .newIncarnation, at: address,
-        "\(address) was restarted without its previous data, and is not a member yet.",
+        "\(address) was restarted without its previous data, and is not a voter yet.",
         advice:
           "It joins by itself, and gets its vote back. If that takes long, check its log.")
     case .success(let view):
@@ -218,10 +228,11 @@ extension ClusterReport {
       let isDurable = member.store == .durable
       // Without a majority, no member can be replaced.
       let canBeReplaced = isDurable && aliveVoters.count >= quorum
+      let obstacle = adviceOnLostDisks == nil ? view.joinObstacle : nil
       return Problem(
         .emptyMember, at: address,
         "The node at \(address) has no data, and is trying to join"
-          + (view.joinObstacle.map { ", but was not admitted: \($0)." } ?? "."),
+          + (obstacle.map { ", but was not admitted: \($0)." } ?? "."),
         advice: isDurable
           ? "If it was started with the wrong --volume, or without --store database, start it with the right options. "
             + "If its data is lost, replace it\(canBeReplaced ? ":" : " once a majority answers.")"
@@ -258,8 +269,12 @@ extension ClusterReport {
       return trouble
     }
     trouble.what = "\(address) does not answer: \(obstacle)."
-    if let words = lastWords(of: address), obstacle == .refused { return stopped(member, words) }
-    if isHeard, obstacle.isOfNetwork {
+    // A container takes its name and its route with it.
+    if let words = lastWords(of: address), obstacle == .refused || obstacle.isOfNetwork && !member.isReachable
+    {
+      return stopped(member, words)
+    }
+    if isHeard, member.isReachable, obstacle.isOfNetwork {
       trouble.advice =
         "It is running: the leader hears from it. Check the network between this machine and the node."
       return trouble
@@ -277,7 +292,9 @@ extension ClusterReport {
       trouble.advice = "Its machine is off, or the network to it is down. Check both, and any firewalls. "
       addWayBack(of: member, to: &trouble)
     case .noAddress:
-      trouble.advice = "This machine cannot resolve the name: check its DNS or /etc/hosts."
+      trouble.what =
+        "\(address) is down: \(newest.address) does not hear from it, and its name does not resolve here."
+      addWayBack(of: member, to: &trouble)
     case .notSecure:
       trouble.advice =
         "Start it with the same --key as the other nodes, and use that key for this command, too."
@@ -288,6 +305,12 @@ extension ClusterReport {
   }
 
   private func addWayBack(of member: NodeStatus.MemberStatus, to trouble: inout Problem) {
+    if member.isVoter, voters.count > 3,
+      findings.contains(where: { $0.address == member.address && $0.isUnresolved })
+    {
+      trouble.what +=
+        " If the cluster was scaled down, it still counts as one of \(voters.count) voters until it is removed."
+    }
     trouble.advice += "Start it again with the same command."
     // Without a majority, no member can be removed.
     guard aliveVoters.count >= quorum else { return }
@@ -394,7 +417,7 @@ extension ClusterReport {
     if let change = newest.changeIndex {
       notes.append("A change of members is in progress, in entry \(change).")
     }
-    notes += notesOfPeers + notesOfPriorities
+    notes += notesOfPeers + notesOfPriorities + notesOfReach
     return notes + notesOfLag + notesOfBackups + notesOfChecks + notesOfLevel
   }
 }

@@ -6,7 +6,7 @@ extension ClusterReport {
   /// The verdict on the leader's status, corrected by what the members say about themselves.
   package var verdict: ClusterVerdict {
     var status = newest
-    status.leaderAddress = leader?.address
+    status.leaderAddress = leaderAddress
     status.checks = checks
     status.problems.merge(views.flatMap(\.problems).filter { $0.kind == .conflictingHistory })
     status.members = status.members.map(corrected)
@@ -16,7 +16,7 @@ extension ClusterReport {
   private func corrected(_ known: NodeStatus.MemberStatus) -> NodeStatus.MemberStatus {
     var member = known
     guard let view = views.first(where: { $0.id == member.id }) else {
-      member.isReachable = false
+      member.isReachable = isVouchedFor(known)
       return member
     }
     (member.problems, member.space) = (nil, nil)

@@ -7,17 +7,23 @@ package struct ClusterReport {
   package struct Finding {
     var address: String
     var result: Result<NodeStatus, NodeError>
+    /// The address at which the node has answered, if that isn't its own.
+    var dialed: String?
 
     package init(address: String, result: Result<NodeStatus, NodeError>) {
       (self.address, self.result) = (address, result)
     }
 
     var view: NodeStatus? { try? result.get() }
+    /// Whether the host name doesn't resolve on this machine.
+    var isUnresolved: Bool { if case .failure(.unreachable(_, .noAddress)) = result { true } else { false } }
   }
 
-  /// The status of the node that was queried first. If that node is in a cluster, the report is about this
-  /// cluster.
+  /// The status of the node that was queried first, or of a member that it names if it is in no cluster. The report is about
+  /// the cluster of this node.
   let asked: NodeStatus
+  /// The node that was queried first, if it isn't ``asked``.
+  let outsider: NodeStatus?
   let findings: [Finding]
   /// The answers from the nodes of that cluster, by address.
   let views: [NodeStatus]
@@ -34,9 +40,14 @@ package struct ClusterReport {
   /// The number of missing entries above which the report mentions a node.
   static let behindMax = 10_000
 
-  package init(asked: NodeStatus, at askedAt: String? = nil, findings: [Finding], later: [NodeStatus] = []) {
+  package init(
+    asked first: NodeStatus, at askedAt: String? = nil, findings: [Finding], later: [NodeStatus] = []
+  ) {
+    let guide = Self.guide(for: first, among: findings)
+    let asked = guide?.view ?? first
     self.asked = asked
-    self.askedAt = askedAt ?? asked.address
+    outsider = guide == nil ? nil : first
+    self.askedAt = guide?.dialed ?? guide?.address ?? askedAt ?? asked.address
     self.later = later
     self.findings = findings.sorted { $0.address < $1.address }
     views = self.findings.compactMap(\.view).filter { view in
@@ -47,7 +58,8 @@ package struct ClusterReport {
   /// Returns the addresses that the answers name, and that haven't been queried. The first answer selects the cluster.
   package static func unasked(after findings: [Finding]) -> [String] {
     guard let first = findings.first?.view else { return [] }
-    let known = findings.compactMap(\.view).filter { $0.clusterID == first.clusterID }
+    let cluster = (guide(for: first, among: findings)?.view ?? first).clusterID
+    let known = findings.compactMap(\.view).filter { $0.clusterID == cluster }
     let named = known.flatMap { $0.members.map(\.address) + $0.awaited + $0.founders }
     return Set(named).subtracting(findings.map(\.address)).subtracting([first.address]).sorted()
   }
@@ -73,7 +85,8 @@ package struct ClusterReport {
   /// clients hides two of three nodes, and the operator is told to recover a cluster that works.
   var aliveVoters: [NodeStatus.MemberStatus] { voters.filter { answers($0) || isHidden($0) } }
 
-  private func isHidden(_ member: NodeStatus.MemberStatus) -> Bool {
+  func isHidden(_ member: NodeStatus.MemberStatus) -> Bool {
+    if isVouchedFor(member) { return true }
     guard member.isReachable, newest.silenceMilliseconds ?? .max < Self.silenceMillisecondsMax else {
       return false
     }
@@ -103,7 +116,7 @@ package struct ClusterReport {
       case .success(let view) where views.contains(view): row(of: view)
       case .success(let view) where view.clusterID == nil: [finding.address, "IN NO CLUSTER"] + blanks
       case .success: [finding.address, "OTHER CLUSTER"] + blanks
-      case .failure: [finding.address, "NO ANSWER"] + blanks
+      case .failure: [finding.address, reportedRole(at: finding.address) ?? "NO ANSWER"] + blanks
       }
     }
     var lines = [TextTable(Self.heads, rows).text, ""]
@@ -152,7 +165,7 @@ package struct ClusterReport {
     let judgment = (verdict.json.members ?? []).filter { !["healthy", "problems"].contains($0.name) }
     object["verdict"] = JSONValue.object([.init("healthy", troubles.isEmpty.json)] + judgment)
     object["cluster"] = asked.clusterID
-    object["leader"] = leader?.address
+    object["leader"] = leaderAddress
     return JSONLine.text(object)
   }
 }

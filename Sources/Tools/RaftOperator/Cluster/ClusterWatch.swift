@@ -102,7 +102,7 @@ extension ClusterReport {
 
   /// The live view in words: the leader, the load, and the state of each node.
   var liveText: String {
-    let head = leader.map { "\($0.address) leads in term \($0.term)" } ?? "No node leads"
+    let head = leaderAddress.map { "\($0) leads in term \(newest.term)" } ?? "No node leads"
     let traffic = views.compactMap(\.traffic)
     let writes = traffic.reduce(0) { $0 + $1.writes }
     let reads = traffic.reduce(0) { $0 + $1.reads }
@@ -119,7 +119,7 @@ extension ClusterReport {
   private func liveRow(of finding: Finding) -> [String] {
     let member = leader?.member(at: finding.address)
     guard let view = finding.view, views.contains(view) else {
-      let word = finding.view == nil ? "NO ANSWER" : "NOT A MEMBER"
+      let word = finding.view == nil ? reportedRole(at: finding.address) ?? "NO ANSWER" : "NOT A MEMBER"
       let lag = member.flatMap { member in leader?.behind(member) }
       return [finding.address, word, lag.map { "\($0)" } ?? "-"] + Array(repeating: "-", count: 6)
     }

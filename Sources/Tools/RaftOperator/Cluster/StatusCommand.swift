@@ -91,12 +91,16 @@ enum ClusterProbe {
       findings += views(of: Array(missing.prefix(membersMax)), seconds: min(seconds, secondsMax))
     }
     findings = Self.withOwnAddress(findings)
+    findings = retrying(
+      findings, at: addresses.drop { $0 != address }.dropFirst(), seconds: min(seconds, secondsMax))
     let report = ClusterReport(asked: first, at: address, findings: findings)
     let lagging = report.lagging
     guard !lagging.isEmpty, let leader = report.leader else { return report }
     // Only a second query shows whether they are catching up.
     usleep(500_000)
-    let again = (lagging + [leader]).map { $0.id == first.id ? address : $0.address }
+    let again = (lagging + [leader]).map { view in
+      view.id == first.id ? address : findings.first { $0.address == view.address }?.dialed ?? view.address
+    }
     let later = views(of: again, seconds: min(seconds, secondsMax)).compactMap(\.view)
     return ClusterReport(asked: first, at: address, findings: findings, later: later)
   }
@@ -106,6 +110,37 @@ enum ClusterProbe {
   private static func withOwnAddress(_ findings: [ClusterReport.Finding]) -> [ClusterReport.Finding] {
     guard let first = findings.first, let view = first.view else { return findings }
     return [.init(address: view.address, result: first.result)] + findings.dropFirst()
+  }
+
+  /// Looks for the nodes whose names don't resolve at other addresses, such as the published ports of containers.
+  private static func retrying(
+    _ findings: [ClusterReport.Finding], at others: some Sequence<String>, seconds: Int
+  ) -> [ClusterReport.Finding] {
+    guard findings.contains(where: \.isUnresolved) else { return findings }
+    let announced = findings.first?.view?.members.compactMap(\.clientAddress) ?? []
+    let untried = Set(others).union(announced).subtracting(findings.map(\.address)).sorted().prefix(
+      membersMax)
+    let answers = views(of: Array(untried), seconds: seconds)
+    return findings.map { finding in
+      guard finding.isUnresolved, var answer = answers.first(where: { $0.view?.address == finding.address })
+      else { return finding }
+      answer.dialed = answer.address
+      answer.address = finding.address
+      return answer
+    }
+  }
+
+  /// Returns the addresses to which a command sends a change of members. If the node that answers is in no cluster, as
+  /// in a container that has lost its volume, they are those of the members that it names.
+  static func contacts(through addresses: [String], seconds: Int) throws(NodeError) -> [String] {
+    let (_, first) = try firstView(of: addresses, seconds: seconds)
+    guard first.clusterID == nil else { return addresses }
+    let named = Set(addresses + first.founders + first.awaited).sorted().prefix(membersMax)
+    let findings = views(of: Array(named), seconds: min(seconds, secondsMax))
+    guard let cluster = ClusterReport.guide(for: first, among: findings)?.view?.clusterID else {
+      return addresses
+    }
+    return findings.filter { $0.view?.clusterID == cluster }.map(\.address).sorted()
   }
 
   private static func firstView(

@@ -80,6 +80,14 @@ struct WaitingOptions: ParsableArguments {
     .contains(failure.code)
   }
 
+  /// Returns these options with members in place of a node that is in no cluster.
+  func reachingMembers() throws(NodeError) -> Self {
+    var options = self
+    options.givenIP = try ClusterProbe.contacts(through: addresses, seconds: min(patience, 5)).joined(
+      separator: ",")
+    return options
+  }
+
   func view() throws(NodeError) -> NodeStatus {
     try NodeStatus(try NodeLink.ask(.status, anyOf: addresses, seconds: min(patience, 5)), of: ip)
   }
@@ -104,6 +112,7 @@ extension MemberCommand {
 
     func perform() throws {
       let address = try TypedText.endpoint(self.address).description
+      let node = try node.reachingMembers()
       var id = ""
       try node.wait(for: "\(address) does not vote") { () throws(NodeError) in
         let view = try node.view()
@@ -120,9 +129,7 @@ extension MemberCommand {
           )
         }
         let members = view.members.filter { $0.address == address }
-        if let voter = members.first(where: \.isVoter), case .success(let newcomer) = newcomer,
-          newcomer.id == voter.id
-        {
+        if let voter = members.first(where: \.isVoter), Self.isRunning(voter, newcomer) {
           id = "\(voter.id)"
           return nil
         }
@@ -133,6 +140,17 @@ extension MemberCommand {
         return Self.obstacle(newcomer, at: address, members, view)
       }
       node.show("\(address) votes", ["addr": address, "id": id, "role": "voter"])
+    }
+
+    /// Returns whether the node at a member's address is that member. If this machine can't reach it, the cluster decides.
+    private static func isRunning(_ member: NodeStatus.MemberStatus, _ answer: Result<NodeStatus, NodeError>)
+      -> Bool
+    {
+      switch answer {
+      case .success(let view): view.id == member.id
+      case .failure(.unreachable(_, let obstacle)): obstacle.isOfNetwork && member.isReachable
+      case .failure: false
+      }
     }
 
     private static func obstacle(
@@ -181,7 +199,10 @@ extension MemberCommand {
 
     func perform() throws {
       let place = try TypedText.endpoint(new).description
+      let node = try node.reachingMembers()
       let before = try node.view()
+      // The queried node may be the one to replace, so all other members follow.
+      let addresses = node.addresses + before.members.map(\.address).filter { !node.addresses.contains($0) }
       let named = before.members.filter { $0.address == old || "\($0.id)" == old }
       // The new node may already be a member, at the same address.
       guard let member = named.first(where: { !$0.isReachable }) ?? named.first else {
@@ -199,12 +220,12 @@ extension MemberCommand {
       var newcomer: NodeStatus.MemberStatus?
       try node.wait(for: "\(member.address) was not replaced") { () throws(NodeError) in
         do throws(NodeError) {
-          _ = try NodeLink.ask(request, anyOf: addresses(instead: before), seconds: 15)
+          _ = try NodeLink.ask(request, anyOf: addresses, seconds: 15)
         } catch {
           // This command has admitted the new node, which may have taken the place when it joined.
           guard case .refused(let failure) = error, failure.code == "not_a_member" else { throw error }
         }
-        let view = try currentView(instead: before)
+        let view = try NodeStatus(try NodeLink.ask(.status, anyOf: addresses, seconds: 5), of: node.ip)
         if view.members.contains(where: { $0.id == member.id }) {
           return "\(member.address) is being removed"
         }
@@ -217,16 +238,6 @@ extension MemberCommand {
       node.show(
         "\(place) is a voter, and replaces \(member.address)",
         ["addr": place, "id": newcomer?.id, "role": "voter", "replaced": member.id])
-    }
-
-    /// Returns the named nodes, followed by all other former members, because the queried node may be the one
-    /// to replace.
-    private func addresses(instead view: NodeStatus) -> [String] {
-      node.addresses + view.members.map(\.address).filter { !node.addresses.contains($0) }
-    }
-
-    private func currentView(instead view: NodeStatus) throws(NodeError) -> NodeStatus {
-      try NodeStatus(try NodeLink.ask(.status, anyOf: addresses(instead: view), seconds: 5), of: node.ip)
     }
 
     private static func names(_ view: NodeStatus) -> String { Words.list(view.members.map(\.address)) }
