@@ -12,6 +12,8 @@ x-options: &options
   RAFTNODE_PEERS: node1:5000,node2:5000,node3:5000
   RAFTNODE_STORE: database
   RAFTNODE_VOLUME: /var/lib/raftnode/data
+  # A node that has lost its volume replaces its former self.
+  RAFTNODE_AUTO_REPLACE: "true"
   # Imports and exports need temporary files, and only the volume can be written.
   TMPDIR: /var/lib/raftnode
   RAFTNODE_KEY: /run/cluster/cluster.key
