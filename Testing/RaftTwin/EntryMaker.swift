@@ -235,7 +235,11 @@ struct EntryMaker {
     return .change(
       (0...random.below(3)).map { _ in
         let action = random.one(of: put, .delete, .add(.max), .add(.min))
-        return KeyChange(namespace: namespace, key: key, action: action, condition: condition)
+        var change = KeyChange(namespace: namespace, key: key, action: action, condition: condition)
+        if case .put(_, _?) = action, level >= FeatureLevel.ofBackpressure {
+          change.isRenewable = !text.count.isMultiple(of: 4)
+        }
+        return change
       })
   }
 }

@@ -13,8 +13,9 @@ struct RenewableKeys: Sendable {
   static var outageMin: UInt64 { 1_000 }
   /// The part of a gap that still counts. Otherwise, no key would ever expire on a cluster whose ticks are slow.
   private static var countedTime: UInt64 { 250 }
-  /// The limits on the work after one outage.
-  private static var keysMax: Int { 65_536 }
+  /// The number of records that are read at once.
+  private static var pageCount: Int { 64 }
+  /// The size of the keys and values that are rewritten after one outage.
   private static var bytesMax: Int { 16 << 20 }
 
   private static let prefix = StoredTable.settings.prefix + [0xFC]
@@ -27,7 +28,9 @@ struct RenewableKeys: Sendable {
 
   /// Notes that the running command has put a renewable key. It also checks the next two records, so that obsolete ones don't
   /// pile up. The hash makes those a random sample, even if each new name is the highest.
-  mutating func add(_ key: Bytes, in namespace: Bytes, to store: inout Keyspace) {
+  ///
+  /// - Parameter meter: The budget for those checks, which end when it is used up.
+  mutating func add(_ key: Bytes, in namespace: Bytes, to store: inout Keyspace, _ meter: inout WorkMeter) {
     let stored = KeyLayout.storedKey(namespace: namespace, key: key)
     var record = Self.prefix
     record.append(littleEndian: ByteHash.hash(stored, seed: 0))
@@ -36,24 +39,28 @@ struct RenewableKeys: Sendable {
     mayHaveRecords = true
     var next = Self.records(from: record + [0], limit: 2, store)
     if next.count < 2 { next += Self.records(from: Self.prefix, limit: 1, store) }
-    for other in next where Self.renewed(by: other, in: store) == nil { store.backend.delete(other) }
+    for other in next { _ = try? Self.check(other, in: &store, &meter) }
   }
 
   /// Postpones the expiries by an outage. Call it before the time advances. Versions stay, and watches see no change.
+  ///
+  /// The work has a fixed budget of its own, and the keys beyond it expire as usual. With the command's budget, the first write
+  /// after an outage would fail. With a larger one, this work could delay the next tick enough to look like another outage.
   @inline(never)
   mutating func outlast(_ outage: UInt64, in store: inout Keyspace) {
     guard mayHaveRecords else { return }
-    let records = Self.records(from: Self.prefix, limit: Self.keysMax, store)
-    mayHaveRecords = !records.isEmpty
+    var page = Self.records(from: Self.prefix, limit: Self.pageCount, store)
+    mayHaveRecords = !page.isEmpty
+    var meter = WorkMeter()
     var bytes = 0
-    for record in records {
-      guard let (stored, size) = Self.renewed(by: record, in: store) else {
-        store.backend.delete(record)
-        continue
+    while let last = page.last, !meter.hasRefused {
+      for record in page {
+        guard let (stored, size) = try? Self.check(record, in: &store, &meter), bytes + size <= Self.bytesMax
+        else { continue }
+        bytes += size
+        store.postponeExpiry(of: stored, by: outage - Self.countedTime)
       }
-      guard bytes + size <= Self.bytesMax else { continue }
-      bytes += size
-      store.postponeExpiry(of: stored, by: outage - Self.countedTime)
+      page = Self.records(from: last + [0], limit: Self.pageCount, store)
     }
   }
 
@@ -66,13 +73,22 @@ struct RenewableKeys: Sendable {
     return found
   }
 
-  /// Returns the stored key that a record names, and the size of its value; nil if the record is obsolete.
-  private static func renewed(by record: Bytes, in store: borrowing Keyspace) -> (Bytes, Int)? {
+  /// Returns the stored key that a record names, and its size with its value. If the record is obsolete, it removes that, and
+  /// returns nil. The charge includes one change.
+  private static func check(_ record: Bytes, in store: inout Keyspace, _ meter: inout WorkMeter)
+    throws(CommandError) -> (Bytes, Int)?
+  {
+    try meter.charge(WorkMeter.visitUnits + WorkMeter.lookupUnits + WorkMeter.changeUnits + record.count)
     let stored = Bytes(record.dropFirst(prefix.count + 8))
-    guard StoredTable(of: stored) == .values, let (header, size) = store.backend.head(of: stored),
-      header.version == store.backend.number(at: record), header.expiry ?? 0 > store.time,
-      !header.kind.isCollection
-    else { return nil }
-    return (stored, size)
+    let head = StoredTable(of: stored) == .values ? store.backend.head(of: stored) : nil
+    // A disk-backed node has loaded the whole value. If that uses up the budget, it ends the next check.
+    try? meter.charge(head?.1 ?? 0)
+    guard let (header, size) = head, header.version == store.backend.number(at: record),
+      header.expiry ?? 0 > store.time, !header.kind.isCollection
+    else {
+      store.backend.delete(record)
+      return nil
+    }
+    return (stored, stored.count + size)
   }
 }

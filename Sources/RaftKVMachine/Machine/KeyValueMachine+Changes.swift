@@ -16,10 +16,17 @@ extension KeyValueMachine {
       results.append(result)
     }
     keyspace.commit()
-    for change in changes where change.isRenewable {
-      renewable.add(change.key, in: change.namespace, to: &keyspace)
-    }
+    if changes.contains(where: { $0.isRenewable }) { noteRenewableKeys(of: changes) }
     return .made(version: keyspace.revision, results)
+  }
+
+  @inline(never)
+  private mutating func noteRenewableKeys(of changes: [KeyChange]) {
+    // The rest of the command's budget limits this work, but can't fail changes that are made.
+    var meter = keyspace.meter
+    for change in changes where change.isRenewable {
+      renewable.add(change.key, in: change.namespace, to: &keyspace, &meter)
+    }
   }
 
   /// Makes a change whose result nobody asks for.
