@@ -14,7 +14,7 @@ struct RaftSim: AsyncParsableCommand {
       """,
     subcommands: [
       Run.self, Replay.self, Nodes.self, Conditions.self, Backups.self, Pipelines.self, Explore.self,
-      Trace.self,
+      Trace.self, Coordination.self,
     ],
     defaultSubcommand: Run.self)
 }
