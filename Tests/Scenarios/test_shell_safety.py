@@ -230,6 +230,22 @@ def test_lost_history_without_a_change_runs_no_handler(raftnode: Path, tmp_path:
         assert shell.await_lines("runs", 2) == ["put k/hash", "missed put k/a"]
 
 
+def test_a_rolling_restart_runs_no_handler(raftnode: Path, three: Cluster, tmp_path: Path) -> None:
+    with Shell(raftnode, tmp_path, [node.port for node in three.nodes]) as shell:
+        with three.nodes[0].redis() as client:
+            client.insist("HSET", "k/hash", "f", 1)
+        shell.start("exec raftnode watch k/ --current -- sh -c 'echo $(cut -f 1,2) >> runs' 2> notes")
+        shell.await_lines("runs")
+        # A node that has restarted knows no change from before this write.
+        shell.run("raftnode put other 1")
+        for node in three.nodes:
+            assert node.stop() == 0
+            node.start()
+            node.await_ready()
+        shell.run("raftnode put k/a 1")
+        assert shell.await_lines("runs", 2) == ["put k/hash", "put k/a"]
+
+
 def test_a_ping_tells_how_far_a_watch_has_come(single: Cluster) -> None:
     with single.nodes[0].json() as watcher, single.nodes[0].json() as writer:
         writer.insist({"type": "put", "key": "other", "value": 0})
@@ -277,7 +293,7 @@ def test_a_health_check_decides_when_the_key_exists(shell: Shell) -> None:
     shell.run("raftnode put s/first 0")
     shell.start("raftnode watch s/ --current > changes")
     shell.await_lines("changes")
-    check = "--check 'echo >> checks; test -e healthy' --check-interval 100ms"
+    check = "--check 'echo >> checks & wait; test -e healthy' --check-interval 100ms"
     shell.start(f"exec raftnode register s/a up --ttl 1h {check} -- {HOLD} 2> notes")
     shell.await_lines("checks", 2)
     assert shell.run("raftnode get s/a", 1) == "null\n"
@@ -293,6 +309,14 @@ def test_a_health_check_that_hangs_is_killed(shell: Shell) -> None:
     shell.await_lines("checks", 2)
     assert "takes longer" in shell.await_lines("notes")[0]
     assert shell.run("raftnode get s", 1) == "null\n"
+
+
+def test_a_health_check_ends_with_a_killed_registration(shell: Shell) -> None:
+    check = "--check 'flock exclusive sh -c \"echo >> checks; sleep 120\"'"
+    registrar = shell.start(f"exec raftnode register s up --ttl 1h {check} -- {HOLD}")
+    shell.await_lines("checks")
+    registrar.kill()
+    shell.run("flock --wait 60 exclusive true")
 
 
 def test_a_living_service_outlasts_an_outage(raftnode: Path, three: Cluster, tmp_path: Path) -> None:

@@ -2,10 +2,31 @@ import RaftSystem
 
 /// A line of the shell that says by its status whether a service works.
 struct HealthCheck: Sendable {
-  let line: String
+  /// The shell's first lines. The input and the output belong to the service. A background process kills the check's process
+  /// group when the ``lifeline`` closes. Otherwise, a check that hangs would outlive a `register` that is killed.
+  private static let preamble = """
+    exec 3<&0 < /dev/null > /dev/null 2>&1
+    ( (read -r line <&3; kill -s KILL -- -$$) & )
+    exec 3<&-
+
+    """
+
+  private let program: UserProgram
   /// The pause between two runs, and the time after which a run has failed, in milliseconds.
-  let interval: Int
-  let timeout: Int
+  private let interval: Int
+  private let timeout: Int
+  /// The reading end of a pipe that only this process can write to.
+  private let lifeline: Int32
+
+  init(line: String, interval: Int, timeout: Int) throws(NodeError) {
+    var ends: [Int32] = [0, 0]
+    guard pipe(&ends) == 0 else { throw UserProgram.systemFailure }
+    for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
+    lifeline = ends[0]
+    program = UserProgram(shellLine: Self.preamble + line)
+    self.interval = interval
+    self.timeout = timeout
+  }
 
   /// Runs the check until it passes. Returns false if the task is cancelled first.
   ///
@@ -31,11 +52,9 @@ struct HealthCheck: Sendable {
   }
 
   private func failure(in foreground: Foreground) async -> String? {
-    // The input and the output belong to the service.
-    let program = UserProgram(shellLine: "exec < /dev/null > /dev/null 2>&1\n" + line)
-    return await withTaskGroup(of: String?.self) { group in
+    await withTaskGroup(of: String?.self) { group in
       group.addTask {
-        let status = await foreground.runHelper { try program.start(as: .helper, 0) }
+        let status = await foreground.runHelper { try program.start(as: .helper, 0, input: lifeline) }
         guard let status else { return "can't be started" }
         return status == 0 ? nil : "exits with status \(status)\(status == 127 ? " (command not found)" : "")"
       }

@@ -47,7 +47,9 @@ struct RegisterCommand: OperatorCommand {
     signal(SIGPIPE, SIG_IGN)
     let guarded = try GuardedCommand(command, hold)
     let access = StoreAccess(node, namespace: hold.namespace, lifetime: hold.ttl)
-    let health = check.map { HealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl) }
+    let health = try check.map {
+      try HealthCheck(line: $0, interval: checkInterval ?? 1_000, timeout: hold.ttl)
+    }
     try Foreground.run { [key, json = PutCommand.json(of: value), ttl = hold.ttl] foreground in
       try await access.use { store in
         var registration = Registration(key, json: json, lifetime: .milliseconds(ttl), in: store)
