@@ -204,6 +204,28 @@ def test_a_later_write_counts_even_if_it_changed_nothing(place: Place, client: R
     assert sorted(contents(client)) == [b"free", b"newer", b"read", b"wrong"]
 
 
+def test_history_can_list_writes_that_changed_nothing(place: Place, client: RedisClient) -> None:
+    send(client, "MULTI; SREM admins bob; GET a; SET a 1; DEL a b b; EXEC")
+    place.run("delete", "json")
+    place.await_stored()
+
+    def listed(*options):
+        lines = place.run("history", "-n", "default", "--json", *options).stdout.splitlines()
+        return [f"{line['command']} {line['key']}{'?' * line.get('no_op', 0)}" for line in map(json.loads, lines)]
+
+    assert listed() == ["set a", "del a"]
+    assert listed("--all-writes") == ["srem admins?", "set a", "del a", "del b?", "delete json?"]
+    assert place.run("history", "admins", "--all-writes").stdout.endswith("admins  (no change)\n")
+
+
+def test_an_incomplete_undo_warns_and_can_fail(place: Place, client: RedisClient) -> None:
+    send(client, "SADD admins ada bob; SET free 1; FLUSHALL; SREM admins bob")
+    undo = undoing(place, "--command", "flushall")
+    assert "incomplete for 1 key" in place.run(*undo, "-n", "default", "--json").stderr
+    place.run(*undo, "--strict", "--match", "admins", status=1)
+    assert "incomplete" not in place.run(*undo, "--strict", "--match", "free").stderr
+
+
 def test_a_script_that_takes_names_from_a_flushed_key_is_reported(place: Place, client: RedisClient) -> None:
     send(client, "SADD sessions:bob s1; SET s1 x")
     with deploy(place.cluster.nodes[0]) as script:

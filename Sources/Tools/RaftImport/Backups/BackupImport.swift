@@ -16,6 +16,8 @@ struct BackupImport: ParsableArguments {
         + "Keys that others have written since are listed, and left alone.", valueName: "revisions"),
     transform: BackupImport.revisions)
   var undo: ClosedRange<UInt64>?
+  @Flag(help: "With --undo: exit with status 1 if a key is left alone, or only partly undone.") var strict =
+    false
   @OptionGroup var authors: AuthorChoice
   @OptionGroup var keys: KeyChoice
   @Flag(help: "Only say how many keys of a snapshot or backup would change, and show some.") var dryRun =
@@ -45,6 +47,7 @@ struct BackupImport: ParsableArguments {
   /// Checks that the options fit a source, and returns whether it is raftnode's own.
   func check(_ source: String, hasRedisOptions: Bool) throws(UsageError) -> Bool {
     guard undo != nil || !authors.isGiven else { throw UsageError("--by and --command need --undo") }
+    guard undo != nil || !strict else { throw UsageError("--strict needs --undo") }
     guard undo == nil || !moment.isGiven else {
       throw UsageError("give only one of --undo, --at and --before")
     }
@@ -73,7 +76,7 @@ struct BackupImport: ParsableArguments {
         try plan.visitKeys($0.add, settle: $0.settleAll)
       }
     }
-    let past = try PastState(source, at: moment, beside: nil, awaiting: node)
+    let past = try PastState(source, at: moment, beside: nil, awaiting: node, skew: clock)
     defer { past.copy.remove() }
     try past.examine(observe: nil) { machine in
       past.tellMoment()
@@ -110,6 +113,13 @@ struct BackupImport: ParsableArguments {
     }
     let tally = try run(isDry: dryRun)
     print(json ? tally.json : tally.text)
-    guard tally.failed == 0 else { throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue) }
+    if tally.conflictCount > 0, !dryRun {
+      fflush(nil)
+      StandardError.write(
+        "raftnode: warning: the undo is incomplete for \(Prose.count(tally.conflictCount, "key"))")
+    }
+    guard tally.failed == 0, !strict || tally.conflictCount == 0 else {
+      throw ArgumentParser.ExitCode(ExitStatus.negative.rawValue)
+    }
   }
 }

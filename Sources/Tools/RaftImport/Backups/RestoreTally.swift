@@ -35,6 +35,9 @@ struct RestoreTally {
 
   init(isDryRun: Bool, isUndo: Bool) { (self.isDryRun, self.isUndo) = (isDryRun, isUndo) }
 
+  /// The number of keys that an undo has left alone, or has undone only partly.
+  var conflictCount: Int { leftAlone.count + partly.count }
+
   subscript(action: Action) -> Int { actions[action] ?? 0 }
 
   mutating func note(_ action: Action, _ key: WantedKey) {
@@ -122,7 +125,7 @@ struct RestoreTally {
     if !leftAlone.isEmpty {
       lines.append(
         "The keys that are left alone may still be missing or damaged. To get one back, restore it with --before and "
-          + "--match, and then repeat the later writes.")
+          + "--match, and then repeat the later writes that raftnode history --all-writes lists.")
     }
     let verb = isDryRun ? "would change" : isUndo ? "undone" : "imported"
     let details =

@@ -155,13 +155,6 @@ struct Accident {
   }
 }
 
-extension LoggedChange {
-  fileprivate var key: Accident.Key? {
-    guard case .key(let name, let namespace) = subject else { return nil }
-    return Accident.Key(namespace: namespace, name: name)
-  }
-}
-
 /// A write that an undo must preserve.
 package struct OtherChange {
   package let revision: UInt64

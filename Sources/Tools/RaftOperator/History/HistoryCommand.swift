@@ -27,6 +27,8 @@ struct HistoryCommand: OperatorCommand {
   @Option(help: ArgumentHelp("The latest time.", valueName: "time")) var until: String?
   @Option("The maximum number of changes to print; 0 for all.", valueName: "count", read: Quantity.count)
   var limit = 0
+  @Flag(help: "Also list the writes that changed nothing, such as DEL of an absent key.") var allWrites =
+    false
   @OptionGroup var node: NodeOptions
 
   /// Whether the first argument is the place. A folder without `file://` gets the error for a place.
@@ -85,7 +87,9 @@ struct HistoryCommand: OperatorCommand {
     var (count, isWhole) = (0, true)
     let observe: SavedSnapshot.Observer<KeyValueMachine> = { machine, applied in
       guard applied.context.timeOfDay >= start else { return true }
-      for change in LoggedCommand(applied, in: machine).changes where count < countMax && isWanted(change) {
+      let command = LoggedCommand(applied, in: machine)
+      let changes = allWrites ? command.changesAndNoOps : command.changes
+      for change in changes where count < countMax && isWanted(change) {
         if count == 0, !json { print(LoggedChange.heading) }
         count += 1
         guard puts(json ? change.json : change.text) >= 0 else { return false }

@@ -106,10 +106,18 @@ struct Influence {
   private mutating func join(_ parts: [Int?]) -> Int? {
     let parts = Set(parts.compactMap { $0 }).sorted()
     if let certain = parts.last(where: isCertain) { return certain }
+    // A write that is repeated has its own last result as an input. Otherwise, each repetition would add a cause.
+    if let last = parts.last, case .any(let known) = causes[last], Set(known).isSuperset(of: parts.dropLast())
+    {
+      return last
+    }
     return parts.count > 1 ? add(.any(parts)) : parts.first
   }
 
   // MARK: - Results
+
+  /// The number of causes, each of which takes memory until the undo ends.
+  var causeCount: Int { causes.count }
 
   /// The keys of which it matters whether they existed before a revision.
   var questions: [(number: Int, key: Key, revision: UInt64)] {

@@ -41,9 +41,17 @@ struct LoggedChange {
   var cause = Cause.client
   /// The key from which the command has moved a value or an element to this one.
   var source: Subject?
+  /// Whether the write has failed, or has found nothing to change.
+  var isNoOp = false
 
   /// The user, also for a client without a login; nil if the cluster has made the change by itself.
   var author: Bytes? { cause == .expiry || cause == .eviction ? nil : user ?? User.defaultName }
+
+  /// The key; nil if the change isn't that of one key.
+  var key: WantedKey.ID? {
+    guard case .key(let name, let namespace) = subject else { return nil }
+    return WantedKey.ID(namespace: namespace, name: name)
+  }
 
   private var time: String { CalendarTime.text(milliseconds: context.timeOfDay) }
 
@@ -63,6 +71,7 @@ struct LoggedChange {
       }
     let name = script.map { "\($0):\(command)" } ?? command
     return Self.row([time, "\(context.revision)", author.map(\.legibleWord) ?? "-", name] + place)
+      + (isNoOp ? "  (no change)" : "")
   }
 
   var json: String {
@@ -77,6 +86,7 @@ struct LoggedChange {
       (fields["namespace"], fields["key"]) = (JSONValue(name: namespace), JSONValue.null)
     case .other(let name): fields["name"] = JSONValue(name: name)
     }
+    if isNoOp { fields["no_op"] = true }
     return JSONLine.text(fields)
   }
 }

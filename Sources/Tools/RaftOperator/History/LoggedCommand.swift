@@ -47,6 +47,23 @@ struct LoggedCommand {
     return [Write(name: name, isScript: false, keys: keys, changes: changes.indices)]
   }
 
+  /// The changes, and after those of each write, the keys that it has left as they were.
+  var changesAndNoOps: [LoggedChange] {
+    var lines: [LoggedChange] = []
+    var next = 0
+    for write in writes {
+      lines += changes[next..<write.changes.upperBound]
+      next = write.changes.upperBound
+      var listed = Set(changes[write.changes].filter { $0.cause == .client }.compactMap(\.key))
+      for key in write.keys.outputs where listed.insert(key).inserted {
+        var line = change(write.name, of: .key(key.name, namespace: key.namespace))
+        line.isNoOp = true
+        lines.append(line)
+      }
+    }
+    return lines + changes[next...]
+  }
+
   /// Returns a change by this command's user.
   func change(_ name: String, of subject: LoggedChange.Subject) -> LoggedChange {
     LoggedChange(context: context, user: user, command: name, subject: subject)

@@ -98,11 +98,10 @@ package struct KeyChoice: ParsableArguments {
 
   /// Returns the test for the options. A flush counts as a change of every key that it could have removed.
   func filter(key: Bytes?) -> (LoggedChange) -> Bool {
-    { [only, pattern] change in
+    { [only, pattern, includes] change in
       switch change.subject {
       case .key(let name, let namespace):
-        guard only == nil || only == namespace, key == nil || key == name else { return false }
-        return pattern?.matches(name) ?? true
+        return (key == nil || key == name) && includes(WantedKey.ID(namespace: namespace, name: name))
       case .keys(let namespace): return only == nil || namespace == nil || only == namespace
       case .other: return only == nil && key == nil && pattern == nil
       }

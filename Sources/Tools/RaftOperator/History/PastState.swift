@@ -19,13 +19,16 @@ package struct PastState {
 
   /// Downloads the backup that a moment needs. Remove ``copy`` afterwards.
   ///
-  /// - Parameter node: The cluster that may still have to store the changes up to the moment.
+  /// - Parameters:
+  ///   - node: The cluster that may still have to store the changes up to the moment.
+  ///   - skew: The clock skew of that cluster.
   package init(
-    _ source: String, at moment: MomentOptions, beside volume: String?, awaiting node: NodeOptions? = nil
+    _ source: String, at moment: MomentOptions, beside volume: String?, awaiting node: NodeOptions? = nil,
+    skew: ClockSkew? = nil
   ) throws {
     self = try Self.reading(source) {
       if let time = try moment.time() {
-        return try Self.state(of: source, at: time, beside: volume, awaiting: node)
+        return try Self.state(of: source, at: time, beside: volume, awaiting: node, skew: skew)
       }
       if moment.isGiven, var scheduled = node.flatMap({ ScheduledPlace(source, of: $0) }),
         scheduled.awaitChanges(through: moment.before.map { Revision($0).time } ?? .max) == true,
@@ -41,9 +44,10 @@ package struct PastState {
   }
 
   private static func state(
-    of place: String, at typed: TypedTime, beside volume: String?, awaiting node: NodeOptions?
+    of place: String, at typed: TypedTime, beside volume: String?, awaiting node: NodeOptions?,
+    skew: ClockSkew?
   ) throws -> Self {
-    let time = node.map { clusterTime(of: typed, in: place, asking: $0) } ?? typed.milliseconds
+    let time = node.map { clusterTime(of: typed, in: place, asking: $0, skew: skew) } ?? typed.milliseconds
     var scheduled = node.flatMap { ScheduledPlace(place, of: $0) }
     let isPast = time <= max(Timestamp.now.sinceEpoch, scheduled?.view.now ?? 0)
     let lacksChanges = isPast ? scheduled?.awaitChanges(through: time) : true
@@ -66,8 +70,10 @@ package struct PastState {
   }
 
   /// Allows for the skew of a running cluster, if the backups are its own.
-  private static func clusterTime(of typed: TypedTime, in place: String, asking node: NodeOptions) -> UInt64 {
-    guard typed.backupName == nil, case let skew = ClockSkew(of: node), !skew.isZero,
+  private static func clusterTime(
+    of typed: TypedTime, in place: String, asking node: NodeOptions, skew: ClockSkew?
+  ) -> UInt64 {
+    guard typed.backupName == nil, let skew, !skew.isZero,
       let cluster = try? node.ask(.status)["cluster"]?.string,
       (try? BackupAddress(place).backups())?.first?.backup.cluster == cluster
     else { return typed.milliseconds }
