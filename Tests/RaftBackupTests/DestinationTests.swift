@@ -11,6 +11,8 @@ private final class Bucket: BackupStore {
   var objects: [String: Bytes] = [:]
   /// Whether each write ends as if its reply was lost, and the repeated request refused.
   var losesReplies = false
+  /// The objects in an archive storage class.
+  var cold: Set<String> = []
   var (writes, reads) = (0, 0)
 
   func put(_ content: UnsafeRawBufferPointer, as name: String) throws(BackupError) {
@@ -28,6 +30,7 @@ private final class Bucket: BackupStore {
 
   func read(_ name: String, _ take: (Bytes, UInt64?) throws(BackupError) -> Void) throws(BackupError) {
     reads += 1
+    if cold.contains(name) { throw BackupError("it is archived", code: "InvalidObjectState", status: 403) }
     guard let content = objects[name] else { throw BackupError("it is missing", status: 404) }
     try take(content, nil)
   }
@@ -82,6 +85,15 @@ struct DestinationTests {
     #expect(LogListing(bucket.names(below: ""), in: "c1/").pieces.map(\.first) == [301, 401])
     #expect(bucket.objects[other.description] != nil)
     #expect(try bucket.rotate([150]) == [150, 300, 400, 500], "a slow upload deletes no later one")
+  }
+
+  @Test("behind backups in an archive storage class, the log rotates up to the first readable one")
+  func cold() throws {
+    for first in [101, 201, 301, 401] as [UInt64] { try bucket.log(first...first + 99) }
+    for index in [100, 200, 300] as [UInt64] { bucket.cold.insert(try bucket.backUp(index).description) }
+    try bucket.backUp(400)
+    #expect(try bucket.rotate([500]) == [300, 400, 500])
+    #expect(LogListing(bucket.names(below: ""), in: "c1/").pieces.map(\.first) == [401])
   }
 
   @Test("extra backups neither shorten the time that is kept, nor pile up", arguments: [false, true])
