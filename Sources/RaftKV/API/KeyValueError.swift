@@ -103,13 +103,24 @@ public struct KeyValueError: Error, Hashable, Sendable, CustomStringConvertible 
 // MARK: - Errors of the JSON protocol
 
 extension KeyValueError {
+  /// Takes the fields that every error of the protocol has.
+  package init(code word: String, message: String, outcome: String?) {
+    self.init(Code(ofProtocol: word), message)
+    // These two report an unknown outcome only because of earlier copies, which the client knows better.
+    mayHaveBeenApplied = outcome != "not_executed" && code != .sessionExpired && code != .dataFull
+  }
+
+  /// Describes a request that a node hasn't answered.
+  package init(unanswered message: String, mayHaveArrived: Bool) {
+    self.init(.unreachable, message)
+    mayHaveBeenApplied = mayHaveArrived
+  }
+
   /// Reads the `error` of an answer.
   init(refusal: StoreAnswer) {
-    let code = Code(ofProtocol: refusal["code"]?.string ?? "")
-    self.init(code, refusal["message"]?.string ?? "the node gave no reason")
-    // These two report an unknown outcome only because of earlier copies, which the client knows better.
-    mayHaveBeenApplied =
-      refusal["outcome"]?.string != "not_executed" && code != .sessionExpired && code != .dataFull
+    self.init(
+      code: refusal["code"]?.string ?? "", message: refusal["message"]?.string ?? "the node gave no reason",
+      outcome: refusal["outcome"]?.string)
     currentVersion = code == .conditionFailed ? refusal["version"]?.integer() : nil
     operation = refusal["operation"]?.integer(Int.self)
   }
@@ -129,7 +140,7 @@ extension KeyValueError.Code {
   package var isTemporary: Bool {
     [
       "unreachable", "no_leader", "deadline", "not_ready", "busy", "stopping", "snapshot", "leader_changed",
-      "too_many_connections", "too_many_sessions", "too_many_watches",
+      "too_many_connections", "too_many_sessions", "too_many_watches", "not_leader",
     ].contains(rawValue)
   }
 

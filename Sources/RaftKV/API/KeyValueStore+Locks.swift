@@ -3,7 +3,7 @@ extension KeyValueStore {
   ///
   /// The store renews the lock while `body` runs, and releases it afterwards. If it can't renew the lock in time,
   /// it cancels `body` before the lease ends. It does so at once if the lock's key is removed. Locks aren't
-  /// reentrant. Waiting clients get them in order, but an attempt without `patience` takes a free lock in any case.
+  /// reentrant. Waiting clients get them in order, but an attempt with zero `patience` takes a free lock in any case.
   ///
   /// - Parameters:
   ///   - name: The name of the lock. It is independent of a key with the same name.

@@ -126,10 +126,13 @@ extension JSONWriter {
       }
     case (.snapshot, .snapshot(let result)): write(result)
     case (.ping, .status(let status)):
+      let cluster = template.document?["member_of"]?.string
+      let own: [StaticString] = cluster == nil ? ["is_alive", "addr"] : ["is_alive", "addr", "is_member"]
       object {
-        $0.writeFields(of: template.document, replacing: ["is_alive", "addr"])
+        $0.writeFields(of: template.document, replacing: own)
         $0.field("is_alive", true)
         $0.field("addr", status.address)
+        if let cluster { $0.field("is_member", status.clusterID?.description == cluster) }
       }
     case (.peers, .status(let status)):
       writePeers(status)

@@ -66,6 +66,7 @@ final class JSONClients: ChangeFollower, @unchecked Sendable {
   }
 
   func noteSession(_ id: UInt64, openedFrom origin: UInt64) {
+    // Sessions that are never closed would pile up. A forgotten one only stays counted, for a tenth of a second.
     if openers.count >= 4_096 { openers = [:] }
     openers[id] = origin
   }

@@ -1,4 +1,5 @@
 import RaftCore
+import RaftKV
 import RaftOperator
 import RaftTransport
 
@@ -14,19 +15,18 @@ struct NodeFinder {
 
   /// Connects to the first node that answers, or to its leader, and logs in.
   mutating func connect(count: Int) throws(NodeError) -> [RedisLink] {
-    var errors: [NodeError] = []
-    for endpoint in endpoints {
-      do throws(NodeError) {
-        let chosen = leader(knownTo: try Self.open(endpoint, seconds: seconds), at: endpoint) ?? endpoint
-        // The next call means that this node has failed.
-        endpoints = endpoints.filter { $0 != chosen } + [chosen]
-        return try (0..<count).map { _ throws(NodeError) in try Self.open(chosen, seconds: seconds) }
-      } catch {
-        guard case .unreachable = error else { throw error }
-        errors.append(error)
-      }
-    }
-    throw errors.count == 1 ? errors[0] : NodeError.nobody(errors)
+    var failover = try Failover(endpoints.map(\.description))
+    var retries = RetryPolicy(isRepeatable: true)
+    return try failover.run(&retries) { address throws(NodeError) in try connect(to: address, count: count) }
+  }
+
+  private mutating func connect(to address: String, count: Int) throws(NodeError) -> [RedisLink] {
+    let endpoint: Endpoint
+    do { endpoint = try Endpoint(address) } catch { throw .senseless("\(error)") }
+    let chosen = leader(knownTo: try Self.open(endpoint, seconds: seconds), at: endpoint) ?? endpoint
+    // The next call means that this node has failed.
+    endpoints = endpoints.filter { $0 != chosen } + [chosen]
+    return try (0..<count).map { _ throws(NodeError) in try Self.open(chosen, seconds: seconds) }
   }
 
   /// Returns the leader's address, if it answers. A follower would have to forward all data to it.

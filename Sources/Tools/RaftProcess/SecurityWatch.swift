@@ -1,6 +1,7 @@
 import Dispatch
 import Logging
 import RaftCore
+import RaftKV
 import RaftSystem
 import RaftTransport
 
@@ -45,9 +46,7 @@ package actor SecurityWatch {
 
   /// Returns the hosts at which other machines, and its own, reach the node.
   private static func hosts(of given: [String]) -> [String] {
-    var name = [CChar](repeating: 0, count: 256)
-    gethostname(&name, name.count - 1)
-    let machine = String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    let machine = LocalHost.name
     let isName = (try? Endpoint(host: machine, port: 1)) != nil
     var hosts: [String] = []
     for host in given + (isName ? [machine] : []) + ["localhost", "127.0.0.1", "::1"]

@@ -40,10 +40,10 @@ struct ChangeReader {
   private var position: WatchPosition?
   private var lines: Subscription.Reader?
   /// The nodes other than that of the subscription.
-  private var alternatives: [Int] = []
+  private var alternatives: [String] = []
   private var hasBegun = false
   /// The nodes that are left to ask after one has forgotten the changes; nil if none has.
-  private var otherNodes: [Int]?
+  private var otherNodes: [String]?
 
   init(of store: KeyValueStore, key: String, isPrefix: Bool, from version: UInt64?) {
     (self.store, self.key) = (store, key)
@@ -73,7 +73,8 @@ struct ChangeReader {
     return position?.from ?? 0
   }
 
-  private mutating func subscribe(on onlyNode: Int?, until deadline: Deadline) async throws(KeyValueError) {
+  private mutating func subscribe(on onlyNode: String?, until deadline: Deadline) async throws(KeyValueError)
+  {
     let reader = Subscription.Reader(id: store.client.newWatchID())
     let call = StoreCall(
       request.with("id", reader.subscription.id).with("from", position?.from), until: deadline)

@@ -10,7 +10,7 @@ final class LinkPool: @unchecked Sendable {
   private var links: [StoreLink] = []
   var nodes: NodeChoice
   /// The number of failed links to each node. If its name has several addresses, this selects one.
-  private var failures: [Int: Int] = [:]
+  private var failures: [String: Int] = [:]
   private let patienceMin: UInt64
   /// The time for which a node may be silent, in milliseconds. It grows while the cluster is slow.
   /// Counter-example to a fixed time: every write takes a little longer than that, and none is ever answered.
@@ -26,12 +26,12 @@ final class LinkPool: @unchecked Sendable {
     self.patience = patienceMin
   }
 
-  private var current: Int { nodes.current }
+  private var current: String { nodes.current }
 
   /// Calls `handler` with a link to a node, by default the current one, or with the reason why there is none.
   func withLink(
-    for lane: StoreRequest.Lane, to node: Int?,
-    _ handler: @escaping (_ node: Int, Result<StoreLink, KeyValueError>) -> Void
+    for lane: StoreRequest.Lane, to node: String?,
+    _ handler: @escaping (_ node: String, Result<StoreLink, KeyValueError>) -> Void
   ) {
     let node = node ?? current
     guard nodes.isLearned(node), lane != .local else { return withOwnLink(for: lane, to: node, handler) }
@@ -42,8 +42,8 @@ final class LinkPool: @unchecked Sendable {
   }
 
   private func withOwnLink(
-    for lane: StoreRequest.Lane, to node: Int,
-    _ handler: @escaping (_ node: Int, Result<StoreLink, KeyValueError>) -> Void
+    for lane: StoreRequest.Lane, to node: String,
+    _ handler: @escaping (_ node: String, Result<StoreLink, KeyValueError>) -> Void
   ) {
     let suitable = links.filter { $0.node == node && $0.lane == lane }
     if let link = suitable.min(by: { $0.load < $1.load }),
@@ -54,13 +54,13 @@ final class LinkPool: @unchecked Sendable {
     let link = StoreLink(to: node, for: lane, in: self)
     links.append(link)
     link.whenReady { handler(node, $0) }
-    backend.dial(nodes.addresses[node], for: lane, attempt: failures[node] ?? 0, with: dialer) { [backend] in
+    backend.dial(node, for: lane, attempt: failures[node] ?? 0, with: dialer) { [backend] in
       link.dialed($0, greetings: backend.greetings(on: lane))
     }
   }
 
   /// Turns to the next node, unless that has happened already. Many requests fail at once when a node does.
-  func leave(_ node: Int) {
+  func leave(_ node: String) {
     guard node == current else { return }
     nodes.advance()
     for link in links { closeIfUnused(link) }
@@ -79,6 +79,7 @@ final class LinkPool: @unchecked Sendable {
     links.removeAll { $0 === link }
     guard hasFailed else { return }
     failures[link.node, default: 0] += 1
+    if failures.count > nodes.count { failures = failures.filter { nodes.all.contains($0.key) } }
     leave(link.node)
   }
 
@@ -93,7 +94,7 @@ final class LinkPool: @unchecked Sendable {
     patience = min(max(patienceMin, 2 * milliseconds, patience - patience / 4), patienceMax)
   }
 
-  func noteSilence(of node: Int) {
+  func noteSilence(of node: String) {
     guard node == current else { return }
     silences += 1
     if silences >= nodes.count { (silences, patience) = (0, min(2 * patience, patienceMax)) }

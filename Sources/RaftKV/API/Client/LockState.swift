@@ -17,13 +17,7 @@ package struct LockHolder: Hashable, Sendable, CustomStringConvertible {
   init(_ id: UInt64, on loop: EventLoop) {
     self.id = id
     (process, since, host) =
-      loop.world == nil ? (Int(getpid()), Self.now, Self.hostName) : (1, 0, "simulated")
-  }
-
-  private static var hostName: String {
-    var name = [CChar](repeating: 0, count: 256)
-    gethostname(&name, name.count - 1)
-    return String(decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
+      loop.world == nil ? (Int(getpid()), Self.now, LocalHost.name) : (1, 0, "simulated")
   }
 
   /// The stored form.

@@ -9,7 +9,7 @@ final class StoreCall: @unchecked Sendable {
   /// Whether the call goes on when its task is cancelled, and briefly when the store closes.
   var isLasting = false
   /// The only node to ask, and only once; nil to try all nodes until the deadline.
-  var onlyNode: Int?
+  var onlyNode: String?
   /// The receiver of events, if the request starts a watch.
   var subscription: Subscription?
 
@@ -23,20 +23,20 @@ final class StoreCall: @unchecked Sendable {
   /// The write's place in a session.
   var stamp: (session: WriteSession, number: UInt64)?
   /// The node of the latest attempt.
-  var node = 0
+  var node = ""
   /// The other nodes, once a watch has begun.
-  var otherNodes: [Int] = []
+  var otherNodes: [String] = []
   /// The link of the latest copy.
   weak var link: StoreLink?
   /// Whether a copy is on its way, and its answer has not arrived.
   var isSent = false
-  /// Whether an earlier copy may have taken effect.
-  var isInDoubt = false
+  var retries: RetryPolicy
   var failures = 0
-  var rejections = 0
 
   init(_ request: StoreRequest, until deadline: Deadline) {
-    (self.request, self.deadline) = (request, deadline)
+    self.request = request
+    self.deadline = deadline
+    retries = RetryPolicy(isRepeatable: request.isRepeatable)
   }
 
   /// The request for the next attempt.
@@ -49,7 +49,7 @@ final class StoreCall: @unchecked Sendable {
   func report(_ result: Result<StoreAnswer, KeyValueError>) {
     let result = result.mapError { error in
       var error = error
-      error.mayHaveBeenApplied = request.mayChangeData && (isSent || isInDoubt) && !error.isVerdict
+      error.mayHaveBeenApplied = request.mayChangeData && (isSent || retries.mayHaveRun(despite: error))
       return error
     }
     handler.take()?(result)

@@ -155,7 +155,7 @@ final class StoreClient: @unchecked Sendable {
       }
       finish(call, result)
     case .failure(let error):
-      if error.mayHaveBeenApplied { call.isInDoubt = true }
+      call.retries.note(error)
       // A login ends when its user changes, and only a new connection logs in again.
       if error.isRejection { link.fail(error) }
       handle(error, of: call)
@@ -171,17 +171,16 @@ final class StoreClient: @unchecked Sendable {
   private func handle(_ error: KeyValueError, of call: StoreCall) {
     guard !call.isFinished else { return }
     if error.code == .sessionExpired { return renumber(call, after: error) }
-    if call.isInDoubt, !call.request.isRepeatable {
-      let message = "the command has no reply from \(pool.nodes.addresses[call.node]): \(error.message)"
+    let decision = call.retries.decide(after: error, nodeCount: pool.nodes.count)
+    if decision == .outcomeUnknown {
+      let message = "the command has no reply from \(call.node): \(error.message)"
       return finish(call, .failure(KeyValueError(.outcomeUnknown, message)))
     }
     if error.code == .stopping, backend.replica != nil {
       return finish(call, .failure(KeyValueError(.closed, "the store's node has stopped")))
     }
-    if error.isRejection { call.rejections += 1 }
-    guard call.onlyNode == nil, error.isTemporary || error.isRejection && call.rejections <= pool.nodes.count
-    else { return finish(call, .failure(error)) }
-    let reason = "\(pool.nodes.addresses[call.node]): \(error.message)"
+    guard call.onlyNode == nil, decision == .nextNode else { return finish(call, .failure(error)) }
+    let reason = "\(call.node): \(error.message)"
     obstacle = reason
     outage.noteFailure(reason, at: loop.milliseconds)
     pool.leave(call.node)
@@ -191,7 +190,8 @@ final class StoreClient: @unchecked Sendable {
     let pause: UInt64 = rounds == 0 ? 0 : 5 << min(rounds, 5)
     loop.schedule(after: loop.draw(in: (pause / 2)...pause)) { [self] in
       // The session may have stored the refusal, and would repeat it for this number after a new login.
-      guard error.code == .loginRequired, !call.isInDoubt, let (session, number) = call.stamp.take() else {
+      guard error.code == .loginRequired, !call.retries.isInDoubt, let (session, number) = call.stamp.take()
+      else {
         return attempt(call)
       }
       session.finish(number)
@@ -271,7 +271,7 @@ final class StoreClient: @unchecked Sendable {
       old.finish(number)
       if session === old { session = nil }
     }
-    guard !call.isInDoubt, call.request.needsSession else { return finish(call, .failure(error)) }
+    guard !call.retries.isInDoubt, call.request.needsSession else { return finish(call, .failure(error)) }
     unnumbered.prepend(call)
     numberWrites()
   }

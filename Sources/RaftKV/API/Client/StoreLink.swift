@@ -10,8 +10,8 @@ import RaftTransport
 final class StoreLink: StreamHandler, @unchecked Sendable {
   typealias Handler = (Result<StoreAnswer, KeyValueError>) -> Void
 
-  /// The position of the node among the addresses.
-  let node: Int
+  /// The address of the node.
+  let node: String
   let lane: StoreRequest.Lane
   private let pool: LinkPool
   private var connection: StreamConnection?
@@ -28,7 +28,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
   private var silentSince: UInt64
   private var timer: LoopTimer?
 
-  init(to node: Int, for lane: StoreRequest.Lane, in pool: LinkPool) {
+  init(to node: String, for lane: StoreRequest.Lane, in pool: LinkPool) {
     (self.node, self.lane, self.pool) = (node, lane, pool)
     silentSince = pool.loop.milliseconds
   }
@@ -51,27 +51,30 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
       guard !isOver else { return connection.close() }
       self.connection = connection
       connection.handler = self
-      greet(with: greetings[...])
+      guard lane == .local, pool.nodes.isLearned(node) else { return greet(with: greetings[...]) }
+      checkCluster { [self] in greet(with: greetings[...]) }
     }
   }
 
   private func greet(with greetings: ArraySlice<StoreRequest>) {
-    let isUnproven = lane == .local && pool.nodes.isLearned(node)
-    guard let first = greetings.first else { return isUnproven ? checkCluster() : becomeReady() }
+    guard let first = greetings.first else { return becomeReady() }
     send(first) { [self] result in
-      guard case .failure(let error) = result else { return greet(with: greetings.dropFirst()) }
-      // A stranger's verdict on the login must not end any call.
-      fail(isUnproven ? KeyValueError(.unreachable, error.message) : error)
+      if case .failure(let error) = result { fail(error) } else { greet(with: greetings.dropFirst()) }
     }
   }
 
-  private func checkCluster() {
-    send(.status) { [self] result in
-      switch result {
-      case .success(let status) where pool.nodes.isOwn(status): becomeReady()
-      case .success: fail(KeyValueError(.unreachable, "it isn't a member of the same cluster"))
-      case .failure(let error): fail(KeyValueError(.unreachable, error.message))
-      }
+  /// Checks a learned node before the login. A member's address may lead to another server from here, which must not get the
+  /// password.
+  private func checkCluster(then proceed: @escaping () -> Void) {
+    let cluster = pool.nodes.cluster
+    let conclude: (Bool) -> Void = { [self] isMember in
+      if isMember { return proceed() }
+      fail(KeyValueError(.unreachable, "it doesn't confirm that it is a member of the same cluster"))
+    }
+    send(StoreRequest("ping", on: lane).with("member_of", cluster)) { [self] result in
+      if let isMember = (try? result.get())?["is_member"]?.bool { return conclude(isMember) }
+      // Version 0.6 names its cluster only in its status.
+      send(.status) { conclude((try? $0.get())?["cluster"]?.string == cluster) }
     }
   }
 
@@ -236,8 +239,7 @@ final class StoreLink: StreamHandler, @unchecked Sendable {
     timer?.cancel()
     connection?.close()
     pool.remove(self, hasFailed: load > 0 && error.code != .cancelled)
-    var broken = KeyValueError(.unreachable, error.message)
-    broken.mayHaveBeenApplied = true
+    let broken = KeyValueError(unanswered: error.message, mayHaveArrived: true)
     for subscription in exchange(&watches, with: [:]).values.sorted(by: { $0.id < $1.id }) {
       subscription.end()
     }

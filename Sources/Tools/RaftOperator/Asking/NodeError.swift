@@ -6,7 +6,7 @@ import RaftTransport
 package enum NodeError: Error, Hashable, CustomStringConvertible {
   /// The node can't be reached, or stopped answering.
   case unreachable(String, Obstacle)
-  /// None of several nodes can be reached.
+  /// None of several nodes can be reached, or can run the request at the moment.
   case nobody([NodeError])
   /// The node answered with an error.
   case refused(NodeFailure)
@@ -116,7 +116,8 @@ package enum NodeError: Error, Hashable, CustomStringConvertible {
 
   var status: ExitStatus {
     switch self {
-    case .unreachable, .nobody, .unreadable, .placeUnreachable: .unavailable
+    case .nobody(let errors): errors.contains { $0.status == .refused } ? .refused : .unavailable
+    case .unreachable, .unreadable, .placeUnreachable: .unavailable
     case .refused, .notInTime, .placeRefused: .refused
     case .senseless: .usage
     }

@@ -1,13 +1,17 @@
 import RaftCore
+import RaftKV
 import RaftProcess
 import RaftSystem
 import RaftTransport
+import Synchronization
 
 /// Sends requests to nodes over their client protocol. Whatever answers at an address,
 /// each request is limited in time and bytes.
 package enum NodeLink {
   /// The maximum size of an answer, in bytes.
   static let answerBytesMax = 512 << 20
+  /// The choice among each list of nodes that the command uses. Otherwise, every request would wait for the same frozen node.
+  private static let failovers = Mutex<[[String]: Failover]>([:])
 
   /// Sends a request to one of several nodes. If only the leader can execute it, the leader receives it next.
   ///
@@ -15,29 +19,38 @@ package enum NodeLink {
   static func ask(
     _ request: NodeRequest, anyOf addresses: [String], seconds: Int, isRepeatable: Bool = true
   ) throws(NodeError) -> NodeReply {
-    var errors: [NodeError] = []
-    for address in addresses {
-      do throws(NodeError) {
-        return try ask(request, at: address, seconds: seconds)
-      } catch {
-        switch error {
-        case .unreachable(_, let obstacle) where isRepeatable || !obstacle.mayHaveArrived:
-          errors.append(error)
-        case .unreachable(let address, let obstacle):
-          throw .notInTime("\(address) does not answer: \(obstacle); the outcome of the request is unknown")
-        case .unreadable: errors.append(error)
-        case .refused(let failure) where Self.isWorthAnother(failure): errors.append(error)
-        default: throw error
-        }
-      }
-    }
-    guard let first = errors.first else { throw .senseless("--ip names no node") }
-    throw errors.count == 1 ? first : .nobody(errors)
+    var retries = RetryPolicy(isRepeatable: isRepeatable)
+    return try ask(request, anyOf: addresses, seconds: seconds, &retries)
   }
 
-  /// Whether another node may be able to do what this one currently can't.
-  private static func isWorthAnother(_ failure: NodeFailure) -> Bool {
-    failure.outcome == "not_executed" && (failure.isTemporary || failure.code == "not_leader")
+  static func ask(
+    _ request: NodeRequest, anyOf addresses: [String], seconds: Int, _ retries: inout RetryPolicy
+  )
+    throws(NodeError) -> NodeReply
+  {
+    try withNode(of: addresses, &retries) { address throws(NodeError) in
+      try ask(request, at: address, seconds: seconds)
+    }
+  }
+
+  /// Returns a node that answers, for work that must stay with one. If none does, that work gets the error of the first.
+  static func chooseNode(of addresses: [String], seconds: Int) -> String {
+    guard addresses.count > 1 else { return addresses.first ?? "" }
+    var retries = RetryPolicy(isRepeatable: true)
+    let chosen = try? withNode(of: addresses, &retries) { (address: String) throws(NodeError) -> String in
+      _ = try askOnce(.ping, at: address, seconds: seconds)
+      return address
+    }
+    return chosen ?? addresses[0]
+  }
+
+  private static func withNode<Value>(
+    of addresses: [String], _ retries: inout RetryPolicy, _ attempt: (String) throws(NodeError) -> Value
+  ) throws(NodeError) -> Value {
+    let fresh = try Failover(addresses)
+    var failover = failovers.withLock { $0[addresses] } ?? fresh
+    defer { failovers.withLock { [failover] in $0[addresses] = failover } }
+    return try failover.run(&retries, attempt)
   }
 
   private static func ask(_ request: NodeRequest, at address: String, seconds: Int) throws(NodeError)
@@ -81,7 +94,7 @@ package enum NodeLink {
       requests.flatMap(\.line), lines: requests.count, with: Endpoint(address), seconds: seconds)
     let replies = answer.split(separator: UInt8(ascii: "\n")).compactMap { NodeReply(Bytes($0)) }
     for failure in replies.compactMap(\.failure)
-    where isWorthAnother(failure) || failure.outcome == "unknown" || failure.code == "deadline" {
+    where failure.isTemporary || failure.outcome == "unknown" {
       throw NodeError.refused(failure)
     }
     guard replies.count == requests.count else { throw NodeError.unreachable(address, .closed) }

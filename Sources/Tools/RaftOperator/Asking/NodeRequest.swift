@@ -35,6 +35,12 @@ package struct NodeRequest: Sendable {
   var namespace: String? { NodeReply(writer.bytes)?["namespace"]?.string }
 
   static let status = NodeRequest("status")
+
+  static var ping: NodeRequest {
+    var request = NodeRequest("ping")
+    request.logsIn = false
+    return request
+  }
 }
 
 /// The error with which a node answers a request.

@@ -39,7 +39,9 @@ struct StoreAccess: Sendable {
   /// Runs a Redis command, for keys and values that JSON can't hold.
   func command(_ name: String, _ arguments: [Bytes]) throws -> Reply {
     var patient = self
-    (patient.addresses, patient.options.learnsMembers) = (SilentNodes.movedLast(in: addresses), false)
+    let first = NodeLink.chooseNode(of: addresses, seconds: 1)
+    patient.addresses = [first] + addresses.filter { $0 != first }
+    patient.options.learnsMembers = false
     // Each node gets all of `--patience`, as for a JSON request, because a long value takes its time.
     patient.options.failoverTimeout = options.timeout
     patient.options.timeout = options.timeout * addresses.count

@@ -34,23 +34,23 @@ package struct NodeOptions: ParsableArguments {
   var addresses: [String] { NodeAddresses.list(ip) }
 
   package func ask(_ request: NodeRequest, isRepeatable: Bool = true) throws(NodeError) -> NodeReply {
-    try send(request) { addresses throws(NodeError) in
+    try send(request) { () throws(NodeError) in
       try NodeLink.ask(request, anyOf: addresses, seconds: patience, isRepeatable: isRepeatable)
     }
   }
 
   /// Sends a write of one key, which runs once even if a node fails meanwhile.
   func write(_ request: NodeRequest) throws(NodeError) -> NodeReply {
-    try send(request) { addresses throws(NodeError) in
-      try SessionWrite.send(request, toAnyOf: addresses, seconds: patience)
+    try send(request) { () throws(NodeError) in
+      try SessionWrite(addresses: addresses, seconds: patience).send(request)
     }
   }
 
-  private func send(_ request: NodeRequest, by sender: ([String]) throws(NodeError) -> NodeReply)
+  private func send(_ request: NodeRequest, by sender: () throws(NodeError) -> NodeReply)
     throws(NodeError) -> NodeReply
   {
     do {
-      return try sender(SilentNodes.movedLast(in: addresses))
+      return try sender()
     } catch {
       guard case .refused(var failure) = error, failure.code == "forbidden", let namespace = request.namespace
       else { throw error }
@@ -225,7 +225,8 @@ struct TransferCommand: OperatorCommand {
   func perform() throws {
     let request = NodeRequest("transfer", [("addr", member)])
     let former = node.json ? nil : leader()
-    let reply = try node.ask(request)
+    // Without a member, a second copy would move the leadership again.
+    let reply = try node.ask(request, isRepeatable: member != nil)
     let status = Words.command("raftnode", "status", "--ip", node.ip)
     node.show(reply, awaitOutcome(after: former) ?? "leadership is being transferred; see \(status)")
   }

@@ -100,10 +100,7 @@ struct ExportCommand: OperatorCommand {
 
   /// Has the first node that answers make a copy of its state, and fetches it.
   private func download(_ line: ProgressLine) throws -> SnapshotRecords {
-    let address = node.addresses.dropLast().first {
-      (try? NodeLink.askOnce(NodeRequest("ping"), at: $0, seconds: node.patience)) != nil
-    }
-    let ip = address ?? node.addresses.last ?? ""
+    let ip = NodeLink.chooseNode(of: node.addresses, seconds: node.patience)
     // Making the copy takes as long as the data is large.
     let taken = try NodeLink.takeCopy(at: ip, seconds: max(node.patience, 600))
     guard let id = taken.fields["data"]?["id"]?.string,
