@@ -151,6 +151,16 @@ struct LayoutTests {
     #expect(pair.new.machine.dataBytes < bytes)
   }
 
+  @Test(
+    "an index of long names with a common prefix takes no more room than in records", arguments: [200, 500])
+  func commonPrefix(length: Int) throws {
+    var pair = LayoutPair(size: 100_000, level: 9)
+    let prefix = String(repeating: "p", count: length)
+    try pair.run(pair.lines(1_000, of: ["#"]).map { "ZADD k 0 \(prefix)\($0)" })
+    try pair.run(["a", "p", prefix, prefix + "5", "q"].map { "ZLEXCOUNT k [\($0) +" })
+    #expect(pair.new.machine.dataBytes <= pair.old.machine.dataBytes)
+  }
+
   @Test("a collection that is renamed to a key before the sweep's position is converted too")
   func renamed() throws {
     var pair = LayoutPair(size: 1, level: 8)

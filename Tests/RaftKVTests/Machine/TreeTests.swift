@@ -21,7 +21,7 @@ private struct ModeledTree {
   var collection: StoredCollection
   var model: [Entry] = []
   var random: RandomSource
-  /// The number of bytes that all keys share; nil for a list.
+  /// The number of bytes that most keys share; nil for a list.
   let sharedBytes: Int?
 
   init(seed: UInt64, sharedBytes: Int?) {
@@ -43,6 +43,11 @@ private struct ModeledTree {
     var cursor = try TreeReader.seek(.rank(rank), in: collection, &store)
     if let sharedBytes {
       entry.key = Bytes(repeating: 7, count: sharedBytes)
+      // Some keys leave the common prefix, on either side of it.
+      if sharedBytes > 0, random.index(below: 4) == 0 {
+        entry.key[random.index(below: 8) * sharedBytes / 8] = UInt8(random.index(below: 15))
+        if random.index(below: 8) == 0 { entry.key.removeLast(random.index(below: sharedBytes)) }
+      }
       for _ in 0..<random.index(below: 8) { entry.key.append([0, 1, 9, 255][random.index(below: 4)]) }
       rank = model.firstIndex { compare($0.key, entry.key) >= 0 } ?? model.count
       replaces = rank < model.count && model[rank].key == entry.key
@@ -114,8 +119,11 @@ struct TreeTests {
     arguments: [nil, 0, 300, 1_021, 1_100] as [Int?], 1...2 as ClosedRange<UInt64>)
   func model(sharedBytes: Int?, seed: UInt64) throws {
     var tree = ModeledTree(seed: seed, sharedBytes: sharedBytes)
-    while tree.model.count < 700 { try tree.round(isGrowing: true) }
-    #expect(tree.collection.tree.height >= (sharedBytes ?? 0 > 1_000 ? 3 : 2))
+    let height = sharedBytes ?? 0 > 1_000 ? 3 : 2
+    while tree.model.count < (tree.collection.tree.height < height ? 3_000 : 700) {
+      try tree.round(isGrowing: true)
+    }
+    #expect(tree.collection.tree.height >= height)
     while !tree.model.isEmpty { try tree.round(isGrowing: false) }
     #expect(tree.records.isEmpty && tree.store.counts.bytes == 0 && tree.collection.tree.height == 0)
   }

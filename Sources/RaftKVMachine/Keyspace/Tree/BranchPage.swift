@@ -18,6 +18,8 @@ enum TreeTarget {
 /// | links | for each child, its number (6 bytes) and the end of its separator (2 bytes) |
 /// | separators | for each child but the first, a lower bound of its keys that is also an upper bound of those before it |
 ///
+/// The first child's slot holds a prefix that all separators share, and that the other slots leave out. It may be empty.
+///
 /// The open child has all entries that the others don't, whatever its positions say. So its count can change without a write,
 /// and a queue or a stream rewrites only leaves, until one is full or empty.
 struct BranchPage {
@@ -61,12 +63,15 @@ struct BranchPage {
 
   func number(ofChild index: Int) -> UInt64 { link(index) & TreeRoot.numberMax }
 
-  /// Returns the place of a child's separator in the page.
+  /// The range of the separators' common prefix in the page.
+  var prefix: Range<Int> { separator(ofChild: 0) }
+
+  /// Returns the range of a child's separator in the page, without the prefix.
   @inline(__always)
   func separator(ofChild index: Int) -> Range<Int> {
     let base = Self.headBytes &+ count &* Self.childBytes
     let end = min(base &+ Int(link(index) >> 48), bytes.count)
-    return (index == 0 ? end : min(base &+ Int(link(index &- 1) >> 48), end))..<end
+    return (index == 0 ? base : min(base &+ Int(link(index &- 1) >> 48), end))..<end
   }
 
   /// Returns the index of the child that leads to a place.
@@ -75,7 +80,14 @@ struct BranchPage {
     case .rank(let sought):
       if sought >= total - 1 { return count - 1 }
       return sought == 0 ? 0 : lastChild { rank(ofChild: $0) <= sought }
-    case .key(let sought): return lastChild { bytes.part(separator(ofChild: $0)).order(against: sought) <= 0 }
+    case .key(var sought):
+      let prefix = prefix
+      if !prefix.isEmpty {
+        let order = sought.part(upTo: prefix.count).order(against: bytes.part(prefix))
+        guard order == 0 else { return order < 0 ? 0 : count - 1 }
+        sought = sought.part(from: prefix.count)
+      }
+      return lastChild { bytes.part(separator(ofChild: $0)).order(against: sought) <= 0 }
     }
   }
 

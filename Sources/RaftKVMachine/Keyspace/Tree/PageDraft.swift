@@ -48,12 +48,14 @@ struct PageDraft {
     guard let branch = BranchPage(page, total: count) else { return false }
     open = branch.open
     rows.reserveCapacity(branch.count + 1)
+    let prefix = page.part(branch.prefix)
     for index in 0..<branch.count {
-      let (separator, number) = (branch.separator(ofChild: index), branch.number(ofChild: index))
+      var separator = index == 0 ? 0..<0 : branch.separator(ofChild: index)
+      if index > 0, prefix.count > 0 { separator = keep(prefix.array + page.part(separator).elements) }
       guard let ranks = branch.ranks(ofChild: index), separator.count <= LeafEntry.keyBytesMax else {
         return false
       }
-      rows.append(Row(range: separator, count: ranks.count, number: number))
+      rows.append(Row(range: separator, count: ranks.count, number: branch.number(ofChild: index)))
     }
     return true
   }
@@ -76,8 +78,25 @@ struct PageDraft {
   private func size(of part: Range<Int>) -> Int {
     guard !part.isEmpty else { return 0 }
     if isLeaf { return rows[part.upperBound - 1].range.upperBound - rows[part.lowerBound].range.lowerBound }
-    let fixed = BranchPage.headBytes + part.count * BranchPage.childBytes
-    return part.dropFirst().reduce(fixed) { $0 + rows[$1].range.count }
+    let shared = prefix(of: part).count
+    let fixed = BranchPage.headBytes + part.count * BranchPage.childBytes + shared
+    return part.dropFirst().reduce(fixed) { $0 + rows[$1].range.count - shared }
+  }
+
+  /// The length from which a prefix saves more than it costs to restore the separators.
+  private static var prefixBytesMin: Int { 24 }
+
+  /// Returns the prefix that a branch with some rows stores only once. Otherwise, an index of URLs would have branches of a
+  /// few children each, and take a sixth more memory.
+  private func prefix(of part: Range<Int>) -> Range<Int> {
+    guard part.count > 2 else { return 0..<0 }
+    var shared = rows[part.lowerBound + 1].range
+    for index in part.dropFirst(2) {
+      guard shared.count >= Self.prefixBytesMin else { break }
+      let count = bytes.lend { $0.part(shared).memory.sharedCount(with: $0.part(rows[index].range).memory) }
+      shared = shared.prefix(count)
+    }
+    return shared.count >= Self.prefixBytesMin ? shared : 0..<0
   }
 
   private func isOverfull(_ part: Range<Int>) -> Bool {
@@ -152,21 +171,28 @@ struct PageDraft {
     if isLeaf { return bytes[rows[part.lowerBound].range.lowerBound...].prefix(size(of: part)).array }
     let open = min(max(open, part.lowerBound), part.upperBound - 1)
     let total = part.reduce(0) { $0 + rows[$1].count }
+    let shared = prefix(of: part)
     return Bytes(upTo: size(of: part)) { page in
       page.append(UInt8(part.count))
       page.append(UInt8(open - part.lowerBound))
       page.append(littleEndian: UInt32(truncatingIfNeeded: total))
-      var (rank, end) = (0, 0)
+      var rank = 0
+      var end = shared.count
       for index in part {
         page.append(littleEndian: UInt32(truncatingIfNeeded: rank))
         rank += rows[index].count
       }
       for index in part {
-        if index > part.lowerBound { end += rows[index].range.count }
+        if index > part.lowerBound { end += rows[index].range.count - shared.count }
         page.append(littleEndian: rows[index].number | UInt64(end) << 48)
       }
       guard end > 0 else { return }
-      bytes.lend { for index in part.dropFirst() { page.append(string: $0.part(rows[index].range)) } }
+      bytes.lend {
+        page.append(string: $0.part(shared))
+        for index in part.dropFirst() {
+          page.append(string: $0.part(rows[index].range).part(from: shared.count))
+        }
+      }
     }
   }
 }
