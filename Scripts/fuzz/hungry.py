@@ -46,7 +46,7 @@ class Run:
         self.lock = threading.Lock()
 
     def be_hungry(self, number: int) -> None:
-        traffic = Traffic(self.options.seed * 1_000 + number, self.options.value_mebibytes * MIB)
+        traffic = Traffic(self.options.seed, number, self.options.value_mebibytes * MIB)
         while not self.is_over.wait(0.05):
             node = traffic.chance.choice([node for node in self.cluster.nodes if node is not self.restarting])
             process, results = node.process, []

@@ -10,7 +10,7 @@ from contextlib import ExitStack
 from harness.clients import Command, RedisClient
 from harness.cluster import Node
 
-KEYS = 16
+MIX_SECONDS = 15
 SERVED = "served"
 
 
@@ -18,25 +18,51 @@ def kind_of(error: str) -> str:
     return re.sub(r"\d+", "N", error[:110])
 
 
-class Traffic:
-    """One client's requests. A seed repeats them, but not their timing."""
+class Mix:
+    """What all clients prefer for a while. In an even mix, deletions and short values relieve every shortage."""
 
-    def __init__(self, seed: int, value_bytes: int) -> None:
-        self.chance = random.Random(seed)
+    def __init__(self, seed: str) -> None:
+        chance = random.Random(seed)
+        self.seed = seed
+        self.keys = chance.choice([16, 48])
+        self.halvings_max = chance.choice([1, 1, 6])
+        self.share_of_zeros = chance.choice([0, 0.5, 1])
+        self.bias = chance.choice([0, 8, 8])
+
+    def weights(self, choice: str, count: int) -> list[float]:
+        chance = random.Random(f"{self.seed} {choice}")
+        return [chance.random() ** self.bias for _ in range(count)]
+
+
+class Traffic:
+    """One client's requests. A seed repeats the mixes, but not the timing."""
+
+    def __init__(self, seed: int, client: int, value_bytes: int) -> None:
+        self.seed = seed
+        self.start = time.monotonic()
+        self.mix = self.current_mix()
+        self.chance = random.Random(f"{seed} client {client}")
         self.value_bytes = value_bytes
         self.is_full = False
 
+    def current_mix(self) -> Mix:
+        return Mix(f"{self.seed} mix {int(time.monotonic() - self.start) // MIX_SECONDS}")
+
     def size(self) -> int:
-        return max(int(self.value_bytes / 2 ** self.chance.uniform(0, 6)) - 8, 1)
+        return max(int(self.value_bytes / 2 ** self.chance.uniform(0, self.mix.halvings_max)) - 8, 1)
 
     def key(self, kind: str = "string") -> str:
-        return f"hungry:{kind}:{self.chance.randrange(KEYS)}"
+        return f"hungry:{kind}:{self.chance.randrange(self.mix.keys)}"
+
+    def keys(self, kind: str) -> list[str]:
+        return [self.key(kind) for _ in range(self.chance.randint(1, self.mix.keys))]
 
     def value(self) -> bytes:
-        return bytes(self.size()) if self.chance.random() < 0.5 else self.chance.randbytes(self.size())
+        is_zeros = self.chance.random() < self.mix.share_of_zeros
+        return bytes(self.size()) if is_zeros else self.chance.randbytes(self.size())
 
     def deletion(self) -> Command:
-        return ["DEL", *(self.key(kind) for kind in ("string", "list") for _ in range(self.chance.randint(1, KEYS)))]
+        return ["DEL", *self.keys("string"), *self.keys("list")]
 
     def short_command(self) -> Command:
         """Returns a short request that may read or create much data."""
@@ -53,14 +79,15 @@ class Traffic:
             ["GET", key],
             ["MGET", key, other],
             ["DUMP", key],
+            ["EXISTS", *self.keys("string")],
             self.deletion(),
             ["COPY", self.key("list"), self.key("list"), "REPLACE"],
             ["LRANGE", self.key("list"), 0, -1],
         ]
-        return self.chance.choice(commands)
+        return self.chance.choices(commands, self.mix.weights("command", len(commands)))[0]
 
     def pipeline(self) -> list[Command]:
-        form = self.chance.randrange(6)
+        form = self.chance.choices(range(6), self.mix.weights("form", 6))[0]
         if self.is_full:
             self.is_full = False
             return [self.deletion()]
@@ -69,18 +96,21 @@ class Traffic:
         if form == 1:
             key, count = self.key("list"), 2 ** self.chance.randrange(14)
             return [["DEL", key], ["RPUSH", key, *[bytes(self.size() // count)] * count]]
-        commands = [self.short_command() for _ in range(2 ** self.chance.randrange(5))]
+        commands = [self.short_command() for _ in range(2 ** self.chance.randrange(6))]
+        if form == 3:
+            return [words for command in commands for words in (["MULTI"], command, ["EXEC"])]
         return [["MULTI"], *commands[:4], ["EXEC"]] if form == 2 else commands
 
     def crowd(self) -> list[list[Command]]:
         """Returns the requests of many connections that do the same to different keys."""
-        first, count = self.short_command(), self.chance.randint(2, 2 * KEYS)
+        first, count = self.short_command(), self.chance.randint(2, 32)
         if first[0] in ("SETBIT", "SETRANGE", "GET", "DUMP"):
-            return [[[first[0], f"hungry:string:{number % KEYS}", *first[2:]]] for number in range(count)]
+            return [[[first[0], f"hungry:string:{number % self.mix.keys}", *first[2:]]] for number in range(count)]
         return [[self.short_command()] for _ in range(count)]
 
     def send(self, node: Node) -> Iterator[str]:
         """Sends some requests, and yields the kind of each result."""
+        self.mix = self.current_mix()
         if self.chance.random() < 0.05:
             yield from self.send_json(node)
         elif self.chance.random() < 0.05:
@@ -89,7 +119,7 @@ class Traffic:
             yield from self.send_redis(node, [self.pipeline()])
 
     def send_json(self, node: Node) -> Iterator[str]:
-        key, value = f"hungry:string:{KEYS - 1}", "x" * (self.size() // 2)
+        key, value = "hungry:string:0", "x" * (self.size() // 2)
         with node.json(120) as client:
             for request in ({"type": "put", "key": key, "value": value}, {"type": "get", "key": key}):
                 reply = client.ask(request)
