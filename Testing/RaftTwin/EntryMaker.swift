@@ -148,6 +148,7 @@ struct EntryMaker {
         if random.isOne(in: 10) { marks.insert(.stopsAtWait) }
         if level >= FeatureLevel.ofBackpressure, calls.count > 2 {
           marks.formUnion(calls.count.isMultiple(of: 4) ? [.resumable, .retry] : .resumable)
+          if calls.count.isMultiple(of: 3) { marks.insert(.trial) }
         }
       }
     } else if level == 5, random.isOne(in: 10) {

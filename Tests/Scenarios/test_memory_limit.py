@@ -100,6 +100,34 @@ def test_pipeline_that_creates_much_data_starves_no_client(small, is_transaction
             assert int(reply.text) < 50
 
 
+@pytest.mark.parametrize("is_transaction", [False, True])
+def test_crowd_that_creates_much_data_starves_no_client(small, is_transaction):
+    create = "redis.call('copy', KEYS[1], 'copy', 'replace') return redis.call('incr', 'copies')"
+    count = ["EVAL", "return tonumber(redis.call('get', 'copies'))", 0]
+    with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, ExitStack() as stack:
+        other, *crowd = (stack.enter_context(cluster.nodes[0].redis(600)) for _ in range(61))
+        other.insist("SETBIT", "long", BIT, 1)
+        other.insist("WATCH", "unchanged")
+        for client in crowd:
+            client.send([["EVAL", create, 1, "long"]])
+        eventually("the crowd has queued up", lambda: other.insist("EXISTS", "copies").text == b"1")
+        reply = other.transaction([count]).items[0] if is_transaction else other.insist(*count)
+        assert int(reply.text) < 30
+        assert sorted(int(client.read().text) for client in crowd) == list(range(1, 61))
+
+
+def test_postponed_writes_fail_at_the_request_timeout(small):
+    create = "redis.call('copy', KEYS[1], 'copy', 'replace') return redis.call('incr', 'copies')"
+    with Cluster(small, 1, store="memory", arguments=["--request-timeout", "3"]) as cluster, ExitStack() as stack:
+        other, *crowd = (stack.enter_context(cluster.nodes[0].redis(600)) for _ in range(901))
+        other.insist("SETBIT", "long", BIT, 1)
+        for client in crowd:
+            client.send([["EVAL", create, 1, "long"]])
+        rejected = sum(client.read().raw.startswith(b"-TRYAGAIN") for client in crowd)
+        assert rejected > 0
+        assert int(other.insist("GET", "copies").text) <= len(crowd) - rejected
+
+
 def test_in_memory_node_stops_a_pipeline_at_its_data_limit(small):
     with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:
         replies = client.pipeline(["SETBIT", f"k{n}", BIT, 1] for n in range(30))
@@ -109,7 +137,9 @@ def test_in_memory_node_stops_a_pipeline_at_its_data_limit(small):
         expect_bits(cluster, stored)
 
 
-def test_in_memory_node_gives_up_its_snapshots_for_a_command(small):
+@pytest.mark.parametrize("form", ["transaction", "script"])
+def test_in_memory_node_gives_up_its_snapshots_for_a_command(small, form):
+    script = "local t = {} for i = 1, 7 do t[i] = string.rep('x', 5e7) end return #t"
     with Cluster(small, 1, store="memory", arguments=PATIENT) as cluster, cluster.nodes[0].redis(600) as client:
         with cluster.nodes[0].json(600) as operator:
             copies = []
@@ -120,8 +150,11 @@ def test_in_memory_node_gives_up_its_snapshots_for_a_command(small):
                 client.insist("FLUSHALL")
             for number in range(4):
                 client.insist("SETBIT", f"other{number}", BIT, 1)
-            client.transaction([["SETBIT", f"k{number}", BIT, 1] for number in range(6)])
-            expect_bits(cluster, 6)
+            if form == "script":
+                assert client.insist("EVAL", script, 0).text == b"7"
+            else:
+                client.transaction([["SETBIT", f"k{number}", BIT, 1] for number in range(6)])
+                expect_bits(cluster, 6)
             assert operator.ask({"type": "snapshot", "id": copies[0], "offset": 0})["error"]["code"] == "no_snapshot"
 
 

@@ -6,34 +6,90 @@ import RaftTransport
 ///
 /// While the machine postpones such writes, one at a time runs as ``RunMarks/retry``. Afterwards, all others run at once.
 ///
+/// A write that would have to queue first runs as a ``RunMarks/trial``. Otherwise, an `EXPIRE` would wait a minute for a hundred
+/// clients that create 50 MB each.
+///
 /// `@unchecked Sendable`: confined to the node's loop.
 final class PostponedWrites: @unchecked Sendable {
-  /// Proposes a write again, with or without the mark.
-  typealias Retry = (_ isMarked: Bool) -> Void
+  typealias Outcome = Result<KeyValueOutcome, ReplicaError>
+  /// Proposes a write again with further marks, and passes on its outcome.
+  typealias Proposal = (RunMarks, @escaping (Outcome) -> Void) -> Void
 
-  private var waiting: Deque<(client: RESPHandler, retry: Retry)> = []
-  /// The client whose marked write is under way.
+  private struct Write {
+    let client: RESPHandler
+    let deadline: UInt64
+    let propose: Proposal
+    var hadTrial = false
+  }
+
+  /// The number of trials that may be under way, which bounds the memory that they take together.
+  private static var trialsMax: Int { 64 }
+
+  private var untried: Deque<Write> = []
+  private var waiting: Deque<Write> = []
+  /// The clients whose trials are under way, and the one whose retry is.
+  private var trials: Set<ObjectIdentifier> = []
   private var current: RESPHandler?
 
-  /// Adds a write. One that was postponed in its turn keeps its place.
-  func add(for client: RESPHandler, _ retry: @escaping Retry) {
-    if current === client { waiting.prepend((client, retry)) } else { waiting.append((client, retry)) }
-    if current == nil || current === client { advance(after: client) }
+  /// Adds a write. Its client gets the outcome, or an error if the write doesn't start within the request timeout.
+  func add(for client: RESPHandler, _ propose: @escaping Proposal) {
+    let loop = client.connection.loop
+    enqueue(Write(client: client, deadline: loop.milliseconds &+ client.timeout, propose: propose))
+    advance(on: loop)
   }
 
   /// Notes that a client's write has ended, or that the client has left.
-  func end(of client: RESPHandler) { if current === client { advance(after: client) } }
+  func end(of client: RESPHandler) {
+    guard current === client || trials.remove(ObjectIdentifier(client)) != nil else { return }
+    if current === client { current = nil }
+    advance(on: client.connection.loop)
+  }
 
-  private func advance(after client: RESPHandler) {
-    current = nil
+  private func enqueue(_ write: Write) {
+    let isNext = current == nil && waiting.isEmpty
+    if isNext || write.hadTrial { waiting.append(write) } else { untried.append(write) }
+  }
+
+  private func advance(on loop: EventLoop) {
     // The caller is still handling the results of an entry.
-    client.connection.loop.async { [self] in
-      while current == nil, let (next, retry) = waiting.popFirst() {
-        guard !next.isOver else { continue }
-        let isMarked = (next.replica.shortcuts as? KeyValueShortcuts)?.isPostponing ?? true
-        if isMarked { current = next }
-        retry(isMarked)
+    loop.async { [self] in
+      while !untried.isEmpty, trials.count < Self.trialsMax || isCalm(for: untried[0]) {
+        let write = untried.removeFirst()
+        start(write, as: isCalm(for: write) ? [] : .trial)
       }
+      while current == nil, let write = waiting.popFirst() {
+        start(write, as: isPostponing(for: write) ? .retry : [])
+      }
+    }
+  }
+
+  private func isPostponing(for write: Write) -> Bool {
+    (write.client.replica.shortcuts as? KeyValueShortcuts)?.isPostponing ?? true
+  }
+
+  /// Whether a write would no longer have to queue.
+  private func isCalm(for write: Write) -> Bool {
+    current == nil && waiting.isEmpty && !isPostponing(for: write)
+  }
+
+  private func start(_ write: Write, as marks: RunMarks) {
+    let client = write.client
+    guard !client.isOver else { return }
+    guard client.connection.loop.milliseconds < write.deadline else {
+      return client.answered(.failure(.notExecuted(.deadline)))
+    }
+    var write = write
+    if marks == .retry { current = client }
+    if marks == .trial {
+      trials.insert(ObjectIdentifier(client))
+      write.hadTrial = true
+    }
+    write.propose(marks) { [self, write] outcome in
+      end(of: client)
+      guard RESPHandler.isPostponed(outcome) else { return client.answered(outcome) }
+      // A write that was postponed in its turn keeps its position.
+      if marks == .retry { waiting.prepend(write) } else { enqueue(write) }
+      advance(on: client.connection.loop)
     }
   }
 }

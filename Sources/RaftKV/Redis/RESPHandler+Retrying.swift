@@ -41,13 +41,8 @@ extension RESPHandler {
 
   private func retry(_ calls: [KeyValueCall], watched: [WatchedKey], _ marks: RunMarks) {
     let login = client.state.session.login
-    clients.postponed.add(for: self) { [self] isMarked in
-      propose(login.marking(.run(calls, watched: watched, marks: isMarked ? marks.union(.retry) : marks))) {
-        [self] result in
-        if Self.isPostponed(result) { return retry(calls, watched: watched, marks) }
-        clients.postponed.end(of: self)
-        answered(result)
-      }
+    clients.postponed.add(for: self) { [self] further, handler in
+      propose(login.marking(.run(calls, watched: watched, marks: marks.union(further))), then: handler)
     }
   }
 }

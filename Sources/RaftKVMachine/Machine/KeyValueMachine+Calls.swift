@@ -23,15 +23,44 @@ extension KeyValueMachine {
       return .done
     case .reserved: return perform(calls, from: 0, watched: watched, [], with: rights)
     case .commands(let first, let marks):
+      if marks.contains([.trial, .resumable]), keyspace.rules.hasBackpressure {
+        return performTrial(calls, from: first, watched: watched, marks, with: rights)
+      }
       return perform(calls, from: first, watched: watched, marks, with: rights)
     }
+  }
+
+  @inline(never)
+  private mutating func performTrial(
+    _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
+  ) -> KeyValueOutcome {
+    // A command loads a value before it is charged for it, so failed trials would otherwise take nearly as long as the writes.
+    guard !calls[first...].prefix(16).contains(where: { rewritesLongValue($0) }) else { return .replies([]) }
+    keyspace.meter.beginTrial()
+    let outcome = perform(calls, from: first, watched: watched, marks, with: rights)
+    guard case .replies(let replies) = outcome else { return outcome }
+    let fitting = replies.prefix { !$0.isOverBudget(proposedAt: FeatureLevel.ofBackpressure) }
+    return keyspace.meter.hasRefused ? .replies(Array(fitting)) : outcome
+  }
+
+  private mutating func rewritesLongValue(_ call: KeyValueCall) -> Bool {
+    guard let info = call.info, info.mayAmplify, info.accepts(argumentCount: call.arguments.count) else {
+      return false
+    }
+    var isLong = false
+    for position in info.keyIndices(of: call.arguments).prefix(4) where !isLong {
+      keyspace.seek(call.namespace, call.arguments.slice(position), upTo: 0) { _, size in
+        isLong = size > WorkMeter.trialBytes
+      }
+    }
+    return isLong
   }
 
   private mutating func perform(
     _ calls: [KeyValueCall], from first: Int, watched: [WatchedKey], _ marks: RunMarks, with rights: Rights?
   ) -> KeyValueOutcome {
     let isResumable = marks.contains(.resumable) && keyspace.rules.hasBackpressure
-    if isResumable {
+    if isResumable, !marks.contains(.trial) {
       guard !isEntryFull, memory.admits(calls, isRetry: marks.contains(.retry), in: &keyspace.backend) else {
         return .replies([])
       }

@@ -152,6 +152,9 @@ package struct RunMarks: OptionSet, Hashable, Sendable {
   package static let resumable = RunMarks(rawValue: 8)
   /// The resumable calls were postponed, and their node has no other retry under way.
   package static let retry = RunMarks(rawValue: 16)
+  /// The resumable calls were postponed, and run at once within the small budget of ``WorkMeter/beginTrial()``. From the first
+  /// command or transaction that exceeds it, they neither run nor get a reply.
+  package static let trial = RunMarks(rawValue: 32)
 }
 
 extension KeyValueCall {

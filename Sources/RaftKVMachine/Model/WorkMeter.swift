@@ -130,6 +130,18 @@ package struct WorkMeter: Hashable, Sendable {
     self.totalBytesMax = totalBytesMax
   }
 
+  /// The memory and the work of a trial. A new value for either needs a new feature level.
+  static var trialBytes: Int { 256 << 10 }
+  private static var trialUnits: Int { 4 << 20 }
+
+  /// Starts a new budget, which suffices for an everyday command and is no risk for a member that is short of memory.
+  mutating func beginTrial() {
+    var lower = limits
+    lower.units = min(limits.units, Self.trialUnits)
+    lower.memoryBytes = min(limits.memoryBytes ?? .max, Self.trialBytes)
+    self = WorkMeter(limits: lower)
+  }
+
   /// Everything that was counted. The recorded logs of each release pin these numbers, in this order.
   var counters: [Int] {
     [units, answerBytesLeft, memoryBytesLeft, gatheredEarlier &+ gatheredBytes, knownScriptBytes]
@@ -190,7 +202,20 @@ package struct WorkMeter: Hashable, Sendable {
   private mutating func draw() throws(CommandError) {
     bytesUntilDraw = Self.drawBytes
     guard gatheredBytes <= totalBytesLeft else { throw refuse(with: .overMemory(of: totalBytesMax)) }
-    let bytes = heldBytes + answeredBytes + scriptBytes + gatheredBytes
+    try makeRoom(for: 0)
+  }
+
+  /// Charges for a copy that is about to be made.
+  mutating func charge(copying bytes: Int) throws(CommandError) {
+    try charge(bytes)
+    if bytes >= Self.drawBytes { try makeRoom(for: bytes) }
+  }
+
+  /// Draws from the budget of the process before an allocation that isn't counted yet. This changes no result of a committed
+  /// command. Otherwise, a script could make three copies of 64 MiB before the node learned that it must free some memory.
+  @inline(never)
+  mutating func makeRoom(for comingBytes: Int) throws(CommandError) {
+    let bytes = heldBytes &+ answeredBytes &+ scriptBytes &+ gatheredBytes &+ comingBytes
     guard isQuery else { return MachineMemory.draw(forCommand: bytes) }
     guard MachineMemory.draw(forRead: bytes) else { throw refuse(with: .noFreeMemory) }
   }

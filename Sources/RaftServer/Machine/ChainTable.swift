@@ -91,8 +91,10 @@ struct ChainTable: Sendable {
   /// Returns the bytes of a command. Each part is released as soon as it is copied, so that the command isn't in
   /// memory twice.
   static func join(_ parts: inout [Bytes]) -> Bytes {
+    let size = parts.reduce(0) { $0 + $1.count }
+    if size >= 1 << 20 { MachineMemory.draw(forCommand: size) }
     var whole: Bytes = []
-    whole.reserveCapacity(parts.reduce(0) { $0 + $1.count })
+    whole.reserveCapacity(size)
     parts.reverse()
     while let next = parts.popLast() { whole += next }
     return whole

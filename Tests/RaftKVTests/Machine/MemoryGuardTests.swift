@@ -75,6 +75,27 @@ struct MemoryGuardTests {
     #expect(log.run(["COPY a c"], marks: .resumable) == [.integer(1)])
   }
 
+  @Test(
+    "a trial runs everyday commands while others are postponed, and stops before one that needs more",
+    arguments: [
+      "SETBIT c 50000000 1", "SETRANGE c 300000 x", "COPY a c", "COPY list c", "LPOP list 12",
+      "EVAL redis.call('incr','n')_pcall(string.rep,'x',1e6) 0",
+      "EVAL redis.call('incr','n')_redis.pcall('copy','a','c') 0",
+    ])
+  func trial(line: String) {
+    var log = limitedLog()
+    log.apply(.run([ReservedCall.limitMemory(0).call]))
+    log.run(["SETRANGE d 34000000 x"], marks: .resumable)
+    let everyday = ["EVAL return_redis.call('incr','n') 0", "EXPIRE n 9"]
+    #expect(log.run(everyday, marks: .resumable).isEmpty)
+    #expect(log.run(everyday, marks: [.resumable, .trial]) == [.integer(1), .integer(1)])
+    #expect(log.run(["INCR n", line], marks: [.resumable, .trial, .transaction]).isEmpty)
+    let replies = log.run(["INCR n", line, "INCR n"], marks: [.resumable, .trial])
+    #expect(replies == (line == "COPY a c" ? [] : [.integer(2)]))
+    #expect(log.run("GET n") == .bulk("\(1 + replies.count)"))
+    #expect(log.run(["EXISTS c", "LLEN list"]) == [.integer(0), .integer(12)])
+  }
+
   @Test("the limit falls at once, and rises only when all members have reported")
   func leader() {
     func limit(_ mebibytes: Int, isComplete: Bool, replacing current: Int) -> Int? {

@@ -2,7 +2,7 @@ import RaftCore
 import RaftScript
 
 /// The connection between a running script and the store.
-final class ScriptHost {
+final class ScriptHost: LuaMemoryHost {
   private static let keysName = Bytes("KEYS".utf8)
   private static let argumentsName = Bytes("ARGV".utf8)
   private let store: UnsafeMutablePointer<Keyspace>
@@ -153,6 +153,15 @@ final class ScriptHost {
     // In a transaction, the connection would take this error for a stream without entries.
     if reply.isWaiting, case .error(let text) = reply { return .error("ERR " + text) }
     return reply
+  }
+
+  func makeRoom(for run: LuaRun, temporaryBytes: Int) throws(LuaError) {
+    let uncounted = grant.bytes &- run.bytesLeft &- keyspace.meter.scriptBytes
+    do throws(CommandError) {
+      try keyspace.meter.makeRoom(for: max(uncounted, 0) &+ temporaryBytes)
+    } catch {
+      throw .exhausted
+    }
   }
 
   /// Counts the script's memory together with that of its commands, and leaves it only the rest.

@@ -133,6 +133,7 @@ enum ScriptLibrary {
     let knownBytes = 4 * arguments.count + stringBytes
     // The words are freed after the call, so they only have to fit. A call can name one long string thousands of times.
     if knownBytes > run.bytesLeft { try run.allocate(knownBytes) }
+    if knownBytes >= LuaRun.announcedBytesMin { try run.announce(temporaryBytes: knownBytes) }
     let bytes = Bytes(upTo: knownBytes + ScoreText.bytesMax * numberCount) { filler in
       for place in arguments.indices {
         switch arguments[place] {

@@ -32,7 +32,7 @@ enum BitCommands {
     }
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
     let isLonger = draft.count <= offset / 8
-    try store.meter.charge(draft.copyUnits(upTo: offset / 8))
+    try store.meter.charge(copying: draft.copyUnits(upTo: offset / 8))
     draft.extend(to: offset / 8 + 1)
     let mask: UInt8 = 0x80 >> UInt8(offset % 8)
     let was = draft[offset / 8] & mask != 0

@@ -172,7 +172,7 @@ enum BitOperationCommands {
     }
     try store.meter.checkLength(length)
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
-    try store.meter.charge(draft.copyUnits(upTo: length) + 256 * actions.count)
+    try store.meter.charge(copying: draft.copyUnits(upTo: length) + 256 * actions.count)
     draft.extend(to: length)
     var replies: [Reply] = []
     for (field, action) in actions {

@@ -215,7 +215,7 @@ enum StringCommands {
   private static func append(_ call: CommandCall, _ store: inout Keyspace) throws(CommandError) -> Reply {
     let draft = try StoredString.draft(call.key, in: call.namespace, &store)
     try store.meter.checkLength(draft.count + call.arguments.length(of: 2))
-    try store.meter.charge(draft.copyUnits(upTo: 0))
+    try store.meter.charge(copying: draft.copyUnits(upTo: 0))
     draft.write(call.arguments.slice(2), at: draft.count)
     try draft.save(as: .string, call.key, in: call.namespace, &store)
     return .integer(Int64(draft.count))
@@ -237,7 +237,7 @@ enum StringCommands {
     try store.meter.checkLength(Int(offset))
     let end = Int(offset) + patch.count
     try store.meter.checkLength(end)
-    try store.meter.charge(draft.copyUnits(upTo: end))
+    try store.meter.charge(copying: draft.copyUnits(upTo: end))
     draft.write(patch, at: Int(offset))
     try draft.save(as: .string, call.key, in: call.namespace, &store)
     return .integer(Int64(draft.count))

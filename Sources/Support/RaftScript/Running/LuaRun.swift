@@ -53,6 +53,9 @@ package final class LuaRun {
   /// The memory that the run may still allocate, in bytes; negative once it has asked for more. Freed memory isn't
   /// returned, because that would depend on reference counts.
   package var bytesLeft = Int.max
+  /// The memory that the run may allocate before it next tells a ``LuaMemoryHost``.
+  private var unannouncedBytesLeft = announcedBytesMin
+  package static var announcedBytesMin: Int { 4 << 20 }
   /// Whether the arguments and results of library functions must fit into that memory.
   package var limitsLists = false
   /// The number of arguments that the running library functions hold.
@@ -157,6 +160,7 @@ package final class LuaRun {
   package func restart(units: Int, seed: UInt64, host: AnyObject? = nil) {
     (unitsLeft, random, self.host) = (units, seed, host)
     (bytesLeft, limitsLists, countedPlaces) = (.max, false, Self.freePlaces)
+    unannouncedBytesLeft = Self.announcedBytesMin
     (line, functionName, json) = (1, "?", JSONSettings())
     (open, pairGuess, objectCount) = ((0, 0), 0, 0)
   }
@@ -193,6 +197,14 @@ package final class LuaRun {
       throw .exhausted
     }
     bytesLeft -= bytes
+    unannouncedBytesLeft &-= bytes
+    if unannouncedBytesLeft < 0 { try announce(temporaryBytes: 0) }
+  }
+
+  /// Lets the host make room for the run's memory, and for some bytes that it needs only briefly.
+  @inline(never) package func announce(temporaryBytes: Int) throws(LuaError) {
+    unannouncedBytesLeft = Self.announcedBytesMin
+    try (host as? any LuaMemoryHost)?.makeRoom(for: self, temporaryBytes: temporaryBytes)
   }
 
   /// Charges for copying the results of a call, and returns them.
