@@ -139,6 +139,8 @@ package struct WorkMeter: Hashable, Sendable {
     var lower = limits
     lower.units = min(limits.units, Self.trialUnits)
     lower.memoryBytes = min(limits.memoryBytes ?? .max, Self.trialBytes)
+    lower.replyBytes = min(limits.replyBytes, Self.trialBytes)
+    lower.answerBytes = min(limits.answerBytes, Self.trialBytes)
     self = WorkMeter(limits: lower)
   }
 

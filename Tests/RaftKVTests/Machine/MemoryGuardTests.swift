@@ -79,12 +79,14 @@ struct MemoryGuardTests {
     "a trial runs everyday commands while others are postponed, and stops before one that needs more",
     arguments: [
       "SETBIT c 50000000 1", "SETRANGE c 300000 x", "COPY a c", "COPY list c", "LPOP list 12",
+      "SRANDMEMBER set -1000",
       "EVAL redis.call('incr','n')_pcall(string.rep,'x',1e6) 0",
       "EVAL redis.call('incr','n')_redis.pcall('copy','a','c') 0",
     ])
   func trial(line: String) {
     var log = limitedLog()
     log.apply(.run([ReservedCall.limitMemory(0).call]))
+    log.run("SADD set " + String(repeating: "x", count: 1_000))
     log.run(["SETRANGE d 34000000 x"], marks: .resumable)
     let everyday = ["EVAL return_redis.call('incr','n') 0", "EXPIRE n 9"]
     #expect(log.run(everyday, marks: .resumable).isEmpty)
