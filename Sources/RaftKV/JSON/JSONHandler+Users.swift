@@ -47,7 +47,7 @@ extension JSONHandler {
       client.isHeld = false
       // An administrative request may change the users.
       confirmedEnd = isCurrent && !isAdministrative ? end : 0
-      let denial = access.source?.users()?.denial(of: operation, by: login)
+      let denial = (access.source?.users() ?? users).denial(of: operation, by: login)
       if denial != nil, !isCurrent, !isAdministrative {
         client.refuse(number, RequestRefusal(.unconfirmed))
       } else {

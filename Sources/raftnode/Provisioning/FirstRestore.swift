@@ -39,6 +39,7 @@ actor FirstRestore {
 
   /// Restores if the replica's turn to bootstrap comes, and then stops it. Meanwhile, it answers probes.
   func follow(_ replica: KeyValueReplica) async {
+    guard await replica.status().clusterID == nil else { return staging.discard() }
     var hasDraft = false
     while await replica.status().clusterID == nil {
       if !hasDraft, replica.isFoundingDeferred {
@@ -57,6 +58,9 @@ actor FirstRestore {
       guard (try? await Task.sleep(for: Self.pause)) != nil else { return }
     }
     staging.discard()
+    logger.notice(
+      "this node restores nothing, because it has joined an existing cluster. "
+        + "That cluster started from the backup only if all of its initial nodes had --restore-from")
   }
 
   private func makeDraft() async throws {
@@ -73,7 +77,7 @@ actor FirstRestore {
   func finish() -> Outcome {
     guard case .restored = outcome else { return outcome }
     do { try staging.commit() } catch { return .failed(error) }
-    logger.notice("restored; starting with that data. A backup schedule in it is paused")
+    logger.notice("restored; starting with that data. A backup schedule in it is paused, unless --provision declares one")
     return .restored
   }
 
